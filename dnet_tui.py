@@ -19,7 +19,7 @@ def main() -> int:
     _load("backends")
     _cache_bytecode()
     _load("tui")
-    from tui import cli
+    from tui.app import cli
 
     return cli.main()
 
@@ -61,7 +61,7 @@ def _cache_bytecode() -> None:
         return
     if os.access(os.path.join(_HERE, "tui"), os.W_OK) and not sys.dont_write_bytecode:
         return
-    from backends import folders
+    from backends.util import folders
 
     cache = folders.cache()
     if folders.make_private(cache):

@@ -16,20 +16,20 @@ from pathlib import Path
 os.environ["TZ"] = "UTC"
 time.tzset()
 
+from backends.demo.ip_routes import DemoRoutes  # noqa: E402
+from backends.demo.joining import FakeHostConnector  # noqa: E402
+from backends.demo.launch import DemoCluster, DemoTransport  # noqa: E402
 from backends.engine.client import SdkEngine  # noqa: E402 - the time zone must be set first
-from backends.fake.demo_routes import DemoRoutes  # noqa: E402
-from backends.fake.joining import FakeHostConnector  # noqa: E402
 from screenshots.cells import fonts, save_png  # noqa: E402
 from tests.fake import ThreadedFakeServer  # noqa: E402
 from tui.actions.keys.keymap import Keymap  # noqa: E402
 from tui.actions.line.history import CommandHistory  # noqa: E402
 from tui.actions.registry import ACTIONS  # noqa: E402
 from tui.app.app import Appearance, DnetApp  # noqa: E402
-from tui.config import AlarmSettings  # noqa: E402
-from tui.demo import DemoCluster, DemoTransport  # noqa: E402
-from tui.frame.session import ContextRow, Session  # noqa: E402
-from tui.locations import Location  # noqa: E402
-from tui.look.tokens import ColorMode, Depth  # noqa: E402
+from tui.config.settings import AlarmSettings  # noqa: E402
+from tui.text.look.tokens import ColorMode, Depth  # noqa: E402
+from tui.views.locations import Location  # noqa: E402
+from tui.widgets.frame.session import ContextRow, Session  # noqa: E402
 
 HERE = Path(__file__).parent
 

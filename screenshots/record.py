@@ -94,7 +94,7 @@ def tour(film: Recorder) -> None:
 def main() -> None:
     with tempfile.TemporaryDirectory() as home:
         env = dict.fromkeys(("HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME"), home) | {"COLORTERM": "truecolor"}
-        command = [sys.executable, "-m", "tui.cli", "--demo", "--theme", "dark"]
+        command = [sys.executable, "-m", "tui.app.cli", "--demo", "--theme", "dark"]
         with Tmux(command, columns=COLUMNS, rows=ROWS, env=env) as app:
             app.wait("simulated")
             time.sleep(3)  # lets the nodes connect and report their metrics

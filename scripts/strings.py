@@ -15,7 +15,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).parents[1]
 #: The simulated engine repeats Docker's own messages.
-_SKIPPED = ROOT / "backends" / "fake"
+_SKIPPED = ROOT / "backends" / "demo"
 _TWO_WORDS = re.compile(r"[A-Za-z]{2}[^ ]* +[^ ]*[A-Za-z]{2}")
 _CODE = re.compile(r"\(\?|\\[bdsw]|; *\}|;\n|\bimport \w|2>|\$[({\d]|\nVALUES")
 _STYLE = re.compile(r"(?:[a-z_]+ )?(?:(?:bold|underline|reverse|on_[a-z_]+) ?)+|muted|strong|accent|faint")

@@ -17,9 +17,9 @@ from backends.change.names import find_network
 from backends.change.network.check import is_valid_name
 from backends.change.network.subnets import free_subnets, pools, used_subnets
 from backends.model import EMPTY, Network, Node, Service, Snapshot
-from backends.model.routes import SubnetRoute
+from backends.model.ip_routes import SubnetRoute
 from backends.state.drivers import DRIVERS
-from backends.state.wording import plural
+from backends.util.wording import plural
 
 #: A function that takes a typed prefix and a type of file, and returns (path, description) for each
 #: matching local path. ``None`` allows all files. Directories end with a slash.

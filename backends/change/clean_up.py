@@ -22,8 +22,8 @@ from backends.change.pruning import fetch_inputs, with_default_filters
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.change.volume.verbs import VolumePrune, prune_exemption
-from backends.cluster_api import Cluster
 from backends.model import Image, Snapshot, Volume
+from backends.nodes.cluster_api import Cluster
 from backends.state.relations import relations
 
 _ALL_IMAGES = ImagePrune(options=OptionSet.of(ImagePrune.flags, {"all": ["true"]}))

@@ -6,7 +6,6 @@ from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from types import MappingProxyType
 
-from backends import quoting
 from backends.change.candidates import (
     Candidate,
     CompletionContext,
@@ -29,6 +28,7 @@ from backends.change.service.mounts import MOUNT_KEYS, MOUNT_TYPES
 from backends.change.service.references import NETWORK
 from backends.change.verbs import NOUNS, AnyVerb, verb_named, verbs_of
 from backends.model import Node, Service, Snapshot
+from backends.util import quoting
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from enum import IntEnum, StrEnum
 
-from backends.api import Json
 from backends.model import RolloutConfig
+from backends.model.api import Json
 
 
 class RiskLevel(IntEnum):

@@ -9,12 +9,12 @@ from backends.change.network.requests import recreate_request
 from backends.change.request import Request
 from backends.change.service import edit
 from backends.change.service.changes import path_label
-from backends.change.spec import as_object, nested
 from backends.change.steps import inspect, query, segment
 from backends.change.volume.verbs import recreate_volume_request
-from backends.cluster_api import Cluster
-from backends.errors import ApiError, NotFound
 from backends.model import Key, Kind
+from backends.model.spec import as_object, nested
+from backends.nodes.cluster_api import Cluster
+from backends.util.errors import ApiError, NotFound
 
 #: The last API version that distinguishes a user-set MAC address from a generated one.
 _LAST_API_WITH_MAC = (1, 51)

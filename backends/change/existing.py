@@ -10,11 +10,11 @@ from collections.abc import Iterator, Sequence
 
 from backends.change.network import subnets
 from backends.change.network.driver_options import VXLAN
-from backends.change.spec import Spec, as_object, nested
 from backends.model import STACK_LABEL
-from backends.redaction import NO_SECRETS, SecretValues, redacted_value, secrets_of
-from backends.redaction.values import FINGERPRINTS_LABEL
-from backends.state.wording import truncate_at_difference
+from backends.model.spec import Spec, as_object, nested
+from backends.util.redaction import NO_SECRETS, SecretValues, redacted_value, secrets_of
+from backends.util.redaction.values import FINGERPRINTS_LABEL
+from backends.util.wording import truncate_at_difference
 
 _VALUE_WIDTH = 40
 

@@ -10,12 +10,12 @@ from backends.change.existing import volume_differences
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.tasks import eligible_nodes
 from backends.change.service.check import checked_service
-from backends.change.spec import Spec, as_object, nested
 from backends.change.stack.requests import StackDeploy
 from backends.change.steps import Compiled, segment
 from backends.model import STACK_LABEL
-from backends.redaction import NO_SECRETS, SecretValues, secrets_of
-from backends.state.wording import listing
+from backends.model.spec import Spec, as_object, nested
+from backends.util.redaction import NO_SECRETS, SecretValues, secrets_of
+from backends.util.wording import listing
 
 _REMEDY = "To apply the settings, use a new volume name, or remove the volume with its data."
 

@@ -15,7 +15,7 @@ from backends.change.cli.image_reference import with_tag
 from backends.change.diagnostic import Diagnostic, error
 from backends.model import Config, Container, Image, Kind, Network, Node, Secret, Service, Snapshot, Volume
 from backends.model.relay import NAME_PREFIX
-from backends.state.wording import listing
+from backends.util.wording import listing
 
 #: Minimum length of an ID prefix.
 MIN_ID_PREFIX = 4

@@ -9,7 +9,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, fields, replace
 from enum import IntEnum
 
-from backends.api import Json
 from backends.change.check_values import check_values
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError
@@ -24,13 +23,14 @@ from backends.change.prediction import predicted
 from backends.change.request import Request, knowing, redacted_line, render
 from backends.change.service.logins import with_matching_logins
 from backends.change.service.missing_placement import with_placements
-from backends.change.spec import Spec
 from backends.change.steps import ApiCall, Compiled, Lookup, Recorder
 from backends.change.verb import CheckContext
 from backends.change.verbs import verb_of
 from backends.model import Snapshot
-from backends.model.routes import SubnetRoute
-from backends.redaction import HIDDEN, NO_SECRETS, masked, secrets_of
+from backends.model.api import Json
+from backends.model.ip_routes import SubnetRoute
+from backends.model.spec import Spec
+from backends.util.redaction import HIDDEN, NO_SECRETS, masked, secrets_of
 
 
 class ConfirmationLevel(IntEnum):

@@ -20,13 +20,13 @@ from backends.change.predict.inspector import Inspector
 from backends.change.service.check import checked_service
 from backends.change.service.defaults import normalized
 from backends.change.service.requests import is_rollback
-from backends.change.spec import Spec, as_object, nested
 from backends.change.stack.requests import StackRemove
 from backends.change.steps import ApiCall, Compiled, filters, pulled_reference, query, segment
 from backends.model import Key, Kind, Network, Node, Service
 from backends.model.container import TASK_LABEL
+from backends.model.spec import Spec, as_object, nested
 from backends.state.relations import relations
-from backends.state.wording import listing
+from backends.util.wording import listing
 
 #: The API calls whose effects can be predicted, by their first and last path segments; ``remove`` is a DELETE.
 _WRITE_ACTIONS = {

@@ -16,7 +16,6 @@ from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import Any, ClassVar, TypeVar
 
-from backends import docker_config, folders
 from backends.change.cli import value_types as types
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
@@ -26,8 +25,10 @@ from backends.change.diagnostic import Diagnostic, error, warning
 from backends.change.request import Request
 from backends.change.steps import ApiCall, Lookup, Recorder, filters, image_segments, query
 from backends.change.verb import CheckContext
+from backends.engine import docker_config
 from backends.model import Container, Image, Kind, Network, Snapshot, Volume
-from backends.state.wording import listing
+from backends.util import folders
+from backends.util.wording import listing
 
 PRUNE = FlagTable(
     (

@@ -11,10 +11,10 @@ from dataclasses import dataclass, field, replace
 from types import MappingProxyType
 from typing import Any, ClassVar, Self, TypeVar
 
-from backends import quoting
 from backends.change.cli.flags import FlagTable, OptionSet
 from backends.change.cli.secrets import secrets_in_flags, without_secret
-from backends.redaction import NO_SECRETS, SecretValues, redacted_arguments
+from backends.util import quoting
+from backends.util.redaction import NO_SECRETS, SecretValues, redacted_arguments
 
 SHORT: Mapping[str, tuple[str, str]] = MappingProxyType(
     {

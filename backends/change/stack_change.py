@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from backends.change.cli.flag_error import FilePosition
-from backends.redaction import NO_SECRETS, SecretValues
+from backends.util.redaction import NO_SECRETS, SecretValues
 
 DependsOn = Mapping[str, Mapping[str, str]]
 """Maps each service to ``{dependency: condition}``, from Compose's ``depends_on``.

@@ -13,19 +13,19 @@ from enum import StrEnum
 from typing import Any, Protocol
 from urllib.parse import parse_qsl, quote, unquote, urlencode
 
-from backends.api import Json
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
 from backends.change.effects import PredictedEffect
 from backends.change.request import MultiTargetRequest, Request
-from backends.change.spec import Spec, as_object, nested
 from backends.change.stack_change import ServicePort, StackChange
-from backends.errors import ApiError, BackendError, BadResponse, NotFound
-from backends.redaction import redacted
+from backends.model.api import Json
+from backends.model.spec import Spec, as_object, nested
+from backends.util.errors import ApiError, BackendError, BadResponse, NotFound
+from backends.util.redaction import redacted
 
 
 class Lookup(Protocol):
-    """The part of ``backends.api.Engine`` needed to turn a docker command into API requests and send them."""
+    """The part of ``backends.model.api.Engine`` needed to turn a docker command into API requests and send them."""
 
     @property
     def api_version(self) -> str:

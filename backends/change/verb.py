@@ -20,7 +20,7 @@ from backends.change.predict.inspector import Inspector
 from backends.change.request import OWN_PROGRAM, Request
 from backends.change.steps import ApiCall, Compiled, Lookup, Recorder, WriteResult
 from backends.model import Kind, Snapshot
-from backends.model.routes import SubnetRoute
+from backends.model.ip_routes import SubnetRoute
 
 R = TypeVar("R", bound=Request)
 

@@ -16,13 +16,13 @@ import tarfile
 from collections.abc import Callable, Coroutine, Mapping
 from typing import TYPE_CHECKING, Any, BinaryIO, TypeVar, cast
 
-from backends.api import EngineStream, PathStat
 from backends.engine.chunks import ResponseParser
 from backends.engine.exec import Caller
 from backends.engine.paths import segment, target
 from backends.engine.responses import COMPRESSED_STREAM, EngineResponse, error_message, is_compressed, status_error
 from backends.engine.threads import LoopCalls
-from backends.errors import BadResponse, Disconnected, NotFound
+from backends.model.api import EngineStream, PathStat
+from backends.util.errors import BadResponse, Disconnected, NotFound
 
 if TYPE_CHECKING:
     from backends.engine.sdk import SdkRequest

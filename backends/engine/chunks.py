@@ -6,7 +6,7 @@ the engine flushes after every log line.
 
 from __future__ import annotations
 
-from backends.errors import BadResponse
+from backends.util.errors import BadResponse
 
 #: Largest plausible HTTP chunk: the largest possible stdout/stderr frame plus its header. Chunks are not buffered.
 _MAX_CHUNK_SIZE = 2**32 + 8

@@ -18,7 +18,17 @@ from typing import TYPE_CHECKING, Any, BinaryIO, TypeVar
 
 import msgspec
 
-from backends.api import (
+from backends.engine import listings, paths, responses
+from backends.engine.counter import Counter
+from backends.engine.http import HttpClient, OpenResponse
+from backends.engine.limits import Timeouts
+from backends.engine.pool import CallPool
+from backends.engine.prefetch import FIRST_PAINT_TIMEOUT, Prefetch
+from backends.engine.request_defaults import api_version, defaults_for
+from backends.engine.responses import EngineResponse, clock_offset
+from backends.engine.threads import LoopCalls
+from backends.model import EngineInfo, Event, Key, Kind, Network, Swarm, Value
+from backends.model.api import (
     ExecRequest,
     Filters,
     Json,
@@ -30,18 +40,8 @@ from backends.api import (
     RequestStats,
     SharedConnection,
 )
-from backends.engine import listings, paths, responses
-from backends.engine.counter import Counter
-from backends.engine.http import HttpClient, OpenResponse
-from backends.engine.limits import Timeouts
-from backends.engine.pool import CallPool
-from backends.engine.prefetch import FIRST_PAINT_TIMEOUT, Prefetch
-from backends.engine.request_defaults import api_version, defaults_for
-from backends.engine.responses import EngineResponse, clock_offset
-from backends.engine.threads import LoopCalls
-from backends.errors import BackendError, Disconnected, TimedOut
-from backends.model import EngineInfo, Event, Key, Kind, Network, Swarm, Value
-from backends.wire import decode
+from backends.model.wire import decode
+from backends.util.errors import BackendError, Disconnected, TimedOut
 
 if TYPE_CHECKING:
     from backends.engine.exec import HijackedExec
@@ -80,7 +80,7 @@ _Decoder = Callable[[bytes, str, float], _T]
 
 class SdkEngine:
     """The API client for one Docker engine, reached through the connection ``link``. Implements
-    ``backends.api.Engine``.
+    ``backends.model.api.Engine``.
 
     It must be used in the event loop in which it was created.
     """

@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from types import MappingProxyType
 
-from backends.api import RequestStats
 from backends.engine.paths import path_template
+from backends.model.api import RequestStats
 
 #: Slowest plausible download rate in bytes per second. Any further delay is blamed on the engine, not the network.
 _MIN_RATE = 1000.0

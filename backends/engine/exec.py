@@ -16,12 +16,12 @@ from typing import Protocol
 
 import msgspec
 
-from backends.api import ExecRequest, Json
 from backends.engine.chunks import STDOUT, Frames
 from backends.engine.http import HttpClient, OpenResponse
 from backends.engine.paths import segment, target
-from backends.errors import ApiError, BackendError, Disconnected, NotFound, TimedOut
-from backends.versions import is_older
+from backends.model.api import ExecRequest, Json
+from backends.util.errors import ApiError, BackendError, Disconnected, NotFound, TimedOut
+from backends.util.versions import is_older
 
 #: Maximum bytes per read from a local engine.
 CHUNK = 256 * 1024
@@ -92,7 +92,7 @@ class Caller(Protocol):
 
 class HijackedExec:
     """A running ``docker exec`` command and the raw connection to its input and output. Implements
-    ``backends.api.ExecSession``.
+    ``backends.model.api.ExecSession``.
     """
 
     def __init__(

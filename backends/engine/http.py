@@ -12,7 +12,6 @@ import time
 import zlib
 from collections.abc import AsyncIterator, Mapping
 
-from backends.api import EngineStream, NodeLink, StreamUse
 from backends.engine.chunks import ResponseParser
 from backends.engine.counter import Counter
 from backends.engine.paths import request_name, stream_use
@@ -25,8 +24,9 @@ from backends.engine.responses import (
     status_error,
     timeout_error,
 )
-from backends.errors import BadResponse, Disconnected
+from backends.model.api import EngineStream, NodeLink, StreamUse
 from backends.state.feed.clock import SystemClock, clock_timeout
+from backends.util.errors import BadResponse, Disconnected
 
 #: Maximum concurrent ``GET`` requests per engine, not counting streams. Other methods are not limited.
 _MAX_READS = 4

@@ -12,9 +12,9 @@ from codecs import getincrementaldecoder
 from collections.abc import Iterator, Sequence
 from urllib.parse import unquote_plus
 
-from backends.api import ENGINE, LogLine
 from backends.engine.chunks import FRAME_LIMIT, STDOUT, Frames, is_multiplexed
 from backends.engine.responses import format_message
+from backends.model.api import ENGINE, LogLine
 
 #: RFC 3339 timestamp that precedes each line: in UTC or, with some log drivers, in the host's time zone.
 _STAMP = re.compile(rb"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d) ")

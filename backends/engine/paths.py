@@ -6,10 +6,10 @@ import re
 from collections.abc import Mapping
 from urllib.parse import quote, urlencode
 
-from backends.api import LogOptions, StreamUse
 from backends.engine.listings import INFO, LISTINGS, SWARM
-from backends.errors import Unsupported
+from backends.model.api import LogOptions, StreamUse
 from backends.model.base import Key, Kind
+from backends.util.errors import Unsupported
 
 _INSPECTIONS = {
     Kind.SWARM: SWARM,

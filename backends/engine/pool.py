@@ -16,7 +16,7 @@ from typing import TypeVar
 
 from backends.engine.limits import Deadline
 from backends.engine.threads import THREAD_POOL, ThreadPool, Work
-from backends.errors import Disconnected, TimedOut
+from backends.util.errors import Disconnected, TimedOut
 
 _T = TypeVar("_T")
 #: Seconds past a call's timeout after which its thread is abandoned.

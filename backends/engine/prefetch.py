@@ -15,7 +15,7 @@ from typing import Any
 from backends.engine.chunks import ResponseParser
 from backends.engine.listings import VERSION
 from backends.engine.request_defaults import HIGHEST_API, RequestDefaults, defaults_for, is_too_new
-from backends.errors import BadResponse
+from backends.util.errors import BadResponse
 
 _CHUNK = 1024 * 1024
 #: Seconds for which a prefetched response stays valid.

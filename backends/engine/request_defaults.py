@@ -14,8 +14,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from backends import docker_config, folders
-from backends.errors import BadResponse, Unsupported
+from backends.engine import docker_config
+from backends.util import folders
+from backends.util.errors import BadResponse, Unsupported
 
 #: Oldest API version that ``docker.APIClient`` 7 supports.
 OLDEST_API = "1.24"

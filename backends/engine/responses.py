@@ -9,7 +9,9 @@ from typing import TYPE_CHECKING
 import msgspec
 from msgspec import Struct
 
-from backends.errors import (
+from backends.model import ClockOffset, Kind, Value
+from backends.model.wire import decode
+from backends.util.errors import (
     ApiError,
     BackendError,
     BadResponse,
@@ -20,11 +22,9 @@ from backends.errors import (
     TimedOut,
     Unsupported,
 )
-from backends.model import ClockOffset, Kind, Value
-from backends.wire import decode
 
 if TYPE_CHECKING:
-    from backends.api import Json
+    from backends.model.api import Json
 
 _JSON_TYPES = ("application/json", "application/x-ndjson", "application/json-seq")
 

@@ -27,7 +27,7 @@ import requests
 
 from backends.engine.paths import unversioned
 from backends.engine.responses import EngineResponse
-from backends.errors import Disconnected
+from backends.util.errors import Disconnected
 
 #: Placeholder URL for the SDK. ``LinkAdapter`` ignores the host and uses dnet-tui's own connection.
 _BASE = "http+docker://localhost"

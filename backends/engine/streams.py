@@ -16,13 +16,13 @@ from typing import Generic, Protocol, TypeVar
 
 import msgspec
 
-from backends.api import Json, LogLine
 from backends.engine.chunks import LineSplitter
 from backends.engine.http import OpenResponse
 from backends.engine.pool import CallPool
-from backends.errors import BackendError, BadResponse, Disconnected
 from backends.model import Event, EventSource
-from backends.wire import decode
+from backends.model.api import Json, LogLine
+from backends.model.wire import decode
+from backends.util.errors import BackendError, BadResponse, Disconnected
 
 _T = TypeVar("_T")
 _B = TypeVar("_B")

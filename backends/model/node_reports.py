@@ -1,4 +1,4 @@
-"""Messages to and from the watcher, the script that collects metrics on a node. Each is one line of JSON.
+"""Messages to and from the collector, the script that collects metrics on a node. Each is one line of JSON.
 
 A container is identified by the first ``ID_LENGTH`` characters of its ID. Sockets that belong to the node itself have
 an empty container ID.
@@ -158,7 +158,7 @@ class Hello(msgspec.Struct, frozen=True):
     """True if the script was not started because it needs root privileges."""
 
 
-class WatcherMessage(msgspec.Struct, frozen=True):
+class CollectorMessage(msgspec.Struct, frozen=True):
     """One JSON line from the metrics collector that runs on a node. Exactly one field is set."""
 
     hello: Hello | None = None
@@ -189,5 +189,5 @@ class WatchRequest(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="d
 #: After this many seconds without input, the metrics collector assumes that its connection is dead, and exits.
 SILENCE = 60.0
 
-read_report = msgspec.json.Decoder(WatcherMessage).decode
+read_report = msgspec.json.Decoder(CollectorMessage).decode
 encode_request = msgspec.json.Encoder().encode

@@ -67,7 +67,7 @@ def _start(engine: DockerSocket, job: "dict[str, Any]") -> Any:
     """Imports an image and starts a container from it. Returns a file attached to the container's stdin and output.
 
     ``job`` holds the image as a Base64 tar archive, and the container's name and settings. The steps are the same as in
-    ``backends.probe.helper.run``.
+    ``backends.nodes.probe.helper.run``.
     """
     url = "/images/create?fromSrc=-&changes=LABEL+%s%%3D1" % job["label"]
     imported = engine.call("POST", url, base64.b64decode(job["image"]), "x-tar")

@@ -1,4 +1,4 @@
-"""Reads requests from stdin and writes messages to stdout. ``backends.node_program`` describes the protocol."""
+"""Reads requests from stdin and writes messages to stdout. ``backends.nodes.node_program`` describes the protocol."""
 
 import _thread
 import json

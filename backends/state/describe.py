@@ -12,7 +12,7 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from backends.model import Container, Event, EventSource, Snapshot
-from backends.state.wording import exit_text, image_change, short_image
+from backends.util.wording import exit_text, image_change, short_image
 
 
 class ContainerLookup(Protocol):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from types import MappingProxyType
 
-from backends.versions import is_older
+from backends.util.versions import is_older
 
 #: What each network driver does, short enough for a narrow list. The driver of the network ``none`` is ``null``.
 DRIVERS: Mapping[str, str] = MappingProxyType(

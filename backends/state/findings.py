@@ -17,7 +17,7 @@ from backends.state.ports import PublishedAt
 from backends.state.relations import FEW_NETWORKS, Relations, relations
 from backends.state.service_health import ServiceHealth
 from backends.state.severity import Severity
-from backends.state.wording import count_of, duration, listing, plural, short_image, size
+from backends.util.wording import count_of, duration, listing, plural, short_image, size
 
 #: Key of the problems found by the doctor (the swarm-wide network check). Opening it shows the doctor page.
 DOCTOR = Key(Kind.SWARM, "doctor")

@@ -13,10 +13,10 @@ from msgspec import Struct
 
 from backends.model import Kind, Mode, Node, Resources, Service, Snapshot, Task
 from backends.model.task import ENDED
-from backends.quoting import command_line
 from backends.state.constraints import Constraint, parse_constraint, platform_fits, satisfies
 from backends.state.relations import Relations, relations
-from backends.state.wording import listing, plural
+from backends.util.quoting import command_line
+from backends.util.wording import listing, plural
 
 
 class Test(Struct, frozen=True):

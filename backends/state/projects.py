@@ -6,9 +6,9 @@ from collections.abc import Iterable, Mapping
 from graphlib import CycleError, TopologicalSorter
 from types import MappingProxyType
 
-from backends import quoting
 from backends.model import Container, Key, Kind, Snapshot, Value
 from backends.state.grouping import Memo
+from backends.util import quoting
 
 _LABEL = "com.docker.compose."
 

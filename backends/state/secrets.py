@@ -8,9 +8,9 @@ from typing import TypeVar, cast
 from msgspec.structs import replace
 
 from backends.model import STACK_LABEL, Event, Kind, Service, Snapshot, Task, Volume
-from backends.redaction import NO_SECRETS, RedactionCache, SecretValues, redacted, secrets_of
-from backends.redaction.values import FINGERPRINTS_LABEL, fingerprints_in
 from backends.state.grouping import Memo
+from backends.util.redaction import NO_SECRETS, RedactionCache, SecretValues, redacted, secrets_of
+from backends.util.redaction.values import FINGERPRINTS_LABEL, fingerprints_in
 
 T = TypeVar("T")
 

@@ -12,7 +12,7 @@ from backends.model import STOPPED_LABEL, Mode, Node, Service, Task
 from backends.model.service import ONE_OFF_LABEL
 from backends.state.constraints import parse_constraint, satisfies
 from backends.state.severity import Severity, severity
-from backends.state.wording import count_of, duration, listing, plural, short_image, times
+from backends.util.wording import count_of, duration, listing, plural, short_image, times
 
 #: A service is failing if it lacks replicas and one of its tasks has failed within this many seconds.
 FAILURE_WINDOW = 600.0

@@ -3,7 +3,7 @@
 set -euo pipefail
 umask 022
 builder=$1 here=scripts/package
-version=$("$builder" -c 'from tui.options import VERSION; print(VERSION)')
+version=$("$builder" -c 'from tui.config.options import VERSION; print(VERSION)')
 machine=$(uname -m)
 name=dnet-tui-$version-linux-$machine
 folder=$PWD/dist/$name

@@ -61,7 +61,7 @@ def main() -> None:
         print(f"\n{profile.profile()}\n\n{soak.soak()}", flush=True)
     if os.geteuid() == 0 and not options.quick:
         print("\ncost of collecting metrics on a node, compared with docker stats", flush=True)
-        subprocess.run([sys.executable, "-m", "tests.lab.watcher_bench"], check=False)
+        subprocess.run([sys.executable, "-m", "tests.lab.metrics_bench"], check=False)
 
 
 def _idle(tasks: int, requests: float, kilobytes: float, paths: dict[str, int]) -> None:

@@ -52,7 +52,7 @@ def listed(data: bytes) -> bool:
 
 def _dnet(engine: BenchEngine, view: str) -> tuple[Sequence[str], Mapping[str, str]]:
     script = Path(sys.executable).with_name("dnet-tui")
-    argv = [str(script)] if script.exists() else [sys.executable, "-m", "tui.cli"]
+    argv = [str(script)] if script.exists() else [sys.executable, "-m", "tui.app.cli"]
     private = {"HOME": "/nonexistent", "XDG_CONFIG_HOME": "/nonexistent", "XDG_STATE_HOME": engine.folder}
     return [*argv, "-H", f"unix://{engine.socket}", "--view", view], {**private, **_COMPILED}
 

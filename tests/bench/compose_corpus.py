@@ -113,7 +113,7 @@ def main() -> None:
             named.read_text().strip() if named.exists() else next(n for n in _STANDARD_NAMES if (folder / n).exists())
         )
         theirs = ["docker", "stack", "deploy", *_OPTIONS, "-c", file]
-        ours = [sys.executable, "-P", "-m", "tui.cli", "do", "--yes", "--", "dnet-tui", "deploy", "--detach"]
+        ours = [sys.executable, "-P", "-m", "tui.app.cli", "do", "--yes", "--", "dnet-tui", "deploy", "--detach"]
         ours += ["--skip-checks", *_OPTIONS, "-c", file]
         with tempfile.TemporaryDirectory() as state:
             (their_error, their_specs), (our_error, our_specs) = (

@@ -170,7 +170,7 @@ def help_time(runs: int = 7) -> tuple[float, float]:
         times = []
         for _ in range(runs):
             started = time.perf_counter()
-            os.spawnv(os.P_WAIT, "/bin/sh", ["sh", "-c", f"{sys.executable} -m tui.cli {option} >/dev/null"])
+            os.spawnv(os.P_WAIT, "/bin/sh", ["sh", "-c", f"{sys.executable} -m tui.app.cli {option} >/dev/null"])
             times.append((time.perf_counter() - started) * 1000)
         out.append(statistics.median(times))
     return out[0], out[1]

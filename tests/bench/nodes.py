@@ -15,16 +15,16 @@ import sys
 import time
 from pathlib import Path
 
-from backends.access.target import NodeMapping
-from backends.api import Interest
-from backends.contexts import EndpointSpec
+from backends.cluster.swarm import SwarmCluster
 from backends.engine.client import SdkEngine
-from backends.machines import Machines
+from backends.engine.contexts import EndpointSpec
 from backends.model import Kind
-from backends.ssh.config import SshConfig
-from backends.ssh.resolve import TargetResolver
-from backends.swarm import SwarmCluster
-from backends.transport.base import transport_for
+from backends.model.access.target import NodeMapping
+from backends.model.api import Interest
+from backends.nodes.ssh.config import SshConfig
+from backends.nodes.ssh.resolve import TargetResolver
+from backends.nodes.ssh_provider import Machines
+from backends.nodes.transport.base import transport_for
 from tests.bench.measure import median, ms
 from tests.bench.ssh_nodes import CONTAINERS_PER_NODE, address, name, serving, start
 from tests.bench.terminal import screen

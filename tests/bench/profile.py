@@ -31,10 +31,10 @@ PARTS = {
     "indices": "backends.state.grouping:_Index.advance",
     "health of services": "backends.state.evaluation:_ServiceHealthCache.of",
     "findings, alarms": "tui.app.alarms:AlarmWatcher.check",
-    "metrics": "backends.watcher.watchers:Watchers._publish",
-    "rows": "tui.tables.model:TableModel.update",
-    "frames": "tui.bridge:Bridge.flush",
-    "ages": "tui.bridge:Bridge._on_tick",
+    "metrics": "backends.nodes.metrics.collectors:Collectors._publish",
+    "rows": "tui.views.tables.model:TableModel.update",
+    "frames": "tui.views.bridge:Bridge.flush",
+    "ages": "tui.views.bridge:Bridge._on_tick",
     "rest of the loop, painting": "asyncio:Handle._run",
 }
 
@@ -90,7 +90,7 @@ class Stopwatch:
 
 def timed_program(result: str) -> None:
     """Runs dnet-tui; SIGUSR1 starts the stopwatch, and SIGUSR2 writes its table to ``result``."""
-    from tui.cli import main
+    from tui.app.cli import main
 
     watch = Stopwatch()
     for part, path in PARTS.items():

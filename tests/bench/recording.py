@@ -20,13 +20,13 @@ from types import MappingProxyType
 
 from msgspec.structs import replace
 
+from backends.history.recording.limits import RecordingLimits
+from backends.history.recording.reader import open_recording
+from backends.history.recording.recorder import COMMIT_INTERVAL, RESOLUTION
+from backends.history.recording.writer import RecordingWriter
 from backends.model import Container, Event, Snapshot
 from backends.model.load import ID_LENGTH, Load, NodeLoad
-from backends.recording.limits import RecordingLimits
-from backends.recording.reader import open_recording
-from backends.recording.recorder import COMMIT_INTERVAL, RESOLUTION
-from backends.recording.writer import RecordingWriter
-from backends.watcher.watchers import SLOW
+from backends.nodes.metrics.collectors import SLOW
 from tests.bench.measure import median
 from tests.bench.ssh_nodes import address, serving, start
 

@@ -24,12 +24,12 @@ from unittest import mock
 import msgspec
 
 from backends.model.load import ID_LENGTH
-from backends.model.node_reports import ContainerCounters, Hello, LoadReport, NodeCounters, WatcherMessage
+from backends.model.node_reports import CollectorMessage, ContainerCounters, Hello, LoadReport, NodeCounters
 from tests.bench.terminal import TerminalProgram
 
 if TYPE_CHECKING:
-    from backends.cluster_api import Cluster
-    from backends.fake.scenario import Scene
+    from backends.demo.scenario import Scene
+    from backends.nodes.cluster_api import Cluster
 
 #: Containers that run all day, minutes per jump, and real seconds between jumps.
 _STAYING, _JUMP, _PAUSE = 100, 2, 0.08
@@ -49,10 +49,10 @@ def _churn(scene: Scene) -> Iterator[None]:
 
     Every five minutes, a service with its own network replaces another. No ID or name is reused.
     """
-    from backends.fake import container_ops
-    from backends.fake.make.container import add_container
-    from backends.fake.make.network import add_network
-    from backends.fake.make.service import spec
+    from backends.demo import container_ops
+    from backends.demo.make.container import add_container
+    from backends.demo.make.network import add_network
+    from backends.demo.make.service import spec
 
     world, host = scene.world, scene.world.hosts[scene.host]
     staying = list(host.containers.values())
@@ -136,7 +136,7 @@ class _FakeWatcher:
         }
         gone = tuple((self._known or set()) - now.keys())
         load = LoadReport(at, 60.0 * _JUMP, 0.1, NodeCounters(at, 4, 1 << 33, 1 << 32), now, gone)
-        report = WatcherMessage(hello=Hello("python") if self._known is None else None, load=load)
+        report = CollectorMessage(hello=Hello("python") if self._known is None else None, load=load)
         self._known = set(now)
         return msgspec.json.encode(report) + b"\n"
 
@@ -156,8 +156,8 @@ def aging_program(folder: str) -> None:
     time.time = lambda: _real[0]() + 60 * minutes[1]
     time.monotonic = lambda: _real[1]() + 60 * minutes[1]
 
-    from tui.bridge import Bridge
-    from tui.cli import main
+    from tui.app.cli import main
+    from tui.views.bridge import Bridge
 
     start = Bridge.start
 
@@ -179,7 +179,7 @@ def aging_program(folder: str) -> None:
     async def start_watcher(cluster: Cluster, *_: str) -> _FakeWatcher:
         return _FakeWatcher(cluster)
 
-    mock.patch("backends.swarm.SwarmCluster._start_program", start_watcher).start()
+    mock.patch("backends.cluster.swarm.SwarmCluster._start_program", start_watcher).start()
     mock.patch.object(Bridge, "start", started).start()
     main()
 

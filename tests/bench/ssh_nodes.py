@@ -23,17 +23,17 @@ from typing import Any
 
 import msgspec
 
-from backends.fake.make.cluster import add_cluster
-from backends.fake.make.container import add_container
-from backends.fake.make.network import add_builtin_networks, add_network
-from backends.fake.make.node import add_node
-from backends.fake.scenario import Scene
-from backends.fake.world import World
+from backends.demo.make.cluster import add_cluster
+from backends.demo.make.container import add_container
+from backends.demo.make.network import add_builtin_networks, add_network
+from backends.demo.make.node import add_node
+from backends.demo.scenario import Scene
+from backends.demo.world import World
 from backends.model.load import ID_LENGTH
-from backends.model.node_reports import ContainerCounters, Hello, LoadReport, NodeCounters, WatcherMessage
-from backends.ssh import library
-from backends.watcher.program import TITLE
-from backends.watcher.watchers import SLOW
+from backends.model.node_reports import CollectorMessage, ContainerCounters, Hello, LoadReport, NodeCounters
+from backends.nodes.metrics.collectors import SLOW
+from backends.nodes.metrics.program import TITLE
+from backends.nodes.ssh import library
 from tests.bench.terminal import TerminalProgram
 from tests.fake import FakeServer
 from tests.fake.scenario import open_scene
@@ -87,13 +87,13 @@ class _Server(asyncssh.SSHServer):
 async def _watch(process: asyncssh.SSHServerProcess[bytes], ids: list[str], every: float) -> None:
     """Fake metrics collector: every container's counters change in every report."""
 
-    def write(report: WatcherMessage) -> None:
+    def write(report: CollectorMessage) -> None:
         process.stdout.write(msgspec.json.encode(report) + b"\n")
 
     if process.command is None or TITLE not in process.command:
         process.exit(127)
         return
-    write(WatcherMessage(hello=Hello("python")))
+    write(CollectorMessage(hello=Hello("python")))
     rng, cpu = random.Random(ids[0]), dict.fromkeys(ids, 10**12)
     await asyncio.sleep(rng.random() * EVERY)
     while not process.stdin.at_eof():
@@ -107,7 +107,7 @@ async def _watch(process: asyncssh.SSHServerProcess[bytes], ids: list[str], ever
         if process.get_extra_info("username") == "quiet":
             process.stdout.write(b"\n")
         else:
-            write(WatcherMessage(load=LoadReport(time.monotonic(), every, 0.4, node, changed)))
+            write(CollectorMessage(load=LoadReport(time.monotonic(), every, 0.4, node, changed)))
         await asyncio.sleep(every)
 
 
@@ -184,7 +184,7 @@ def start(
     # Without ``ssh`` on the PATH, its configuration is read from HOME, not from the account's home directory.
     environment = {"HOME": str(home), "DNET_TUI_CONFIG": str(home / "config.toml"), "PATH": "/nonexistent"}
     environment["XDG_STATE_HOME"] = str(home / "state")
-    return TerminalProgram((sys.executable, "-m", "tui.cli", "-H", host, *args), env=environment)
+    return TerminalProgram((sys.executable, "-m", "tui.app.cli", "-H", host, *args), env=environment)
 
 
 if __name__ == "__main__":

@@ -17,17 +17,17 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from backends.api import Interest
-from backends.cluster import EngineCluster
-from backends.contexts import EndpointSpec
+from backends.cluster.combined import EngineCluster
 from backends.engine.client import SdkEngine
+from backends.engine.contexts import EndpointSpec
+from backends.history.recording.api import RecordedHistory
+from backends.history.recording.reader import open_recording
+from backends.history.timeline.folding import fold_timeline
+from backends.history.timeline.reading import read_timeline
+from backends.history.timeline.sources import NodeSources, Sources
 from backends.model import Event, Kind, Node, Service, Snapshot, Task
-from backends.recording.api import RecordedHistory
-from backends.recording.reader import open_recording
-from backends.timeline.folding import fold_timeline
-from backends.timeline.reading import read_timeline
-from backends.timeline.sources import NodeSources, Sources
-from backends.transport.base import transport_for
+from backends.model.api import Interest
+from backends.nodes.transport.base import transport_for
 from tests.bench.recording import _repeat, _simulate
 from tests.fake import FakeServer
 from tests.fake.scenario import open_scene

@@ -10,14 +10,14 @@ from dataclasses import dataclass
 
 import pytest
 
-from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
+from backends.engine.contexts import EndpointSpec
 from backends.engine.exec import NoShell, find_shell
 from backends.engine.limits import Timeouts
-from backends.errors import BackendError
+from backends.engine.pipes import PlainPipe, relay
 from backends.model import Container, Kind
-from backends.pipes import PlainPipe, relay
-from backends.transport.base import transport_for
+from backends.nodes.transport.base import transport_for
+from backends.util.errors import BackendError
 
 
 def connectable(socket_path: str, timeouts: Timeouts | None = None) -> SdkEngine:

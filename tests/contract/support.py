@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 
-from backends.api import Engine, ExecRequest, ExecSession
 from backends.model import Event
+from backends.model.api import Engine, ExecRequest, ExecSession
 
 #: An ID that no object has.
 NOWHERE = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"

@@ -9,7 +9,6 @@ from typing import Any
 
 import pytest
 
-from backends.api import Interest
 from backends.change.line import parse_line
 from backends.change.network.mesh import replace_ingress
 from backends.change.network.requests import NetworkCreate
@@ -22,8 +21,9 @@ from backends.change.run.changer import Changer
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.report import ChangeResult
 from backends.change.run.watch import interest_for
+from backends.cluster.swarm import SwarmCluster
 from backends.model import Kind
-from backends.swarm import SwarmCluster
+from backends.model.api import Interest
 from tests.contract.test_swarm_lab import cluster, until
 from tests.lab.images import BOX
 from tests.lab.lab import Lab

@@ -11,7 +11,6 @@ from typing import Any
 
 import pytest
 
-from backends.api import Interest
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.effects import RiskLevel
 from backends.change.line import parse_line
@@ -21,12 +20,13 @@ from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.send import send
 from backends.change.run.watch import watch_all, watches
 from backends.change.service.convergence import Convergence, ConvergenceState, Watch
-from backends.cluster import EngineCluster
-from backends.contexts import EndpointSpec
+from backends.cluster.combined import EngineCluster
 from backends.engine.client import SdkEngine
+from backends.engine.contexts import EndpointSpec
 from backends.engine.limits import Timeouts
 from backends.model import Kind
-from backends.transport.base import transport_for
+from backends.model.api import Interest
+from backends.nodes.transport.base import transport_for
 from tests.fake import FakeServer
 
 KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK, Kind.CONTAINER})

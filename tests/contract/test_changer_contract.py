@@ -15,7 +15,6 @@ from typing import Any
 
 import pytest
 
-from backends.api import Interest
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import FlagError
 from backends.change.line import parse_line
@@ -27,13 +26,14 @@ from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.report import ChangeResult
 from backends.change.run.watch import Goal, interest_for
-from backends.cluster import EngineCluster
-from backends.contexts import EndpointSpec
+from backends.cluster.combined import EngineCluster
 from backends.engine.client import SdkEngine
+from backends.engine.contexts import EndpointSpec
 from backends.engine.limits import Timeouts
-from backends.errors import ReadOnly
 from backends.model import EMPTY, Key, Kind, Snapshot
-from backends.transport.base import transport_for
+from backends.model.api import Interest
+from backends.nodes.transport.base import transport_for
+from backends.util.errors import ReadOnly
 from tests.fake import FakeServer, ThreadedFakeServer
 
 ENVIRONMENT = CommandEnvironment(environ={})
@@ -400,7 +400,7 @@ def swarm() -> Iterator[str]:
 
 def _run(url: str, tmp_path: Path, *args: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        [sys.executable, "-m", "tui.cli", "-H", url, *args],
+        [sys.executable, "-m", "tui.app.cli", "-H", url, *args],
         capture_output=True,
         text=True,
         stdin=subprocess.DEVNULL,

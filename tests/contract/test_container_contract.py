@@ -11,10 +11,10 @@ from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.report import ChangeResult
-from backends.cluster import EngineCluster
-from backends.contexts import EndpointSpec
+from backends.cluster.combined import EngineCluster
 from backends.engine.client import SdkEngine
-from backends.transport.base import transport_for
+from backends.engine.contexts import EndpointSpec
+from backends.nodes.transport.base import transport_for
 from tests.fake import FakeServer
 
 

@@ -12,23 +12,23 @@ from pathlib import Path
 
 import pytest
 
-from backends.api import Interest
-from backends.cluster import EngineCluster
-from backends.errors import BackendError, Conflict
-from backends.files.copying import copy_in
-from backends.files.editing import read_content, read_for_editing, write_content
-from backends.files.folder import list_folder
-from backends.files.tree import CopyProgress
-from backends.files.writing import Overwrite
+from backends.cluster.combined import EngineCluster
 from backends.model import Container, Kind
+from backends.model.api import Interest
+from backends.operations.files.copying import copy_in
+from backends.operations.files.editing import read_content, read_for_editing, write_content
+from backends.operations.files.folder import list_folder
+from backends.operations.files.tree import CopyProgress
+from backends.operations.files.writing import Overwrite
+from backends.util.errors import BackendError, Conflict
 from tests.contract.conftest import connectable
 from tests.lab.images import BOX, DISTROLESS
 from tests.lab.lab import Lab
 from tests.lab.node import CommandError, LabNode
+from tui.config.options import UsageError
 from tui.headless import cp
 from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster
-from tui.options import UsageError
 
 pytestmark = pytest.mark.lab
 #: All containers share a 2 MB volume at /data. ``box`` holds the files to compare, and is used to inspect results.

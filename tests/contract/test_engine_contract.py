@@ -6,7 +6,6 @@ import re
 
 import pytest
 
-from backends.errors import ApiError, NotFound
 from backends.model import (
     Config,
     Container,
@@ -21,6 +20,7 @@ from backends.model import (
     Value,
     Volume,
 )
+from backends.util.errors import ApiError, NotFound
 from tests.contract.conftest import Target
 
 TYPES: dict[Kind, type[Value]] = {

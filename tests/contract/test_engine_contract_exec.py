@@ -6,9 +6,9 @@ import asyncio
 
 import pytest
 
-from backends.api import ExecRequest
 from backends.engine.exec import NoShell, find_shell
-from backends.errors import NotFound
+from backends.model.api import ExecRequest
+from backends.util.errors import NotFound
 from tests.contract.conftest import Target
 from tests.contract.support import NOWHERE, output, run
 

@@ -9,8 +9,8 @@ import pytest
 
 from backends.engine.client import SdkEngine
 from backends.engine.limits import Timeouts
-from backends.errors import ApiError, BackendError, BadResponse, Disconnected, NoQuorum, NotManager, TimedOut
 from backends.model import Kind
+from backends.util.errors import ApiError, BackendError, BadResponse, Disconnected, NoQuorum, NotManager, TimedOut
 from tests.contract.conftest import connectable
 from tests.contract.support import gather_events
 from tests.fake import FakeServer

@@ -6,10 +6,10 @@ import asyncio
 
 import pytest
 
-from backends.api import LogOptions
 from backends.engine.limits import Timeouts
-from backends.errors import Disconnected, NotManager, TimedOut, Unreachable
 from backends.model import Key, Kind
+from backends.model.api import LogOptions
+from backends.util.errors import Disconnected, NotManager, TimedOut, Unreachable
 from tests.contract.conftest import connectable
 from tests.contract.support import gather_events
 from tests.lab.lab import Lab

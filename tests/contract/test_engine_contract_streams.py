@@ -7,9 +7,9 @@ from collections.abc import Sequence
 
 import pytest
 
-from backends.api import ENGINE, Engine, LogLine, LogOptions
-from backends.errors import NotFound
 from backends.model import Key, Kind, Service, Task
+from backends.model.api import ENGINE, Engine, LogLine, LogOptions
+from backends.util.errors import NotFound
 from tests.contract.conftest import Target
 from tests.contract.support import NOWHERE, gather_events, run
 

@@ -12,9 +12,9 @@ from typing import Any
 import msgspec
 import pytest
 
-from backends.firewall.decide import Decision
-from backends.firewall.packet import FirewallPacket, Traversal
-from backends.probe.responses import Rules
+from backends.diagnosis.firewall.decide import Decision
+from backends.diagnosis.firewall.packet import FirewallPacket, Traversal
+from backends.nodes.probe.responses import Rules
 from tests.evidence.decisions import recorded_decision
 from tests.evidence.plugin import diagnose, discard_last
 from tests.lab import firewalls, sample

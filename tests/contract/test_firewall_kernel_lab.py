@@ -19,10 +19,10 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from backends.firewall.decide import Decision, FirewallOutcome
-from backends.firewall.packet import FirewallPacket, Traversal
+from backends.diagnosis.firewall.decide import Decision, FirewallOutcome
+from backends.diagnosis.firewall.packet import FirewallPacket, Traversal
+from backends.nodes.probe import responses
 from backends.on_node import firewall
-from backends.probe import responses
 from tests.evidence.decisions import recorded_decision
 from tests.lab import engines, firewalls
 from tests.lab.fixtures import require_lab

@@ -401,7 +401,7 @@ def test_table_on_a_terminal_is_coloured_and_truncated(plain_engine: str) -> Non
 def test_headless_commands_do_not_import_textual_or_rich() -> None:
     # WHEN a list, and a command, have been run on the demo
     code = (
-        "import json, sys\nfrom tui.cli import main\n"
+        "import json, sys\nfrom tui.app.cli import main\n"
         "main(['ps', '--demo']); main(['exec', '--demo', 'webapp1', '--', 'true'])\n"
         "main(['events', '--demo', '--since', '1s'])\n"
         "print(json.dumps([m for m in sys.modules if m.split('.')[0] in ('textual', 'rich')]), file=sys.stderr)"

@@ -13,20 +13,20 @@ from typing import Any
 
 import pytest
 
-from backends.api import Interest
-from backends.cluster import EngineCluster
-from backends.contexts import EndpointSpec
+from backends.cluster.combined import EngineCluster
 from backends.engine.client import SdkEngine
+from backends.engine.contexts import EndpointSpec
 from backends.model import Kind
-from backends.transport.base import transport_for
+from backends.model.api import Interest
+from backends.nodes.transport.base import transport_for
 from tests.fake import FakeServer
 from tests.fake.scenario import open_scene
 from tests.unit.cluster.test_on_fake import until
+from tui.config.options import UsageError
 from tui.headless import events, lists
 from tui.headless.arguments import Arguments
 from tui.headless.execute import exec, exec_all
 from tui.headless.settle import ConnectedCluster
-from tui.options import UsageError
 
 #: Nodes of webapp1 and mysql in the demo.
 NODES = ("worker-1", "worker-2", "manager-2")

@@ -22,9 +22,13 @@ from typing import Any, BinaryIO
 
 import pytest
 
-import backends.relay
-import backends.transport
-from backends.api import (
+import backends.nodes.relay
+import backends.nodes.transport
+from backends.cluster.swarm import open_swarm
+from backends.engine.client import SdkEngine
+from backends.engine.contexts import EndpointSpec, TlsMaterial
+from backends.model import Kind, LinkState, Node
+from backends.model.api import (
     Capability,
     Completed,
     EngineStream,
@@ -35,18 +39,14 @@ from backends.api import (
     NodeLink,
     StreamUse,
 )
-from backends.contexts import EndpointSpec, TlsMaterial
-from backends.engine.client import SdkEngine
-from backends.errors import TimedOut, Unreachable
-from backends.model import Kind, LinkState, Node
-from backends.relay.link import RelayNodeLink
-from backends.relay.switching import SwitchingLink
-from backends.ssh.pool import SshPool
-from backends.ssh.resolve import Resolution
-from backends.swarm import open_swarm
-from backends.transport.base import local_socket, transport_for
-from backends.transport.local import SocketLink
-from backends.transport.ssh import SshNodeLink
+from backends.nodes.relay.link import RelayNodeLink
+from backends.nodes.relay.switching import SwitchingLink
+from backends.nodes.ssh.pool import SshPool
+from backends.nodes.ssh.resolve import Resolution
+from backends.nodes.transport.base import local_socket, transport_for
+from backends.nodes.transport.local import SocketLink
+from backends.nodes.transport.ssh import SshNodeLink
+from backends.util.errors import TimedOut, Unreachable
 from tests.contract.conftest import Target, connectable, over_tcp, simulated
 from tests.contract.support import output, run
 from tests.fake import FakeServer
@@ -131,7 +131,7 @@ def make_socket() -> Callable[..., socket.socket]:
 
 
 async def test_every_type_of_link_is_tested(tmp_path: Path) -> None:
-    packages = (backends.transport, backends.relay)
+    packages = (backends.nodes.transport, backends.nodes.relay)
     modules = [module.name for one in packages for module in pkgutil.iter_modules(one.__path__, f"{one.__name__}.")]
     values = [value for module in modules for value in vars(importlib.import_module(module)).values()]
     defined = {value for value in values if isinstance(value, type) and NodeLink in value.__mro__[1:]}

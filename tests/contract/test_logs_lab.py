@@ -11,15 +11,15 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from backends.api import Interest, LogOptions
-from backends.cluster import EngineCluster
+from backends.cluster.combined import EngineCluster
 from backends.model import Key, Kind
+from backends.model.api import Interest, LogOptions
 from tests.contract.conftest import connectable
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
 from tests.lab.swarm import opened
-from tui.logs.buffer import LogBuffer, LogNote
-from tui.logs.feed import LogFeed
+from tui.views.logs.buffer import LogBuffer, LogNote
+from tui.views.logs.feed import LogFeed
 
 pytestmark = pytest.mark.lab
 KINDS = frozenset({Kind.NODE, Kind.SERVICE})

@@ -14,25 +14,25 @@ from typing import Any
 
 import pytest
 
-from backends.api import ExecRequest, Interest
 from backends.change.plan import ConfirmationLevel
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.change.run.one_off import OneOff, plan_one_off
-from backends.cluster import EngineCluster
+from backends.cluster.combined import EngineCluster
 from backends.engine.exec import NoShell
-from backends.errors import BackendError, ReadOnly
 from backends.model import Kind
+from backends.model.api import ExecRequest, Interest
 from backends.model.service import ONE_OFF_LABEL
 from backends.state.findings import findings
+from backends.util.errors import BackendError, ReadOnly
 from tests.contract.conftest import connectable
 from tests.contract.test_headless import DEADLINE, argv, run
 from tests.fake import FakeServer, ThreadedFakeServer
+from tui.config.options import UsageError
 from tui.headless.arguments import Arguments
 from tui.headless.do import confirm
 from tui.headless.plan import plan_rows
 from tui.headless.settle import RequiredData, settle
-from tui.options import UsageError
 
 _KINDS = frozenset({Kind.NODE, Kind.SERVICE})
 #: The node of the engine that the tests connect to.

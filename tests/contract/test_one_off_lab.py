@@ -23,7 +23,7 @@ _WORKERS = ("worker1", "worker2")
 
 
 def argv(lab: Lab, *args: str) -> list[str]:
-    return lab.manager.enter([sys.executable, "-m", "tui.cli", "run", "--yes", *args], cwd=REPOSITORY)
+    return lab.manager.enter([sys.executable, "-m", "tui.app.cli", "run", "--yes", *args], cwd=REPOSITORY)
 
 
 def run(lab: Lab, *args: str, stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:

@@ -17,7 +17,6 @@ from urllib.parse import quote, unquote, urlencode
 
 import pytest
 
-from backends.api import Interest
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.image.removal import image_removal
 from backends.change.line import parse_line
@@ -26,8 +25,9 @@ from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.change.run.outcome import OutcomeState
-from backends.cluster import EngineCluster
-from backends.disk_usage import query_all
+from backends.cluster.combined import EngineCluster
+from backends.model.api import Interest
+from backends.operations.disk_usage import query_all
 from tests.contract.conftest import connectable
 from tests.lab.lab import Lab
 from tests.lab.node import LabNode

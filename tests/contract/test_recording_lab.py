@@ -13,11 +13,11 @@ from pathlib import Path
 
 import pytest
 
+from backends.history.recording.export import export_period
+from backends.history.recording.limits import RecordingLimits
+from backends.history.recording.location import recording_path
+from backends.history.recording.recorder import RECORDED, RESOLUTION, ClusterRecorder
 from backends.model import Changes, Snapshot
-from backends.recording.export import export_period
-from backends.recording.limits import RecordingLimits
-from backends.recording.location import recording_path
-from backends.recording.recorder import RECORDED, RESOLUTION, ClusterRecorder
 from backends.state.fold.fold import FoldResult
 from backends.state.fold.inputs import Input
 from backends.state.store import Store

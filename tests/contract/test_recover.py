@@ -13,7 +13,6 @@ from typing import Any
 
 import pytest
 
-from backends.api import Interest
 from backends.change.data.verbs import SecretCreate
 from backends.change.data.versions import references, rotation_update
 from backends.change.line import parse_line
@@ -24,14 +23,15 @@ from backends.change.run.journal import ChangeStatus
 from backends.change.run.recovery import RecoveryPlan, Unfinished, find_unfinished, prepare_recovery
 from backends.change.run.report import ChangeResult
 from backends.change.run.unfinished import ChangeRecord
-from backends.change.spec import nested
-from backends.errors import ReadOnly
 from backends.model import EngineInfo, Kind, Snapshot
+from backends.model.api import Interest
+from backends.model.spec import nested
+from backends.util.errors import ReadOnly
 from tests.contract.test_changer_contract import ChangerHarness, harness
+from tui.config.options import UsageError
 from tui.headless import do, plain, recover
 from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster
-from tui.options import UsageError
 
 __all__ = ["harness"]
 NAMES = ("one", "two")

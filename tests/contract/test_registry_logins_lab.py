@@ -7,7 +7,7 @@ import json
 
 import pytest
 
-from backends.change.spec import image_of
+from backends.model.spec import image_of
 from tests.contract.test_recover_lab import deploy  # noqa: F401
 from tests.lab.engine_api import wait_for
 from tests.lab.images import which

@@ -158,7 +158,7 @@ def test_a_node_with_ssh_keeps_ssh(shop: Lab) -> None:
     # GIVEN root, who has a key, and a node whose sshd does not run
     shop.nodes["current"].stop_sshd()
     try:
-        argv = [sys.executable, "-m", "tui.cli", "nodes", "--via-swarm", "--json", "--timeout=60"]
+        argv = [sys.executable, "-m", "tui.app.cli", "nodes", "--via-swarm", "--json", "--timeout=60"]
         output = subprocess.check_output(shop.manager.enter(argv, cwd=REPOSITORY), timeout=180)
     finally:
         shop.nodes["current"].start_sshd()

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import pytest
 
-from backends.access.relay_service import Route
+from backends.model.access.relay_service import Route
 from tests.contract.test_relay_service_commands_lab import test_exec_and_cp, test_forward
 from tests.lab import firewalls, sample
 from tests.lab import lab as labs

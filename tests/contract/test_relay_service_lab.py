@@ -16,13 +16,13 @@ from urllib.parse import urlencode
 import asyncssh
 import pytest
 
-from backends.access.relay_service import RelayPlan, RelayPolicy, Route, ViaSwarm
-from backends.api import Capability, Interest, NodeLink
+from backends.cluster.swarm import SwarmCluster
 from backends.engine.client import SdkEngine
-from backends.errors import BackendError, Unreachable
 from backends.model import Kind
-from backends.relay import specs
-from backends.swarm import SwarmCluster
+from backends.model.access.relay_service import RelayPlan, RelayPolicy, Route, ViaSwarm
+from backends.model.api import Capability, Interest, NodeLink
+from backends.nodes.relay import specs
+from backends.util.errors import BackendError, Unreachable
 from tests.contract import test_link_contract as contract
 from tests.contract.test_swarm_lab import id_of, live, until
 from tests.lab import images, sample

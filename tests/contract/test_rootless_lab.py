@@ -59,7 +59,7 @@ def dnet_tui(node: LabNode, command: str, *args: str) -> subprocess.CompletedPro
         "--map-user=6000",
         sys.executable,
         "-m",
-        "tui.cli",
+        "tui.app.cli",
         "-H",
         HOST,
         command,

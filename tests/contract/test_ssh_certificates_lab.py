@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from backends.access.target import SshTarget
-from backends.errors import AuthRefused, HostKeyRefused, HostKeyUnknown
-from backends.ssh import dial
-from backends.ssh.pool import SshPool
-from backends.ssh.shell import run_on
+from backends.model.access.target import SshTarget
+from backends.nodes.ssh import dial
+from backends.nodes.ssh.pool import SshPool
+from backends.nodes.ssh.shell import run_on
+from backends.util.errors import AuthRefused, HostKeyRefused, HostKeyUnknown
 from tests.lab.lab import Lab
 from tests.lab.node import LabNode
 from tests.lab.ssh import login, sockets_in, ssh_lab

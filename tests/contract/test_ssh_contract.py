@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from backends.access.target import SshTarget as Login
 from backends.engine.client import SdkEngine
-from backends.ssh import dial
-from backends.ssh.engine_access import EngineAccessFinder
-from backends.ssh.pool import SshPool
-from backends.ssh.resolve import Resolution
-from backends.transport.ssh import SshNodeLink
+from backends.model.access.target import SshTarget as Login
+from backends.nodes.ssh import dial
+from backends.nodes.ssh.engine_access import EngineAccessFinder
+from backends.nodes.ssh.pool import SshPool
+from backends.nodes.ssh.resolve import Resolution
+from backends.nodes.transport.ssh import SshNodeLink
 from tests.contract import test_engine_contract, test_engine_contract_exec, test_engine_contract_streams
 from tests.contract.conftest import Target, simulated
 from tests.lab.ssh import login, sockets_in

@@ -9,9 +9,15 @@ from dataclasses import replace
 
 import pytest
 
-from backends.access.status import LinkPhase
 from backends.engine.client import SdkEngine
-from backends.errors import (
+from backends.model import Event, Kind
+from backends.model.access.status import LinkPhase
+from backends.nodes.ssh import dial
+from backends.nodes.ssh.pool import SshPool
+from backends.nodes.ssh.resolve import Resolution
+from backends.nodes.ssh.shell import open_shell, run_on
+from backends.nodes.transport.ssh import SshNodeLink
+from backends.util.errors import (
     BackendError,
     Disconnected,
     HostKeyChanged,
@@ -20,12 +26,6 @@ from backends.errors import (
     TimedOut,
     Unreachable,
 )
-from backends.model import Event, Kind
-from backends.ssh import dial
-from backends.ssh.pool import SshPool
-from backends.ssh.resolve import Resolution
-from backends.ssh.shell import open_shell, run_on
-from backends.transport.ssh import SshNodeLink
 from tests.lab.lab import Lab
 from tests.lab.ssh import login, sockets_in, ssh_lab
 from tests.unit.ssh.ssh_double import until

@@ -16,12 +16,12 @@ import pytest
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.line import parse_line
 from backends.change.service.defaults import normalized
-from backends.change.spec import nested
 from backends.change.stack.compile import deploy
 from backends.change.stack.export import compose_file
 from backends.change.stack.requests import StackDeploy
 from backends.change.steps import Lookup, Recorder
 from backends.model import STACK_LABEL
+from backends.model.spec import nested
 from tests.contract.conftest import connectable
 from tests.contract.stack_generator import StackGenerator
 from tests.lab import lab as labs

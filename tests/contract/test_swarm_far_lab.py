@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from backends.errors import HostKeyChanged
+from backends.cluster.swarm import SwarmCluster
 from backends.model import LinkState
-from backends.ssh.config import SshConfig
-from backends.ssh.resolve import TargetResolver
-from backends.swarm import SwarmCluster
+from backends.nodes.ssh.config import SshConfig
+from backends.nodes.ssh.resolve import TargetResolver
+from backends.util.errors import HostKeyChanged
 from tests.contract.test_swarm_lab import id_of, live, names_on, until
 from tests.lab.lab import Lab
 from tests.lab.swarm import far_lab, opened

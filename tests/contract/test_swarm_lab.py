@@ -9,10 +9,10 @@ from collections.abc import AsyncIterator, Callable
 
 import pytest
 
-from backends.access.target import NodeMapping
-from backends.errors import BackendError
+from backends.cluster.swarm import SwarmCluster
 from backends.model import EventSource, LinkState, Snapshot
-from backends.swarm import SwarmCluster
+from backends.model.access.target import NodeMapping
+from backends.util.errors import BackendError
 from tests.lab.lab import Lab
 from tests.lab.swarm import opened
 

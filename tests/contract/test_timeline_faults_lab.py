@@ -106,7 +106,7 @@ def test_health_checks_standalone_containers_and_a_full_disk(swarm: Lab) -> None
 
 def test_a_deploy_with_dnet_tui_is_one_incident_with_its_revision_and_command(swarm: Lab) -> None:
     def dnet(*args: str) -> None:
-        swarm.manager.run("env", "-C", str(REPOSITORY), sys.executable, "-m", "tui.cli", *args, timeout=2 * TIMEOUT)
+        swarm.manager.run("env", "-C", str(REPOSITORY), sys.executable, "-m", "tui.app.cli", *args, timeout=2 * TIMEOUT)
 
     def deploy(image: str) -> None:
         services = "".join(f"  {name}:\n    image: {image}\n" for name in ("web", "api"))

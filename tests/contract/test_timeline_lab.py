@@ -58,7 +58,7 @@ def seconds(text: str) -> float:
 def timeline(node: LabNode, since: float, *args: str, user: str = "root") -> Report:
     words = ("timeline", "--json", "--timeout=60", f"--since={since:.3f}", *args)
     if user == "root":
-        argv = node.enter([sys.executable, "-m", "tui.cli", *words], cwd=REPOSITORY)
+        argv = node.enter([sys.executable, "-m", "tui.app.cli", *words], cwd=REPOSITORY)
     else:
         argv = as_ops(node, *words, via_swarm=False)
         argv = [
@@ -165,7 +165,7 @@ def test_a_recorded_night_has_the_same_incidents_also_after_the_manager_restarts
     require_lab()
     with night_lab(f"recorded-{os.getpid()}") as lab:
         # GIVEN a night during which the recorder ran
-        script = 'echo $$ >/run/recorder.pid; exec "$0" -m tui.cli record'
+        script = 'echo $$ >/run/recorder.pid; exec "$0" -m tui.app.cli record'
         argv = lab.manager.enter(["sh", "-c", script, sys.executable], cwd=REPOSITORY)
         with subprocess.Popen(argv, stderr=subprocess.PIPE, text=True) as recorder:
             try:

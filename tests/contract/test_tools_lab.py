@@ -40,7 +40,7 @@ def lab() -> Iterator[Lab]:
 
 
 def _command(lab: Lab, node: str, *args: str) -> list[str]:
-    line = [sys.executable, "-m", "tui.cli", "exec", "--tools", "--node", node, *args]
+    line = [sys.executable, "-m", "tui.app.cli", "exec", "--tools", "--node", node, *args]
     return lab.manager.enter(line, cwd=ROOT)
 
 
@@ -75,7 +75,7 @@ def test_host_tools_run_in_a_distroless_container_network(lab: Lab) -> None:
 def test_root_needs_no_helper_on_its_own_node_if_ssh_is_off(lab: Lab, tmp_path: Path) -> None:
     (tmp_path / "dnet-tui").mkdir()
     (tmp_path / "dnet-tui" / "config.toml").write_text("ssh = false\n")
-    line = [sys.executable, "-m", "tui.cli", "exec", "--tools", "bare", "--", "hostname"]
+    line = [sys.executable, "-m", "tui.app.cli", "exec", "--tools", "bare", "--", "hostname"]
     command = lab.manager.enter(line, cwd=ROOT, environment={"XDG_CONFIG_HOME": str(tmp_path)})
     assert subprocess.run(command, capture_output=True, text=True, timeout=60).stdout == "manager1\n"
 
@@ -112,7 +112,7 @@ def test_helper_exits_when_dnet_tui_is_killed(lab: Lab) -> None:
 
 
 def test_debug_shell_on_a_node_is_not_the_login_shell(lab: Lab, tmp_path: Path) -> None:
-    line = [sys.executable, "-m", "tui.cli", "--view", "nodes"]
+    line = [sys.executable, "-m", "tui.app.cli", "--view", "nodes"]
     env = {"XDG_STATE_HOME": str(tmp_path), "XDG_CONFIG_HOME": str(tmp_path)}
     with Tmux(lab.manager.enter(line, cwd=ROOT, environment=env)) as app:
         app.wait("● ssh")

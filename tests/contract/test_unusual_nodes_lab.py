@@ -10,8 +10,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from backends.faults.view import SETTLE_TIME
-from backends.relay import specs
+from backends.diagnosis.faults.view import SETTLE_TIME
+from backends.nodes.relay import specs
 from tests.contract.test_relay_service_lab import serve, swarm
 from tests.lab import lab as labs
 from tests.lab import sample

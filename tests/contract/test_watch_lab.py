@@ -12,7 +12,7 @@ from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.watch import Goal, interest_for
-from backends.swarm import SwarmCluster
+from backends.cluster.swarm import SwarmCluster
 from tests.contract.test_swarm_lab import cluster, until
 from tests.lab.images import BOX
 from tests.lab.lab import Lab

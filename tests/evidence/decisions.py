@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from backends.firewall.decide import Decision, decide
-from backends.firewall.packet import FirewallPacket
-from backends.probe.responses import Rules
+from backends.diagnosis.firewall.decide import Decision, decide
+from backends.diagnosis.firewall.packet import FirewallPacket
+from backends.nodes.probe.responses import Rules
 from tests.evidence.diagnoses import Diagnosis, as_json, decision_outcome
 from tests.evidence.plugin import recorded
 

@@ -11,10 +11,10 @@ from unittest.mock import AsyncMock, patch
 
 import msgspec
 
-from backends.faults.fault import NetworkFault
-from backends.firewall.decide import Decision
-from backends.follow import collect
-from backends.trace.report import TraceReport
+from backends.diagnosis.faults.fault import NetworkFault
+from backends.diagnosis.firewall.decide import Decision
+from backends.diagnosis.follow import collect
+from backends.diagnosis.trace.report import TraceReport
 from tui.headless import firewall, plain
 from tui.headless.firewall import run as print_firewall
 

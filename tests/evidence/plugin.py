@@ -23,7 +23,7 @@ recorded: list[Any] = []
 
 def diagnose(lab: Lab, *arguments: str) -> subprocess.CompletedProcess[bytes]:
     """Runs dnet-tui's ``trace``, ``doctor`` or ``firewall`` as root on the manager."""
-    program = "tests.evidence.record" if _FOLDER else "tui.cli"
+    program = "tests.evidence.record" if _FOLDER else "tui.app.cli"
     command = lab.manager.enter([sys.executable, "-m", program, *arguments], cwd=REPOSITORY)
     done = subprocess.run(command, capture_output=True, timeout=120)
     done.stderr, _, diagnoses = done.stderr.partition(b"\0")

@@ -12,16 +12,16 @@ from typing import Any
 
 import msgspec
 
-import backends.trace.url.run  # noqa: F401  (so that importing it does not count as waiting for a response)
-from backends.doctor.examine import examine
-from backends.errors import BackendError
+import backends.diagnosis.trace.url.run  # noqa: F401  (so that importing it does not count as waiting for a response)
+from backends.diagnosis.doctor.examine import examine
+from backends.history.recording.values import STATE
 from backends.model import EMPTY, Snapshot
-from backends.recording.values import STATE
+from backends.util.errors import BackendError
 from tests.evidence import diagnoses
 from tests.evidence.diagnoses import Call, Diagnosis, as_json
 from tests.evidence.seam import Seam, Send
-from tui import cli
 from tui.actions.network.trace_endpoints import run_trace
+from tui.app import cli
 from tui.headless import doctor, firewall, trace
 
 _recorded: list[Diagnosis] = []

@@ -10,13 +10,13 @@ from unittest.mock import patch
 
 import msgspec
 
-from backends import errors
-from backends.doctor.examine import examine
-from backends.firewall.decide import decide
-from backends.firewall.packet import FirewallPacket
+from backends.diagnosis.doctor.examine import examine
+from backends.diagnosis.firewall.decide import decide
+from backends.diagnosis.firewall.packet import FirewallPacket
+from backends.history.recording.values import MAPPINGS, SCALARS
 from backends.model import Key, Snapshot
-from backends.probe.responses import Rules
-from backends.recording.values import MAPPINGS, SCALARS
+from backends.nodes.probe.responses import Rules
+from backends.util import errors
 from tests.evidence import diagnoses
 from tests.evidence.diagnoses import Call, Diagnosis, as_json
 from tests.evidence.seam import Seam, Send

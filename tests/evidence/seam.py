@@ -9,10 +9,10 @@ from contextlib import asynccontextmanager
 from types import SimpleNamespace
 from typing import Any
 
-from backends.api import LogBatch, LogOptions, PathStat
 from backends.model import Key, Network
-from backends.model.routes import KnownRoutes
-from backends.probe.probes import NodeAccess
+from backends.model.api import LogBatch, LogOptions, PathStat
+from backends.model.ip_routes import KnownRoutes
+from backends.nodes.probe.probes import NodeAccess
 
 #: Sends a request to the real cluster that it is given.
 Send = Callable[[Any], Awaitable[Any]]

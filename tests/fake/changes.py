@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import copy
 
-from backends.fake.engine_json import Obj
-from backends.fake.scenario import Scene
-from backends.fake.world import NetworkFault
+from backends.demo.engine_json import Obj
+from backends.demo.scenario import Scene
+from backends.demo.world import NetworkFault
 
 
 def scale(scene: Scene, service: Obj, replicas: int) -> None:

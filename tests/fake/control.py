@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from backends.fake import container_ops
-from backends.fake.api import Api, route
-from backends.fake.http import HttpRequest, HttpResponse, json_response
+from backends.demo import container_ops
+from backends.demo.api import Api, route
+from backends.demo.http import HttpRequest, HttpResponse, json_response
 
 
 @route("GET", "/_fake/counters")

@@ -7,9 +7,9 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from backends.fake.loglines import Log
-from backends.fake.logstream import LogFormat, LogSource
-from backends.wire import rfc3339
+from backends.demo.loglines import Log
+from backends.demo.logstream import LogFormat, LogSource
+from backends.model.wire import rfc3339
 
 
 @dataclass(eq=False)

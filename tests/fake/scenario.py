@@ -6,12 +6,12 @@ import time
 from collections.abc import Callable
 from functools import partial
 
-from backends.fake import scenes
-from backends.fake.network_faults import DEMO_FAULTS
-from backends.fake.scenario import Scene
-from backends.fake.scenes import demo
-from backends.fake.world import World
-from tests.fake import routes  # noqa: F401  it registers the handlers that these scenes need
+from backends.demo import scenes
+from backends.demo.network_faults import DEMO_FAULTS
+from backends.demo.scenario import Scene
+from backends.demo.scenes import demo
+from backends.demo.world import World
+from tests.fake import handlers  # noqa: F401  it registers the handlers that these scenes need
 from tests.fake.clock import FixedClock
 from tests.fake.scenes import hostile, small, synthetic
 

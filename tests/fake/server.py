@@ -10,11 +10,11 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Self
 
-from backends.fake import server, threaded
-from backends.fake.api import Api, resolve
-from backends.fake.http import Hijack, HttpError, HttpRequest, HttpResponse, Reply, Stream, head, json_response
-from backends.fake.scenario import Scene
-from backends.fake.world import FakeHost
+from backends.demo import server, threaded
+from backends.demo.api import Api, resolve
+from backends.demo.http import Hijack, HttpError, HttpRequest, HttpResponse, Reply, Stream, head, json_response
+from backends.demo.scenario import Scene
+from backends.demo.world import FakeHost
 from tests.fake import control  # noqa: F401  it registers its handlers
 from tests.fake.faults import Faults, InjectedFault
 from tests.fake.flood import Flood

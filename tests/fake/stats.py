@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from backends.fake.engine_json import Obj
-from backends.fake.make.container import ZERO
-from backends.fake.watcher import usage
-from backends.fake.world import World
+from backends.demo.engine_json import Obj
+from backends.demo.make.container import ZERO
+from backends.demo.metrics import usage
+from backends.demo.world import World
 
 #: Memory of the machine, which is the limit of a container without one.
 NO_LIMIT = 33_500_000_000

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from tests.fidelity.recording import Step
 from tests.fidelity.screens import Cell, cells
 from tests.tui.widget_app import WidgetApp
-from tui.emulation.emulator import FEED_SLICE, Emulator
+from tui.terminal.emulation.emulator import FEED_SLICE, Emulator
 from tui.widgets.paint import painter_of
 from tui.widgets.terminal import TerminalView
 

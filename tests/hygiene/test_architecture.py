@@ -6,8 +6,8 @@ import re
 from fnmatch import fnmatch
 from pathlib import Path
 
-from backends.rollouts.rollout import Phase, ReplicaStep
-from tui.details.rollout.rollout import PHASES, STEPS
+from backends.change.rollouts.rollout import Phase, ReplicaStep
+from tui.views.details.rollout.rollout import PHASES, STEPS
 
 ROOT = Path(__file__).parents[2]
 TEXT = (ROOT / "docs" / "architecture.md").read_text()

@@ -13,7 +13,12 @@ HEAVY = {"docker", "requests", "urllib3", "asyncssh", "markdown_it", "pygments",
 #: The user interface and what it stands on.
 INTERFACE = {"textual", "rich", "tui"}
 #: Packages for changes: most sessions only look, so these are imported when first needed.
-CHANGING = ("backends.change", "backends.joining", "backends.network_survey", "backends.routes", "tui.forms")
+CHANGING = (
+    "backends.change",
+    "backends.operations.joining",
+    "backends.nodes.ip_routes",
+    "tui.forms",
+)
 
 
 def modules_after(code: str) -> set[str]:
@@ -26,14 +31,14 @@ def modules_after(code: str) -> set[str]:
 
 def test_help_imports_no_ui() -> None:
     # WHEN help was printed
-    loaded = modules_after("from tui.cli import main\nassert main(['--help']) == 0")
+    loaded = modules_after("from tui.app.cli import main\nassert main(['--help']) == 0")
     # THEN neither Textual nor anything else of weight was read
     assert loaded & (HEAVY | INTERFACE | {"msgspec", "asyncio", "argparse", "dataclasses"}) == {"tui"}
 
 
 def test_skeleton_imports_only_the_standard_library() -> None:
     # WHEN the skeleton frame can be drawn
-    loaded = modules_after("import tui.start.skeleton, tui.cli")
+    loaded = modules_after("import tui.app.start.skeleton, tui.app.cli")
     # THEN nothing of weight was read: it must stand within milliseconds
     assert loaded & (HEAVY | {"textual", "rich", "msgspec", "asyncio", "dataclasses", "typing", "re", "json"}) <= {"re"}
 
@@ -41,9 +46,9 @@ def test_skeleton_imports_only_the_standard_library() -> None:
 def test_no_heavy_import_before_the_first_frame() -> None:
     # WHEN the app with its start view has been made
     loaded = modules_after(
-        "from tui.cli import parse\n"
-        "from tui.bootstrap import Composition\n"
-        "from tui.config import Settings, keymap_of\n"
+        "from tui.app.cli import parse\n"
+        "from tui.app.bootstrap import Composition\n"
+        "from tui.config.settings import Settings, keymap_of\n"
         "import tui.app.app, tui.screens.pages.overview, tui.screens.pages.list\n"
         "composition = Composition(parse(['-H', 'unix:///nowhere.sock']), Settings())\n"
         "composition.initial_session(); keymap_of(Settings())\n"
@@ -56,9 +61,9 @@ def test_change_modules_are_imported_lazily() -> None:
     # WHEN the app has been made, with all its actions, pages of lists and the command line
     script = (
         "import sys\n"
-        "from tui.cli import parse\n"
-        "from tui.bootstrap import Composition\n"
-        "from tui.config import Settings, keymap_of\n"
+        "from tui.app.cli import parse\n"
+        "from tui.app.bootstrap import Composition\n"
+        "from tui.config.settings import Settings, keymap_of\n"
         "import tui.app.app, tui.app.main, tui.screens.pages.overview, tui.screens.pages.list\n"
         "import tui.actions.line.command\n"
         "Composition(parse(['--demo']), Settings()).initial_session(); keymap_of(Settings())\n"
@@ -72,12 +77,12 @@ def test_change_modules_are_imported_lazily() -> None:
 
 def test_change_package_imports_no_engine_library() -> None:
     # WHEN changes, forms and rollouts have been read, as the first ``:`` of a session does
-    loaded = modules_after("import backends.change.run.changer, backends.rollouts.rollout, tui.forms.validation")
+    loaded = modules_after("import backends.change.run.changer, backends.change.rollouts.rollout, tui.forms.validation")
     # THEN the engine library and SSH are not: planning stays pure, and opening a form quick
     assert loaded & (HEAVY | {"textual"}) == set()
 
 
-@pytest.mark.parametrize("module", ["backends", "backends.cluster", "backends.engine.client", "backends.fake"])
+@pytest.mark.parametrize("module", ["backends", "backends.cluster.combined", "backends.engine.client", "backends.demo"])
 def test_backends_import_no_ui(module: str) -> None:
     # WHEN the library is read, THEN no part of an interface is
     assert modules_after(f"import {module}") & INTERFACE == set()
@@ -94,12 +99,12 @@ async def main():
     # On a busy machine the start takes longer than what was fetched beforehand is fresh, and than the SDK is held back.
     from backends.engine import client, prefetch
     prefetch.MAX_AGE = client.FIRST_PAINT_TIMEOUT = 600.0
-    from tui.options import parse
-    from tui.bootstrap import Composition
-    from tui.config import Settings, keymap_of
+    from tui.config.options import parse
+    from tui.app.bootstrap import Composition
+    from tui.config.settings import Settings, keymap_of
     from tui.app.app import DnetApp
-    from tui.locations import Location
-    from tui.start.first_requests import send_first_requests
+    from tui.views.locations import Location
+    from tui.config.first_requests import send_first_requests
     seen = []
     async with FakeServer("quiet") as server:
         options = parse(["-H", f"unix://{{server.socket_path}}", "--view", "containers"])

@@ -1,4 +1,4 @@
-"""Commands that are shown or copied are built from argument lists, and quoted by ``backends.quoting`` alone."""
+"""Commands that are shown or copied are built from argument lists, and quoted by ``backends.util.quoting`` alone."""
 
 from __future__ import annotations
 
@@ -12,15 +12,15 @@ from tests.hygiene.test_rules import PACKAGES, ROOT, python_files
 
 #: Modules that quote for a POSIX shell that dnet-tui starts itself, or to find places in a typed line.
 OWN_QUOTING = {
-    "backends/quoting.py",
+    "backends/util/quoting.py",
     "backends/change/cli/words.py",
-    "backends/disk_usage.py",
-    "backends/forwards.py",
-    "backends/debug_tools.py",
-    "backends/joining/machine.py",
-    "backends/joining/probers.py",
-    "backends/local_machine.py",
-    "backends/ssh/engine_access.py",
+    "backends/operations/disk_usage.py",
+    "backends/operations/port_forwards.py",
+    "backends/nodes/debug_tools.py",
+    "backends/operations/joining/machine.py",
+    "backends/operations/joining/probers.py",
+    "backends/nodes/local_machine.py",
+    "backends/nodes/ssh/engine_access.py",
     "tui/headless/execute/exec_nodes.py",
     "tui/headless/plan.py",
 }
@@ -88,7 +88,7 @@ def test_rule_distinguishes_commands_from_messages(source: str, refused: bool) -
 
 def test_no_value_is_put_into_a_command_unquoted() -> None:
     # Use command_line("docker service logs", name).
-    checked = ((name, source) for name, source in sources() if name != "backends/debug_tools.py")  # runs its own
+    checked = ((name, source) for name, source in sources() if name != "backends/nodes/debug_tools.py")  # runs its own
     assert [f"{name}:{line}" for name, source in checked for line in unquoted(source)] == []
 
 

@@ -1,4 +1,4 @@
-"""The size of folders, where Textual's private names are used, and patterns that some Pythons match wrongly."""
+"""The source tree, where Textual's private names are used, and patterns that some Pythons match wrongly."""
 
 from __future__ import annotations
 
@@ -7,12 +7,13 @@ import re
 from importlib.metadata import version
 from pathlib import Path
 
+import pytest
 import textual
 
 ROOT = Path(__file__).parents[2]
 SOURCES = [path for package in ("backends", "tui") for path in (ROOT / package).rglob("*.py")]
-INTERNALS = ROOT / "tui" / "textual_internals"
-#: The version of Textual whose private names and output format ``tui.textual_internals`` was written for.
+INTERNALS = ROOT / "tui" / "terminal" / "textual_internals"
+#: The version of Textual whose private names and output format ``tui.terminal.textual_internals`` was written for.
 REVIEWED = "8.2.8"
 
 
@@ -52,9 +53,16 @@ def _textual_source() -> str:
     return "".join((folder / f"{name}.py").read_text() for name in files)
 
 
-def test_no_folder_has_more_than_30_modules() -> None:
-    folders = [path.parent for path in SOURCES]
-    assert {str(folder.relative_to(ROOT)) for folder in folders if folders.count(folder) > 30} == set()
+def _entries(package: Path) -> set[str]:
+    names = {path.relative_to(package).parts[0] for path in package.rglob("*.py")}
+    return names - {"__init__.py", "__main__.py"}
+
+
+@pytest.mark.parametrize(("package", "limit"), [("backends", 12), ("tui", 10)])
+def test_the_top_level_has_a_few_packages_and_no_modules(package: str, limit: int) -> None:
+    entries = _entries(ROOT / package)
+    assert len(entries) <= limit
+    assert [name for name in entries if name.endswith(".py")] == []
 
 
 def test_no_pattern_repeats_a_group_possessively() -> None:
@@ -65,7 +73,7 @@ def test_no_pattern_repeats_a_group_possessively() -> None:
 
 def test_textual_is_the_reviewed_version() -> None:
     assert version("textual") == REVIEWED, (
-        "Textual has changed. Compare every use in tui/textual_internals with its source, check that "
+        "Textual has changed. Compare every use in tui/terminal/textual_internals with its source, check that "
         "tui/terminal/cells.py still parses its output, run tests/tui and tests/walk, and then update REVIEWED."
     )
 

@@ -46,7 +46,7 @@ def _measure(lab: labs.Lab, folder: Path) -> None:
     env = ("env", f"PYTHONPATH={_ROOT}", f"XDG_STATE_HOME={folder}", "PYTHONDONTWRITEBYTECODE=")
 
     def deploy(*options: str) -> float:
-        line = lab.manager.enter([*env, sys.executable, "-m", "tui.cli", "deploy", *options, "bench"], cwd=folder)
+        line = lab.manager.enter([*env, sys.executable, "-m", "tui.app.cli", "deploy", *options, "bench"], cwd=folder)
         started = time.perf_counter()
         result = subprocess.run(line, capture_output=True, text=True, check=False)
         assert result.returncode == 0, result.stderr

@@ -166,7 +166,7 @@ def _containers(node: LabNode) -> Iterator[None]:
 
 @contextlib.contextmanager
 def _app(node: LabNode, size: tuple[int, int], *, dock: bool = True) -> Iterator[TerminalProgram]:
-    argv = [sys.executable, "-m", "tui.cli", "--view", "containers"]
+    argv = [sys.executable, "-m", "tui.app.cli", "--view", "containers"]
     config = f"/run/dock-{dock}.toml"
     node.run("tee", config, stdin=f"dock = {str(dock).lower()}\n")
     command = node.enter(argv, cwd=_ROOT, environment={"DNET_TUI_CONFIG": config, "LANG": "C.UTF-8"})

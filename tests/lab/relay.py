@@ -152,7 +152,7 @@ def as_ops(node: LabNode, *args: str, via_swarm: bool = True, installed: str = "
     options = ["--via-swarm"] if via_swarm else []
     if installed:
         return node.enter([*user, installed, *options, *args], cwd=login["HOME"], environment=login)
-    return node.enter([*user, sys.executable, "-m", "tui.cli", *options, *args], cwd=REPOSITORY, environment=login)
+    return node.enter([*user, sys.executable, "-m", "tui.app.cli", *options, *args], cwd=REPOSITORY, environment=login)
 
 
 def dnet(lab: Lab, command: str, *args: str, stdin: bytes = b"", code: int = 0) -> bytes:

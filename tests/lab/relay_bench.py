@@ -15,13 +15,13 @@ import sys
 import time
 from urllib.parse import urlencode
 
-from backends.access.relay_service import RelayPolicy, ViaSwarm
-from backends.api import ExecRequest, Interest
-from backends.contexts import EndpointSpec
+from backends.cluster.swarm import SwarmCluster, open_swarm
 from backends.engine.client import SdkEngine
+from backends.engine.contexts import EndpointSpec
 from backends.model import Key, Kind
-from backends.ssh import library
-from backends.swarm import SwarmCluster, open_swarm
+from backends.model.access.relay_service import RelayPolicy, ViaSwarm
+from backends.model.api import ExecRequest, Interest
+from backends.nodes.ssh import library
 from tests.lab import images
 from tests.lab import lab as labs
 from tests.lab.lab import Lab

@@ -48,7 +48,9 @@ def _measure(lab: Lab, node: LabNode, shell: str) -> list[float]:
     docker: list[float] = []
     first: list[float] = []
     later: list[float] = []
-    ours = lab.manager.enter([sys.executable, "-m", "tui.cli", "--view", "containers"], cwd=Path(__file__).parents[2])
+    ours = lab.manager.enter(
+        [sys.executable, "-m", "tui.app.cli", "--view", "containers"], cwd=Path(__file__).parents[2]
+    )
     theirs = node.enter(["sh", "-c", f"while read line; do docker exec -it {_NAME} {shell}; echo exited; done"])
     for _ in range(RUNS):
         with TerminalProgram(ours) as app, TerminalProgram(theirs) as cli:

@@ -12,9 +12,9 @@ from dataclasses import replace
 
 import pytest
 
-from backends.access.target import NodeMapping, SshTarget
-from backends.ssh.config import SshConfig
-from backends.ssh.resolve import TargetResolver
+from backends.model.access.target import NodeMapping, SshTarget
+from backends.nodes.ssh.config import SshConfig
+from backends.nodes.ssh.resolve import TargetResolver
 from tests.lab import kernel
 from tests.lab import lab as labs
 from tests.lab.fixtures import require_lab
@@ -70,7 +70,7 @@ def _by_address(lab: Lab, hop: SshTarget) -> SshTarget:
 
 
 def sockets_in(pid: int) -> Callable[..., socket.socket]:
-    """Makes sockets in a process's network namespace, for ``backends.ssh.dial.make_socket``."""
+    """Makes sockets in a process's network namespace, for ``backends.nodes.ssh.dial.make_socket``."""
 
     def make(family: int, kind: int, protocol: int) -> socket.socket:
         with kernel.network_of(pid):

@@ -20,16 +20,16 @@ import tempfile
 import time
 from collections.abc import AsyncIterator, Callable
 
-from backends.api import ExecRequest
-from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
-from backends.files.tree import CopyProgress, pack, scan
-from backends.ssh import dial
-from backends.ssh.engine_access import EngineAccessFinder
-from backends.ssh.pool import SshPool
-from backends.ssh.resolve import Resolution
-from backends.transport.base import transport_for
-from backends.transport.ssh import SshNodeLink
+from backends.engine.contexts import EndpointSpec
+from backends.model.api import ExecRequest
+from backends.nodes.ssh import dial
+from backends.nodes.ssh.engine_access import EngineAccessFinder
+from backends.nodes.ssh.pool import SshPool
+from backends.nodes.ssh.resolve import Resolution
+from backends.nodes.transport.base import transport_for
+from backends.nodes.transport.ssh import SshNodeLink
+from backends.operations.files.tree import CopyProgress, pack, scan
 from tests.lab import lab as labs
 from tests.lab.images import FULL
 from tests.lab.lab import Lab

@@ -8,17 +8,17 @@ from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 
 import pytest
 
-from backends.access.relay_service import RelayPolicy
-from backends.access.target import NodeMapping
-from backends.api import Interest, NodeLink
-from backends.contexts import EndpointSpec
+from backends.cluster.swarm import SwarmCluster
 from backends.engine.client import SdkEngine
-from backends.machines import Machines
+from backends.engine.contexts import EndpointSpec
 from backends.model import Kind
-from backends.ssh import dial
-from backends.ssh.config import SshConfig
-from backends.ssh.resolve import TargetResolver
-from backends.swarm import SwarmCluster
+from backends.model.access.relay_service import RelayPolicy
+from backends.model.access.target import NodeMapping
+from backends.model.api import Interest, NodeLink
+from backends.nodes.ssh import dial
+from backends.nodes.ssh.config import SshConfig
+from backends.nodes.ssh.resolve import TargetResolver
+from backends.nodes.ssh_provider import Machines
 from tests.lab import lab as labs
 from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX

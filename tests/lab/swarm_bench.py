@@ -14,8 +14,8 @@ import sys
 import time
 from collections.abc import Callable
 
+from backends.cluster.swarm import SwarmCluster
 from backends.model import LinkState
-from backends.swarm import SwarmCluster
 from tests.lab import lab as labs
 from tests.lab.lab import Lab
 from tests.lab.spec import LabSpec

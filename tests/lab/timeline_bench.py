@@ -23,7 +23,7 @@ _RUNS = 7
 
 
 def _measure(lab: Lab, *args: str) -> None:
-    argv = lab.manager.enter([sys.executable, "-m", "tui.cli", *args], cwd=REPOSITORY)
+    argv = lab.manager.enter([sys.executable, "-m", "tui.app.cli", *args], cwd=REPOSITORY)
     seconds, cpu = [], []
     for _ in range(_RUNS):
         started, before = time.monotonic(), sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])

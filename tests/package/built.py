@@ -9,7 +9,7 @@ from pathlib import Path
 
 from tests.lab.node import LabNode
 from tests.lab.spec import REPOSITORY
-from tui.options import VERSION
+from tui.config.options import VERSION
 
 DIST = REPOSITORY / "dist"
 NAME = f"dnet-tui-{VERSION}-linux-{platform.machine()}"

@@ -16,7 +16,7 @@ from tests.lab.spec import REPOSITORY
 from tests.package.built import DIST, NAME, debian
 from tests.package.steps import shell_on_a_worker
 from tests.walk.tmux import Tmux
-from tui.options import VERSION
+from tui.config.options import VERSION
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.usefixtures("built")]
 #: Runs a command on the manager, chrooted into the root in a separate mount namespace.

@@ -12,8 +12,8 @@ from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from typing import Any
 
-from backends.api import Json
-from backends.errors import ApiError, BackendError, NotFound
+from backends.model.api import Json
+from backends.util.errors import ApiError, BackendError, NotFound
 from tests.unit.change.support import StandIn
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import sys
 
-from tui.look.tokens import detect, prepare
+from tui.text.look.tokens import detect, prepare
 
 
 def main(arguments: list[str]) -> None:

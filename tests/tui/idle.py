@@ -10,7 +10,7 @@ from textual.message_pump import MessagePump
 from textual.pilot import Pilot, WaitForScreenTimeout
 
 from tui.screens.pages.list import FOLLOW_DELAY
-from tui.textual_internals.painting import is_busy
+from tui.terminal.textual_internals.painting import is_busy
 
 #: Timers up to this many seconds long count as part of handling a key, such as the detail pane following the cursor.
 _SHORT_TIMER = FOLLOW_DELAY + 0.005

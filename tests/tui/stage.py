@@ -11,25 +11,25 @@ from typing import Any, cast
 
 from textual import events
 
-from backends.api import Engine, ExecRequest, ExecSession, Interest, Json, LogOptions, RequestStats
-from backends.cluster_api import Nodes, RouteSource
-from backends.errors import Unreachable
-from backends.fake.demo_routes import DemoRoutes
+from backends.demo.ip_routes import DemoRoutes
 from backends.model import Changes, Event, Key, Kind, Link, LinkState, Snapshot
+from backends.model.api import Engine, ExecRequest, ExecSession, Interest, Json, LogOptions, RequestStats
 from backends.model.load import Load
 from backends.model.node_reports import ProcessInfo
-from backends.traffic.connections import ConnectionTable
+from backends.nodes.cluster_api import Nodes, RouteSource
+from backends.state.traffic.connections import ConnectionTable
+from backends.util.errors import Unreachable
 from tests.unit.actions.support import swarm
 from tui.actions.keys.keymap import Keymap
 from tui.actions.line.history import CommandHistory
 from tui.actions.registry import actions_for
 from tui.app.app import Appearance, DnetApp
-from tui.config import AlarmSettings
-from tui.frame.input_guard import KeyClock, ScheduledCall
-from tui.frame.session import ContextRow, Session
-from tui.locations import Location
-from tui.look.tokens import ColorMode, detect
-from tui.tables.registry import TABLES
+from tui.config.settings import AlarmSettings
+from tui.text.look.tokens import ColorMode, detect
+from tui.views.locations import Location
+from tui.views.tables.registry import TABLES
+from tui.widgets.frame.input_guard import KeyClock, ScheduledCall
+from tui.widgets.frame.session import ContextRow, Session
 
 NOW = 1_700_000_000.0
 

@@ -21,7 +21,7 @@ from tests.tui.test_app_start import shows, until
 from tui.app import alarms
 from tui.app.alarms import AlarmWatcher
 from tui.app.app import DnetApp
-from tui.config import AlarmSettings
+from tui.config.settings import AlarmSettings
 from tui.widgets.table import JUMP_GUARD
 
 WORKER = Key(Kind.NODE, "w2")

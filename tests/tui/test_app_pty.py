@@ -89,7 +89,7 @@ def terminal_restored(written: bytes) -> bool:
 
 def test_demo_enters_and_leaves_the_alternate_screen_once(run: Callable[[str], Program]) -> None:
     # WHEN the demo is started
-    program = run("import sys; from tui.cli import main; sys.exit(main(['--demo', '--view', 'services']))")
+    program = run("import sys; from tui.app.cli import main; sys.exit(main(['--demo', '--view', 'services']))")
     # THEN the skeleton is there first, and the services after it
     program.read(lambda written: b"connecting" in written)
     program.read(lambda written: b"edge_traefik" in written)
@@ -104,7 +104,7 @@ def test_crash_restores_the_terminal_and_prints_one_line(run: Callable[[str], Pr
     # GIVEN a screen that fails each time it is drawn
     log = tmp_path / "log"
     program = run(
-        "import sys; from tui.cli import main; import tui.app.chrome as chrome\n"
+        "import sys; from tui.app.cli import main; import tui.app.chrome as chrome\n"
         "def fail(*_): raise RuntimeError('the roof is off')\n"
         "chrome.Chrome.footer = fail\n"
         f"sys.exit(main(['--demo', '--log-file', {str(log)!r}]))"
@@ -120,7 +120,7 @@ def test_crash_restores_the_terminal_and_prints_one_line(run: Callable[[str], Pr
 
 def test_unknown_scene_is_a_usage_error(run: Callable[[str], Program]) -> None:
     # WHEN a scene is requested that does not exist
-    program = run("import sys; from tui.cli import main; sys.exit(main(['--scene', 'nonsense']))")
+    program = run("import sys; from tui.app.cli import main; sys.exit(main(['--scene', 'nonsense']))")
     # THEN it says which there are, on a terminal as it was
     assert program.end() == 2
     assert terminal_restored(program.written)
@@ -130,7 +130,7 @@ def test_unknown_scene_is_a_usage_error(run: Callable[[str], Program]) -> None:
 #: Things that can hang at exit: a connection that does not close, an uninterruptible thread, a widget that waits.
 HANGS = {
     "connection": """
-from backends.cluster import EngineCluster
+from backends.cluster.combined import EngineCluster
 async def never(self): await asyncio.Event().wait()
 EngineCluster.aclose = never
 """,
@@ -155,7 +155,7 @@ def test_exit_is_not_blocked_by_anything_that_hangs(run: Callable[[str], Program
     # GIVEN something that never ends by itself
     log = tmp_path / "log"
     program = run(
-        f"import asyncio, sys, time\nfrom tui.cli import main\n{HANGS[what]}\n"
+        f"import asyncio, sys, time\nfrom tui.app.cli import main\n{HANGS[what]}\n"
         f"sys.exit(main(['--demo', '--view', 'services', '--log-file', {str(log)!r}]))"
     )
     program.read(lambda written: b"edge_traefik" in written)
@@ -169,7 +169,7 @@ def test_exit_is_not_blocked_by_anything_that_hangs(run: Callable[[str], Program
 def test_crash_is_reported_even_if_shutdown_hangs(run: Callable[[str], Program], tmp_path: Path) -> None:
     # GIVEN a screen that fails each time it is drawn, and a connection that does not close
     program = run(
-        f"import asyncio, sys\nfrom tui.cli import main; import tui.app.chrome as chrome\n{HANGS['connection']}\n"
+        f"import asyncio, sys\nfrom tui.app.cli import main; import tui.app.chrome as chrome\n{HANGS['connection']}\n"
         "def fail(*_): raise RuntimeError('the roof is off')\n"
         "chrome.Chrome.footer = fail\n"
         f"sys.exit(main(['--demo', '--log-file', {str(tmp_path / 'log')!r}]))"
@@ -183,8 +183,8 @@ def test_crash_is_reported_even_if_shutdown_hangs(run: Callable[[str], Program],
 def test_exit_is_not_blocked_by_a_stalled_terminal(run: Callable[[str], Program]) -> None:
     # GIVEN a terminal that nobody reads from any more, as after ctrl+s or behind a dead connection
     program = run(
-        "import sys; from tui.cli import main\n"
-        "from tui.textual_internals.handover_driver import _TerminalWriter\n"
+        "import sys; from tui.app.cli import main\n"
+        "from tui.terminal.textual_internals.handover_driver import _TerminalWriter\n"
         "import threading\n"
         "before = _TerminalWriter.flush\n"
         "def flush(self):\n"

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
+from backends.demo.launch import DemoCluster, DemoTransport
 from backends.engine.client import SdkEngine
 from tests.tui.stage import make_app, screen_text
 from tests.tui.test_app_start import until
 from tui.app.app import DnetApp
-from tui.demo import DemoCluster, DemoTransport
 
 
 @pytest.fixture

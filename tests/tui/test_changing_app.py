@@ -13,27 +13,27 @@ from typing import Any
 import pytest
 from textual.pilot import Pilot
 
-from backends.access.relay_service import RelayRecord
 from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal, JournalEntry
 from backends.change.run.link_journal import LinkJournal
 from backends.change.run.outcome import Outcome, OutcomeState
-from backends.cluster import EngineCluster
-from backends.contexts import EndpointSpec
+from backends.cluster.combined import EngineCluster
 from backends.engine.client import SdkEngine
+from backends.engine.contexts import EndpointSpec
 from backends.model import EMPTY, Kind
-from backends.transport.base import transport_for
+from backends.model.access.relay_service import RelayRecord
+from backends.nodes.transport.base import transport_for
 from tests.fake import FakeServer
 from tests.tui.stage import FakeSessionFactory, screen_text
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
 from tui.app.app import DnetApp
-from tui.frame.session import Mark, Session
-from tui.locations import Location
 from tui.screens.change.flow import ChangeCallbacks
-from tui.tables.registry import TABLES
+from tui.views.locations import Location
+from tui.views.tables.registry import TABLES
+from tui.widgets.frame.session import Mark, Session
 
 
 @dataclass

@@ -12,14 +12,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from backends.cluster import EngineCluster
-from backends.contexts import EndpointSpec
+from backends.cluster.combined import EngineCluster
 from backends.engine.client import SdkEngine
-from backends.errors import Unreachable
+from backends.engine.contexts import EndpointSpec
 from backends.model import EMPTY, Changes, Container, Kind, Link, LinkState
 from backends.model.load import Load, NodeLoad
+from backends.nodes.transport.base import transport_for
 from backends.state.alarms import RULES
-from backends.transport.base import transport_for
+from backends.util.errors import Unreachable
 from tests.fake import FakeServer
 from tests.tui.stage import NOW, FakeSessionFactory, cluster_of, make_app, screen_text
 from tests.tui.test_changing_app import Stage
@@ -28,12 +28,12 @@ from tui.actions.registry import actions_for
 from tui.app import alarms, clusters
 from tui.app import workspace as workspaces
 from tui.app.app import DnetApp
-from tui.config import AlarmSettings
-from tui.frame.session import ContextRow, Session
-from tui.locations import Location
-from tui.options import parse
+from tui.config.options import parse
+from tui.config.settings import AlarmSettings
 from tui.screens.yes_no import YesNo
-from tui.tables.registry import TABLES
+from tui.views.locations import Location
+from tui.views.tables.registry import TABLES
+from tui.widgets.frame.session import ContextRow, Session
 
 
 class Contexts(FakeSessionFactory):
@@ -217,7 +217,9 @@ async def test_alarm_in_the_background_names_its_cluster_and_leads_to_it() -> No
 
 async def test_cluster_in_the_background_collects_what_its_alarms_need(monkeypatch) -> None:
     requests = collections.defaultdict(list)
-    monkeypatch.setattr(EngineCluster, "_get_watchers", lambda cluster: SimpleNamespace(watch=requests[cluster].append))
+    monkeypatch.setattr(
+        EngineCluster, "_get_collectors", lambda cluster: SimpleNamespace(watch=requests[cluster].append)
+    )
     # WHEN a cluster is opened in the background, and never shown
     async with two_swarms(others=["prod"]) as s:
         prod = s.app.clusters.all[0]

@@ -15,23 +15,22 @@ import pytest
 from textual import events
 
 import tui.screens
-from backends.access.relay_service import RelayPlan
 from backends.change.cli.flag_error import FilePosition, FlagError
 from backends.change.line import parse_line
+from backends.change.network_survey import survey
 from backends.change.request import Request
 from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
 from backends.change.verbs import verb_of
-from backends.faults.fault import FaultCause, NetworkFault
-from backends.faults.fix_plan import ShellFix
-from backends.faults.fix_run import FixResult
-from backends.files.writing import Overwrite
-from backends.network_survey import survey
-from backends.probe.probes import PrivilegeMethod
+from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.fix_plan import ShellFix
+from backends.diagnosis.faults.fix_run import FixResult
+from backends.model.access.relay_service import RelayPlan
+from backends.nodes.probe.probes import PrivilegeMethod
+from backends.operations.files.writing import Overwrite
 from tests.tui.test_changing_app import Stage, stage
 from tui.app.questions import HostKeysDialog, SecretDialog, UnknownHostKeyDialog
 from tui.app.quitting import LeavePrompt
-from tui.details.reaching import Choices
 from tui.screens.change.file_error import FileErrorDialog
 from tui.screens.change.fix import DockerFixDialog, FixDialog, FixOffer, FixResultDialog
 from tui.screens.change.network_connect import ConnectDialog
@@ -50,6 +49,7 @@ from tui.screens.picker import ReplicaPicker
 from tui.screens.prompt import Prompt
 from tui.screens.reaching import HostKeyList, MissingKey, ReachDialog
 from tui.screens.yes_no import YesNo
+from tui.views.details.reaching import Choices
 
 #: Keys that open dialogs, and all others but ``y``, ``n`` and those that move the focus.
 OTHER_KEYS = [

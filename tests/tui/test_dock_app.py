@@ -8,15 +8,15 @@ from collections.abc import AsyncIterator
 import pytest
 from textual import events
 
-from backends.api import ExecRequest, LogBatch, LogLine
 from backends.engine.exec import HijackedExec
-from backends.errors import Unreachable
+from backends.model.api import ExecRequest, LogBatch, LogLine
+from backends.util.errors import Unreachable
 from tests.tui.stage import SlowTypingClock, screen_text
 from tests.tui.test_changing_app import Stage, stage
 from tui.app.dock import Focus
-from tui.frame.dock import News
-from tui.locations import Location
 from tui.screens.yes_no import YesNo
+from tui.views.locations import Location
+from tui.widgets.frame.dock import News
 
 PREFIX = "ctrl+right_square_bracket"
 

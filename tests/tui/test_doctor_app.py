@@ -8,7 +8,7 @@ import pytest
 
 from tests.tui.test_app_start import shows, until
 from tests.tui.test_trace_app import app_at
-from tui.locations import Location
+from tui.views.locations import Location
 
 
 async def test_findings_have_a_fix_and_appear_on_the_overview(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -8,13 +8,13 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from backends.fake.routes.execs import files_of
-from backends.files.swarm_files import SwarmFile
+from backends.demo.handlers.execs import files_of
 from backends.model import Key, Kind
+from backends.operations.files.swarm_files import SwarmFile
 from tests.tui.stage import screen_text
 from tests.tui.test_changing_app import stage
-from tui.locations import Location
-from tui.tables.files import file_key
+from tui.views.locations import Location
+from tui.views.tables.files import file_key
 
 
 async def test_a_port_is_forwarded_listed_and_closed() -> None:
@@ -65,7 +65,9 @@ async def test_directory_is_browsed_and_a_file_shown() -> None:
 
 @pytest.mark.parametrize("folder", ["/run/secrets", "/srv"])
 async def test_a_secret_is_shown_only_when_opened(folder: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("backends.files.access.files_of_task", AsyncMock(return_value={"/srv/db": SwarmFile()}))
+    monkeypatch.setattr(
+        "backends.operations.files.access.files_of_task", AsyncMock(return_value={"/srv/db": SwarmFile()})
+    )
     async with stage("containers") as s:
         host = s.server.api.host
         container = next(c for c in host.containers.values() if "." in c["Name"] and c["State"]["Running"])

@@ -21,8 +21,8 @@ _PROGRAM = """
 import os, sys, time
 time.time = lambda now=time.time(): now
 from backends.engine import prefetch
-from tui.start import startup
-from tui.cli import main
+from tui.app.start import startup
+from tui.app.cli import main
 prefetch.MAX_AGE = prefetch.FIRST_PAINT_TIMEOUT = startup._GRACE = 600.0
 folder, load, write = sys.argv[1], startup.Startup.load, startup.write
 def until(name):

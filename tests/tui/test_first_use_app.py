@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from backends.api import ExecRequest
 from backends.engine.exec import NoShell
 from backends.model import EMPTY
-from backends.probe.probes import NodeAccess
+from backends.model.api import ExecRequest
+from backends.nodes.probe.probes import NodeAccess
 from tests.tui.stage import make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.tui.test_trace_app import app_at
@@ -23,11 +23,11 @@ from tui.app.app import DnetApp
 from tui.forms.drafts import draft_of
 from tui.forms.model import Form, new_form
 from tui.forms.registry import form, form_location
-from tui.locations import Location
 from tui.screens.form.page import FormPage
 from tui.screens.helper_consent import HelperConsentDialog
 from tui.screens.pages.network.trace import TracePage
-from tui.tables.registry import TABLES
+from tui.views.locations import Location
+from tui.views.tables.registry import TABLES
 
 
 def open_form(app: DnetApp) -> Form:

@@ -11,11 +11,11 @@ import pytest
 
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
-from backends.errors import ReadOnly
-from backends.faults.fault import FaultCause, NetworkFault
-from backends.faults.fix_plan import ShellFix
-from backends.faults.fix_run import run_fix
-from backends.probe.probes import NodeAccess, PrivilegeMethod
+from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.fix_plan import ShellFix
+from backends.diagnosis.faults.fix_run import run_fix
+from backends.nodes.probe.probes import NodeAccess, PrivilegeMethod
+from backends.util.errors import ReadOnly
 from tests.tui.stage import FakeCluster, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.tui.test_changing_app import stage

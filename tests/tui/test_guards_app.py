@@ -6,7 +6,7 @@ import socket
 
 import pytest
 
-from backends.forwards import Dialer
+from backends.operations.port_forwards import Dialer
 from tests.tui.test_changing_app import stage
 
 

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from backends.errors import Disconnected
+from backends.util.errors import Disconnected
 from tui.terminal.handover import HandoverEnd, hand_over, wait_for_enter
 
 

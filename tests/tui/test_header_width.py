@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 
 from tests.tui.stage import NOW, FakeCluster, live
-from tui.frame.header import header
-from tui.frame.session import Session
-from tui.frame.tally import Counts
-from tui.render import RenderContext
 from tui.text.bar import BarItem, place_items
 from tui.text.span import plain
+from tui.views.render import RenderContext
+from tui.widgets.frame.header import header
+from tui.widgets.frame.session import Session
+from tui.widgets.frame.tally import Counts
 
 BAD = (("down", "err", 1),)
 

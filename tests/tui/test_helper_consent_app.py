@@ -8,13 +8,13 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from backends.probe.probes import NodeAccess, PrivilegeMethod
+from backends.nodes.probe.probes import NodeAccess, PrivilegeMethod
 from tests.tui.stage import ManualClock, cluster_of, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tui.app.app import DnetApp
-from tui.frame import input_guard
 from tui.headless.probes import start_probes
 from tui.screens.helper_consent import prepare_node_access
+from tui.widgets.frame import input_guard
 
 
 @dataclass

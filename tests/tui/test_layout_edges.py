@@ -10,26 +10,26 @@ import pytest
 from backends.model import Key, Kind, Snapshot
 from backends.model.load import ID_LENGTH, Load, NodeLoad
 from backends.state.findings import findings
-from backends.state.wording import count_of
+from backends.util.wording import count_of
 from tests.tui.stage import FakeCluster, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.tui.test_changing_app import stage
 from tests.unit.tables.tables_world import NOW, render_context, world
-from tui import tabs
-from tui.details.blocks import Block, flow, side_by_side
-from tui.frame.header import header, tab_items
-from tui.frame.layout import layout, overview_areas
-from tui.frame.session import Session
-from tui.frame.tally import Counts
-from tui.locations import Location
-from tui.overview.overview import overview
-from tui.tables.cells import text_column
-from tui.tables.custom_columns import with_columns
-from tui.tables.findings import FINDINGS
-from tui.tables.spec import TableSpec
 from tui.text.bar import bar_line, place_items
 from tui.text.exact import exact_line
 from tui.text.span import joined, line, plain
+from tui.views import tabs
+from tui.views.details.blocks import Block, flow, side_by_side
+from tui.views.locations import Location
+from tui.views.overview.overview import overview
+from tui.views.tables.cells import text_column
+from tui.views.tables.custom_columns import with_columns
+from tui.views.tables.findings import FINDINGS
+from tui.views.tables.spec import TableSpec
+from tui.widgets.frame.header import header, tab_items
+from tui.widgets.frame.layout import layout, overview_areas
+from tui.widgets.frame.session import Session
+from tui.widgets.frame.tally import Counts
 from tui.widgets.table_layout import TableLayout, TableLook
 
 LONG_NAME = "observability_node-exporter"

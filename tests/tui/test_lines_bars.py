@@ -10,9 +10,9 @@ from hypothesis import strategies as st
 from textual.geometry import Region
 
 from tests.tui.widget_app import WidgetApp, screen_text
-from tui.look.tokens import ColorMode, palette
 from tui.text.bar import BarItem, place_items
 from tui.text.fit import line_width
+from tui.text.look.tokens import ColorMode, palette
 from tui.text.rule import rule_line
 from tui.text.span import Line, plain
 from tui.widgets.bar import Bar

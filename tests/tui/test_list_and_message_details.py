@@ -11,33 +11,33 @@ from types import SimpleNamespace
 import msgspec
 import pytest
 
-from backends.api import ExecRequest, LogLine, LogOptions
-from backends.cluster import EngineCluster
+from backends.cluster.combined import EngineCluster
 from backends.engine.exec import _EXEC_SHELL_SCRIPT
 from backends.engine.responses import timeout_error
-from backends.errors import BackendError, TimedOut
 from backends.model import Image, Ipam, IpamConfig, Key, Kind, ManagerStatus, Network
+from backends.model.api import ExecRequest, LogLine, LogOptions
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Dirty, EngineEvents, Listing, NetworkInspected
+from backends.util.errors import BackendError, TimedOut
 from tests.tui.stage import NOW, FakeCluster, cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.unit.actions.support import MANAGER, WORKER, by_id, container, task
 from tests.unit.details.test_prompt_details import rows as scale_text
 from tests.unit.forms.support import make
 from tests.unit.state.test_fold import N, event, listing, snapshot_of
-from tui.actions.line.filter import compile_filter
-from tui.details.prompts import scale_rows
-from tui.details.why import why
 from tui.forms.draw import field_rows
-from tui.locations import Location
-from tui.logs.buffer import LogBuffer
-from tui.logs.feed import LogFeed
-from tui.logs.render import labels
-from tui.overview.swarm import compact_summary
-from tui.render import RenderContext
-from tui.tables.containers import CONTAINERS
-from tui.tables.ranking import ranker
 from tui.text.span import joined
+from tui.views.details.prompts import scale_rows
+from tui.views.details.why import why
+from tui.views.filter import compile_filter
+from tui.views.locations import Location
+from tui.views.logs.buffer import LogBuffer
+from tui.views.logs.feed import LogFeed
+from tui.views.logs.render import labels
+from tui.views.overview.swarm import compact_summary
+from tui.views.render import RenderContext
+from tui.views.tables.containers import CONTAINERS
+from tui.views.tables.ranking import ranker
 
 WEB = Key(Kind.SERVICE, "svc-web")
 

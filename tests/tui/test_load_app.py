@@ -12,7 +12,7 @@ from tests.tui.stage import cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.tui.test_nav_app import row
 from tui.app.app import DnetApp
-from tui.locations import Location
+from tui.views.locations import Location
 from tui.widgets import table
 
 

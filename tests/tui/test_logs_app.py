@@ -11,9 +11,9 @@ from typing import cast
 
 import msgspec
 
-from backends.api import Engine, Json, LogBatch, LogLine, LogOptions
-from backends.errors import Disconnected
 from backends.model import Changes, Container, EngineInfo, Key, Kind, Link, LinkState, Node
+from backends.model.api import Engine, Json, LogBatch, LogLine, LogOptions
+from backends.util.errors import Disconnected
 from tests.tui.stage import cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.unit.actions.support import by_id

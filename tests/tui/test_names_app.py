@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
+from backends.demo.launch import DemoCluster, DemoTransport
 from backends.engine.client import SdkEngine
 from tests.tui.stage import FakeSessionFactory, screen_text
 from tests.tui.test_app_start import shows, until
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
 from tui.app.app import DnetApp
-from tui.demo import DemoCluster, DemoTransport
-from tui.frame.session import Session
-from tui.locations import Location
-from tui.tables.registry import TABLES
+from tui.views.locations import Location
+from tui.views.tables.registry import TABLES
+from tui.widgets.frame.session import Session
 
 
 async def test_e_shows_failing_names_and_their_fix() -> None:

@@ -15,8 +15,8 @@ from tests.tui.test_app_start import shows, until
 from tests.unit.actions.support import WEB
 from tui.actions.registry import CALLED
 from tui.app.app import DnetApp
-from tui.locations import Location
 from tui.screens.pages.list import ListPage
+from tui.views.locations import Location
 
 
 def row(app: DnetApp, number: int) -> str:

@@ -6,7 +6,7 @@ import pytest
 
 from tests.tui.stage import make_app, screen_text
 from tests.tui.test_app_start import shows, until
-from tui import tabs
+from tui.views import tabs
 
 #: Actions that exit, hand over the terminal, or follow a stream that the fake cluster lacks.
 LEFT_OUT = {"quit", "shell", "logs", "logs.previous", "palette", "save"}

@@ -8,14 +8,14 @@ from hypothesis import strategies as st
 
 from backends.model import Key, Kind
 from tests.unit.actions.support import WEB, swarm
-from tui import tabs
-from tui.frame import titles
-from tui.frame.history import LIMIT, History
-from tui.frame.layout import DETAIL_SIZES, layout, list_areas
-from tui.locations import Location
 from tui.screens.panes import regions_of
 from tui.text.line_edit import LineEdit
 from tui.text.span import plain
+from tui.views import tabs
+from tui.views.locations import Location
+from tui.widgets.frame import titles
+from tui.widgets.frame.history import LIMIT, History
+from tui.widgets.frame.layout import DETAIL_SIZES, layout, list_areas
 
 TASKS = Location("tasks", (WEB,))
 

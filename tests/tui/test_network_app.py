@@ -12,21 +12,21 @@ import pytest
 from textual import events
 from textual.pilot import Pilot
 
-from backends.cluster import EngineCluster
-from backends.contexts import EndpointSpec
+from backends.cluster.combined import EngineCluster
+from backends.demo.ip_routes import DemoRoutes
 from backends.engine.client import SdkEngine
-from backends.fake.demo_routes import DemoRoutes
+from backends.engine.contexts import EndpointSpec
 from backends.model import LinkState
-from backends.transport.base import transport_for
+from backends.nodes.transport.base import transport_for
 from tests.fake import FakeServer
-from tests.fake.routes import stale_endpoints
+from tests.fake.handlers import stale_endpoints
 from tests.tui.stage import FakeSessionFactory, screen_text
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
 from tui.app.app import DnetApp
-from tui.frame.session import Mark, Session
-from tui.locations import Location
-from tui.tables.registry import TABLES
+from tui.views.locations import Location
+from tui.views.tables.registry import TABLES
+from tui.widgets.frame.session import Mark, Session
 
 
 @dataclass

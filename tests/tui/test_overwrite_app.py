@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from backends.fake.routes.execs import files_of
-from backends.fake.shell.files import Files
+from backends.demo.handlers.execs import files_of
+from backends.demo.shell.files import Files
 from tests.tui.test_changing_app import Stage, stage
 
 

@@ -13,8 +13,8 @@ from tests.unit.change.world import world
 from tui.actions.keys.modes import MODES
 from tui.app.app import DnetApp
 from tui.forms.model import Form
-from tui.locations import Location
 from tui.screens.own_keys import OwnKeysPage
+from tui.views.locations import Location
 
 
 def filled(app: DnetApp) -> Form:

@@ -11,15 +11,15 @@ from types import SimpleNamespace
 from typing import Generic, Protocol
 
 import tui.screens
-from backends.errors import Unreachable
 from backends.model import Image
+from backends.util.errors import Unreachable
 from tests.tui.stage import cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.tui.test_dialog_keys import subclasses
 from tui.actions.spec import Ui
-from tui.locations import Location
 from tui.screens.protocol import PageUi
 from tui.screens.tasks import TaskSlot
+from tui.views.locations import Location
 
 
 def members(protocol: type) -> dict[str, object]:

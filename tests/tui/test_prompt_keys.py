@@ -11,12 +11,12 @@ from textual import events
 
 from backends.change.request import Request
 from backends.change.run.changer import Changer
-from backends.errors import Unreachable
+from backends.util.errors import Unreachable
 from tests.tui.stage import ManualClock, screen_text
 from tests.tui.test_changing_app import Stage, stage
 from tui.app import shell
-from tui.frame import input_guard
 from tui.screens.change.prompts import ConfirmPrompt
+from tui.widgets.frame import input_guard
 
 RESTART = "Restart webapp1?"
 

@@ -13,8 +13,8 @@ from tests.bench.terminal import TerminalProgram
 from tests.tui.test_terminal_driver import until_stopped
 from tui.terminal.escapes import PASTE_TIMEOUT
 from tui.terminal.raw_input import KEY_DELAY
-from tui.textual_internals.raw_keys import InputDecoder, KeyCapture, RawKeys
-from tui.textual_internals.typeahead import TypedAhead
+from tui.terminal.textual_internals.raw_keys import InputDecoder, KeyCapture, RawKeys
+from tui.terminal.textual_internals.typeahead import TypedAhead
 
 PREFIX, PREFIX_KEY = "\x1d", "<ctrl+right_square_bracket>"
 
@@ -110,8 +110,8 @@ def test_typed_ahead_accepts_both_kinds_of_keys() -> None:
 #: Appends raw keys and pastes to a file, and other keys by name. After the prefix, one key is not captured.
 _PROGRAM = r"""
 import sys
-from tui.textual_internals.base import SteadyScreen, TerminalApp
-from tui.textual_internals.raw_keys import RawKeys
+from tui.terminal.textual_internals.base import SteadyScreen, TerminalApp
+from tui.terminal.textual_internals.raw_keys import RawKeys
 class Main(SteadyScreen):
     def on_mount(self):
         self.app.capture_keys("\x1d")

@@ -13,15 +13,16 @@ import pytest
 from msgspec.structs import replace as changed
 from textual.pilot import Pilot
 
-from backends.access.questions import YES, Question
-from backends.access.relay_service import RelayPlan, RelayStatus, Route
-from backends.access.status import LinkPhase, NodeAccessStatus, SshObstacle, SshStep
-from backends.api import ExecRequest, ExecSession
+from backends.demo.launch import WITHOUT_SSH, DemoCluster, DemoTransport
 from backends.engine.client import SdkEngine
-from backends.errors import Unreachable
-from backends.forwards import Forward
 from backends.model import Changes, Container, Event, EventSource, Key, Kind, LinkState, RelayService, Task
-from backends.ssh.obstacles import UNKNOWN_HOST_KEY
+from backends.model.access.questions import YES, Question
+from backends.model.access.relay_service import RelayPlan, RelayStatus, Route
+from backends.model.access.status import LinkPhase, NodeAccessStatus, SshObstacle, SshStep
+from backends.model.api import ExecRequest, ExecSession
+from backends.nodes.ssh.obstacles import UNKNOWN_HOST_KEY
+from backends.operations.port_forwards import Forward
+from backends.util.errors import Unreachable
 from tests.tui.stage import FakeCluster, ManualClock, live, make_app, screen_text
 from tests.tui.test_helper_consent_app import FakeInside
 from tests.tui.test_ssh_prompts_app import FakeNodes, until
@@ -30,15 +31,14 @@ from tests.unit.ssh import reach_world as world
 from tui.actions.exec_targets import tasks_unlisted
 from tui.app import reaching
 from tui.app.app import DnetApp
-from tui.demo import WITHOUT_SSH, DemoCluster, DemoTransport
-from tui.details.events import event_line
-from tui.details.objects import NODE_LOCAL
-from tui.frame import input_guard
-from tui.frame.questions import QuestionQueue
-from tui.locations import Location
 from tui.screens.copies import Copy
 from tui.screens.helper_consent import prepare_node_access
 from tui.text.span import plain
+from tui.views.details.events import event_line
+from tui.views.details.objects import NODE_LOCAL
+from tui.views.locations import Location
+from tui.widgets.frame import input_guard
+from tui.widgets.frame.questions import QuestionQueue
 
 NO_KEY = SshObstacle(SshStep.KEY, "no SSH key or agent", "Log in with ssh -A.")
 TASK = Key(Kind.TASK, "task-far")

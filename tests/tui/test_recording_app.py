@@ -7,22 +7,22 @@ from pathlib import Path
 
 import pytest
 
-from backends import folders
-from backends.cluster import EngineCluster
-from backends.contexts import EndpointSpec
+from backends.cluster.combined import EngineCluster
 from backends.engine.client import SdkEngine
+from backends.engine.contexts import EndpointSpec
+from backends.history.recording.limits import RecordingLimits
+from backends.history.recording.location import recording_path
+from backends.history.recording.writer import RecordingWriter
 from backends.model import Kind
-from backends.recording.limits import RecordingLimits
-from backends.recording.location import recording_path
-from backends.recording.writer import RecordingWriter
-from backends.transport.base import transport_for
+from backends.nodes.transport.base import transport_for
+from backends.util import folders
 from tests.fake import FakeServer
 from tests.tui.stage import make_app, screen_text
 from tests.unit.cluster.test_on_fake import cluster_on, until
 from tests.unit.recording.support import reading
 from tests.unit.recording.test_commands import recorded
 from tui.app import recording
-from tui.config import RecordSettings
+from tui.config.settings import RecordSettings
 
 
 async def test_the_ui_records_once_the_other_recorder_has_ended(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from backends.cluster import EngineCluster
-from backends.contexts import EndpointSpec
+from backends.cluster.combined import EngineCluster
 from backends.engine.client import SdkEngine
-from backends.transport.base import transport_for
+from backends.engine.contexts import EndpointSpec
+from backends.nodes.transport.base import transport_for
 from tests.contract.test_changer_contract import ChangerHarness, harness
 from tests.contract.test_recover import Interruption
 from tests.tui.stage import make_app, screen_text

@@ -20,12 +20,12 @@ import msgspec
 import pytest
 from textual.pilot import Pilot
 
-from backends import folders
-from backends.fake.past.recording import DemoRecording
+from backends.demo.past.recording import DemoRecording
+from backends.history.recording.location import recording_path
+from backends.history.recording.reader import RecordingReader, open_recording
+from backends.history.recording.writer import RecordingWriter
 from backends.model import Caches, Event, Key, Kind, Snapshot
-from backends.recording.location import recording_path
-from backends.recording.reader import RecordingReader, open_recording
-from backends.recording.writer import RecordingWriter
+from backends.util import folders
 from tests.lab.relay import slow
 from tests.tui.stage import NOW, FakeSessionFactory, make_app, screen_text
 from tui.actions.changing import LINE
@@ -35,15 +35,15 @@ from tui.actions.registry import ACTIONS, actions_for
 from tui.actions.replay.refusals import VIEWS_REFUSED, replay_refusal
 from tui.actions.views import INNER, LISTS, VIEWS
 from tui.app.app import Appearance, DnetApp
+from tui.app.bootstrap import Composition
 from tui.app.replay import file_session
-from tui.bootstrap import Composition
-from tui.config import Settings
-from tui.details.errors import described_failure
-from tui.details.objects import all_of
-from tui.locations import Location
-from tui.options import StartError, UsageError, parse
-from tui.tables.registry import TABLES
+from tui.config.options import StartError, UsageError, parse
+from tui.config.settings import Settings
 from tui.text.ago import date_time
+from tui.views.details.errors import described_failure
+from tui.views.details.objects import all_of
+from tui.views.locations import Location
+from tui.views.tables.registry import TABLES
 
 #: The recording has two periods, with a gap of half an hour between them.
 START, DEPLOY, GAP_START, GAP_END, END = (NOW - minutes * 60 for minutes in (60, 55, 50, 20, 10))

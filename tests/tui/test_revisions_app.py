@@ -3,9 +3,9 @@
 import asyncio
 import copy
 
-from backends.errors import BackendError
-from backends.fake.make.storage import add_config
+from backends.demo.make.storage import add_config
 from backends.model import LOCK_LABEL, STOPPED_LABEL
+from backends.util.errors import BackendError
 from tests.tui.stage import screen_text
 from tests.tui.test_changing_app import stage
 from tui.actions.changing import request_of

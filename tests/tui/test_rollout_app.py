@@ -10,14 +10,14 @@ from typing import Any
 import pytest
 from textual.pilot import Pilot
 
-from backends.api import Json, LogBatch, LogLine, LogOptions
 from backends.model import Key, Kind, Snapshot
+from backends.model.api import Json, LogBatch, LogLine, LogOptions
 from tests.tui.stage import NOW as STAGE_NOW
 from tests.tui.stage import all_changed, cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.unit.state import rollout_world as rollouts
 from tui.app.app import DnetApp
-from tui.locations import Location
+from tui.views.locations import Location
 
 SERVICE = Key(Kind.SERVICE, "s-api")
 assert STAGE_NOW < rollouts.NOW

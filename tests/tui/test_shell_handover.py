@@ -11,17 +11,17 @@ from typing import Any
 
 import pytest
 
-from backends.api import ExecRequest
 from backends.engine.exec import ContainerGone
-from backends.errors import Disconnected, Unreachable
 from backends.model import Key, Kind
+from backends.model.api import ExecRequest
+from backends.util.errors import Disconnected, Unreachable
 from tests.tui.stage import screen_text
 from tests.tui.test_changing_app import Stage, stage
 from tui.app import shell as opening
-from tui.emulation.emulator import FEED_SLICE
-from tui.emulation.shell import Shell, ShellTarget
+from tui.terminal.emulation.emulator import FEED_SLICE
+from tui.terminal.emulation.shell import Shell, ShellTarget
 from tui.terminal.handover import HandoverEnd
-from tui.textual_internals.base import TerminalApp
+from tui.terminal.textual_internals.base import TerminalApp
 
 PREFIX = "ctrl+right_square_bracket"
 
@@ -229,7 +229,7 @@ async def test_program_notices_only_a_resize_when_it_moves(terminal) -> None:
 
 async def test_without_the_library_the_handover_remains(terminal, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "avt", None)
-    monkeypatch.delitem(sys.modules, "tui.emulation.screen", raising=False)
+    monkeypatch.delitem(sys.modules, "tui.terminal.emulation.screen", raising=False)
     async with terminal() as real:
         real.s.app.session_factory.dock = True
         await real.open()
@@ -247,7 +247,7 @@ async def test_output_that_arrived_with_the_response_is_shown(terminal) -> None:
 
 
 async def test_a_terminal_attached_during_a_long_chunk_gets_its_rest(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("tui.emulation.shell._BURST", 0)
+    monkeypatch.setattr("tui.terminal.emulation.shell._BURST", 0)
     target = ShellTarget(key=Key(Kind.CONTAINER, "c"), request=ExecRequest(), name="web")
     shell, program, paused = Shell(target), Program(), asyncio.Event()
     program.output.put_nowait(b"a" * FEED_SLICE + b"the rest")

@@ -12,25 +12,25 @@ from typing import Any
 import pytest
 from textual.pilot import Pilot
 
-from backends.access.questions import YES, Question
-from backends.access.status import LinkPhase, NodeAccessStatus
-from backends.access.target import NodeMapping
-from backends.api import Completed, ExecRequest, ExecSession
-from backends.cluster_api import HostConnector
-from backends.errors import Unreachable
 from backends.model import Changes, Key, Kind
+from backends.model.access.questions import YES, Question
+from backends.model.access.status import LinkPhase, NodeAccessStatus
+from backends.model.access.target import NodeMapping
+from backends.model.api import Completed, ExecRequest, ExecSession
+from backends.nodes.cluster_api import HostConnector
+from backends.util.errors import Unreachable
 from tests.tui.stage import ManualClock, cluster_of, live, make_app, screen_text
 from tests.unit.ssh import reach_world as world
 from tui.app.app import DnetApp
-from tui.config_nodes import NodeMappings
-from tui.frame import input_guard
-from tui.frame.questions import QuestionQueue
-from tui.locations import Location
+from tui.config.saving import NodeMappings
+from tui.views.locations import Location
+from tui.widgets.frame import input_guard
+from tui.widgets.frame.questions import QuestionQueue
 
 
 @dataclass
 class FakeNodes:
-    """Implements ``backends.api.Nodes`` with connection states that the test sets."""
+    """Implements ``backends.model.api.Nodes`` with connection states that the test sets."""
 
     questions: QuestionQueue
     states: dict[str, NodeAccessStatus] = field(default_factory=lambda: {n: s[1] for n, s in world.NODE_STATES.items()})

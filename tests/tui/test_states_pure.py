@@ -13,13 +13,13 @@ from backends.model import EMPTY, Kind, Link, LinkState, Snapshot
 from backends.state.service_health import service_health
 from tests.tui.stage import NOW, FakeCluster, live
 from tests.unit.actions.support import WORKER
-from tui.frame import states
-from tui.frame.header import Header, header
-from tui.frame.session import Session
-from tui.frame.states import state_of
-from tui.frame.tally import Tally
-from tui.render import RenderContext
 from tui.text.span import joined, plain
+from tui.views.render import RenderContext
+from tui.widgets.frame import states
+from tui.widgets.frame.header import Header, header
+from tui.widgets.frame.session import Session
+from tui.widgets.frame.states import state_of
+from tui.widgets.frame.tally import Tally
 
 SOCKET = "unix:///var/run/docker.sock"
 

@@ -11,27 +11,27 @@ from typing import Any
 import msgspec
 import pytest
 
-from backends.access.questions import Question, QuestionKind
-from backends.cluster import EngineCluster
-from backends.contexts import EndpointSpec
+from backends.cluster.combined import EngineCluster
+from backends.demo.ip_routes import DemoRoutes
+from backends.demo.joining import FakeHostConnector
 from backends.engine.client import SdkEngine
-from backends.fake.demo_routes import DemoRoutes
-from backends.fake.joining import FakeHostConnector
-from backends.transport.base import transport_for
+from backends.engine.contexts import EndpointSpec
+from backends.model.access.questions import Question, QuestionKind
+from backends.nodes.transport.base import transport_for
 from tests.fake import FakeServer
 from tests.tui.stage import FakeSessionFactory, screen_text
 from tests.tui.test_changing_app import Stage
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
 from tui.app.app import DnetApp
-from tui.bootstrap import Composition
-from tui.config import Settings
-from tui.frame.session import Session
-from tui.locations import Location
-from tui.options import parse
+from tui.app.bootstrap import Composition
+from tui.config.options import parse
+from tui.config.settings import Settings
 from tui.screens.join.page import JoinPage
 from tui.screens.join.tokens import TokensPage
-from tui.tables.registry import TABLES
+from tui.views.locations import Location
+from tui.views.tables.registry import TABLES
+from tui.widgets.frame.session import Session
 
 
 @contextlib.asynccontextmanager

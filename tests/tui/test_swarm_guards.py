@@ -12,20 +12,20 @@ from typing import Any
 
 import pytest
 
-from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
+from backends.engine.contexts import EndpointSpec
 from backends.model import EngineInfo
 from backends.model.swarm import SwarmMembership
 from tests.tui.test_changing_app import FakeServer, Stage
 from tui.app.app import DnetApp
-from tui.bootstrap import Composition
-from tui.config import Settings, keymap_of, load_user_config
-from tui.config_guards import ContextSettings
+from tui.app.bootstrap import Composition
+from tui.config.guards import ContextSettings
+from tui.config.known_swarms import KnownSwarms
+from tui.config.options import parse
+from tui.config.settings import Settings, keymap_of, load_user_config
+from tui.config.swarm_guards import GuardTracker, Recognition
 from tui.headless import arguments, plain, program
-from tui.locations import Location
-from tui.options import parse
-from tui.start.known_swarms import KnownSwarms
-from tui.start.swarm_guards import GuardTracker, Recognition
+from tui.views.locations import Location
 
 PROD = '[contexts.prod]\nmark = "production"\nreadonly = true\n'
 REMOVE = "do --yes -- docker service rm webapp1"

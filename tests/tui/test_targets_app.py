@@ -154,7 +154,7 @@ async def test_pasted_number_replaces_the_current_one() -> None:
 
 def test_row_actions_declare_whether_they_take_several_targets() -> None:
     from tui.actions.registry import actions_for
-    from tui.tables.registry import TABLES
+    from tui.views.tables.registry import TABLES
 
     # Keys that change every marked row; all others say that they are for one.
     several = {action.id for action in actions_for(TABLES) if action.multi_target}

@@ -13,7 +13,7 @@ import pytest
 
 from tests.bench.terminal import TerminalProgram, screen, visible
 
-_RUN = [sys.executable, "-m", "tui.cli", "--demo", "--view", "services", "--log-file", os.devnull]
+_RUN = [sys.executable, "-m", "tui.app.cli", "--demo", "--view", "services", "--log-file", os.devnull]
 _LEFT = b"\x1b[?1049l"
 
 
@@ -157,7 +157,7 @@ def test_redraws_and_takes_keys_after_bg_and_fg() -> None:
 #: Runs the program with a second SIGCONT handled just after the first read of the terminal's modes on resuming.
 _SECOND_SIGCONT = """
 import runpy, signal, sys, termios
-from tui.textual_internals.handover_driver import HandoverDriver
+from tui.terminal.textual_internals.handover_driver import HandoverDriver
 read, resume = termios.tcgetattr, HandoverDriver.resume_application_mode
 def read_then_signal(descriptor):
     termios.tcgetattr = read
@@ -168,7 +168,7 @@ def resume_once(self):
     HandoverDriver.resume_application_mode, termios.tcgetattr = resume, read_then_signal
     resume(self)
 HandoverDriver.resume_application_mode = resume_once
-runpy.run_module("tui.cli", run_name="__main__")
+runpy.run_module("tui.app.cli", run_name="__main__")
 """
 
 
@@ -190,7 +190,7 @@ def _signalled_by_a_key(action: str) -> TerminalProgram:
     """Runs the program with every key replaced by ``action``, in which ``send`` runs a signal's handler at once."""
     code = (
         "from signal import SIGCONT, SIGTSTP, raise_signal as send\n"
-        "from tui.cli import main; from tui.app.workspace import Workspace\n"
+        "from tui.app.cli import main; from tui.app.workspace import Workspace\n"
         f"def press(self, key):\n    {action}\n"
         f"Workspace.press = press; main({_RUN[3:]!r})"
     )
@@ -258,7 +258,7 @@ def test_standard_error_may_go_to_a_file(tmp_path: Path) -> None:
 def test_slow_key_shows_the_busy_indicator(tmp_path: Path) -> None:
     # GIVEN a key that keeps the event loop busy until a file is there
     code = (
-        "import os, sys, time; from tui.cli import main; from tui.app.workspace import Workspace\n"
+        "import os, sys, time; from tui.app.cli import main; from tui.app.workspace import Workspace\n"
         "def press(self, key):\n"
         f"    while not os.path.exists({str(tmp_path / 'go')!r}): time.sleep(0.01)\n"
         f"Workspace.press = press; main({_RUN[3:]!r})"
@@ -276,7 +276,7 @@ def test_slow_key_shows_the_busy_indicator(tmp_path: Path) -> None:
 def test_busy_indicator_clears_after_its_screen_is_closed() -> None:
     # GIVEN that a key's after-frame callback is lost, as happens on a screen that closes
     code = (
-        "from tui.cli import main; from tui.textual_internals.frame_driver import FrameDriver\n"
+        "from tui.app.cli import main; from tui.terminal.textual_internals.frame_driver import FrameDriver\n"
         "FrameDriver._post_input = lambda self, message: self._app.post_message(message)\n"
         f"main({_RUN[3:]!r})"
     )
@@ -294,8 +294,8 @@ def test_busy_indicator_clears_after_its_screen_is_closed() -> None:
 def test_pending_repaint_survives_the_busy_indicator() -> None:
     # GIVEN a changed title that is waiting for the next frame when the indicator's row is painted
     code = (
-        "from tui.cli import main; from tui.app.workspace import Workspace\n"
-        "from tui.textual_internals.painting import paint_row\n"
+        "from tui.app.cli import main; from tui.app.workspace import Workspace\n"
+        "from tui.terminal.textual_internals.painting import paint_row\n"
         "def press(self, key):\n"
         "    rule = self.page.rule; rule.show((('Another title', ''),)); self.page.show_rules = lambda: None\n"
         "    rule._repaint_required = False; self.screen._dirty_widgets.add(rule); paint_row(self.screen, 0)\n"
@@ -311,7 +311,7 @@ def test_pending_repaint_survives_the_busy_indicator() -> None:
 def test_closed_toast_is_erased_after_a_hidden_widget_changes() -> None:
     # GIVEN a key that takes a toast away and asks for a size, just after a hidden widget has changed
     code = (
-        "from tui.cli import main; from tui.app.main import MainScreen\n"
+        "from tui.app.cli import main; from tui.app.main import MainScreen\n"
         "def on_key(self, event):\n"
         "    if event.key == 'j': return self.toast.show_message('Soon gone')\n"
         "    self._compositor.update_widgets({self.workspace.dialog}); self.toast.hide()\n"
@@ -338,7 +338,7 @@ def test_resize_to_the_same_size_repaints(terminal: TerminalProgram) -> None:
 def test_a_page_is_sent_once() -> None:
     # GIVEN a machine that finishes each page in time
     code = (
-        "from tui.textual_internals import frame_driver; from tui.cli import main\n"
+        "from tui.terminal.textual_internals import frame_driver; from tui.app.cli import main\n"
         f"frame_driver._MAX_BATCH_TIME = 60; main({_RUN[3:]!r})"
     )
     with TerminalProgram([sys.executable, "-c", code]) as program:
@@ -369,8 +369,9 @@ def test_frames_are_coalesced_on_a_slow_link(tmp_path: Path, holding: str) -> No
     # GIVEN a link that is busy until the test frees it and the last page is painted
     taken = tmp_path / "taken"
     code = (
-        "import os; from tui.textual_internals.frame_driver import Backlog, FrameDriver; from tui.cli import main\n"
-        "from textual._context import active_app; from tui.textual_internals.painting import is_painted\n"
+        "import os; from tui.terminal.textual_internals.frame_driver import Backlog, FrameDriver\n"
+        "from tui.app.cli import main\n"
+        "from textual._context import active_app; from tui.terminal.textual_internals.painting import is_painted\n"
         f"def taken(): return os.path.exists({str(taken)!r}) or not is_painted(active_app.get().screen)\n"
         f"{holding}; main({_RUN[3:]!r})"
     )
@@ -393,9 +394,10 @@ def test_frames_are_coalesced_on_a_slow_link(tmp_path: Path, holding: str) -> No
 def test_changes_are_refused_while_the_screen_lags(tmp_path: Path) -> None:
     taken, asked = tmp_path / "taken", tmp_path / "asked"
     code = (
-        "from pathlib import Path; from tui.textual_internals.frame_driver import Backlog; from tui.cli import main\n"
+        "from pathlib import Path; from tui.terminal.textual_internals.frame_driver import Backlog\n"
+        "from tui.app.cli import main\n"
         f"Backlog.is_long = lambda self: Path({str(taken)!r}).exists() and not Path({str(asked)!r}).touch()\n"
-        "from tui.frame.input_guard import InputGuard\n"
+        "from tui.widgets.frame.input_guard import InputGuard\n"
         f"InputGuard.interrupt = lambda self: Path({str(taken)!r}).unlink(missing_ok=True)\n"
         f"main({_RUN[3:]!r})"
     )

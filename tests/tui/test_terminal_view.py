@@ -13,8 +13,8 @@ from textual import events
 from textual.pilot import Pilot
 
 from tests.tui.widget_app import HOSTILE, WidgetApp, screen_text
-from tui.emulation.emulator import Emulator
-from tui.look.tokens import ColorMode, Depth
+from tui.terminal.emulation.emulator import Emulator
+from tui.text.look.tokens import ColorMode, Depth
 from tui.widgets.terminal import TerminalView
 
 NUMBERS = "".join(f"line {number}\r\n" for number in range(30))

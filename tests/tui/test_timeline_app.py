@@ -14,16 +14,16 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from backends.demo.launch import DemoCluster, DemoTransport
 from backends.engine.client import SdkEngine
-from backends.errors import Unreachable
+from backends.history.timeline.incident import Lane, Timeline
 from backends.model import Event, EventSource, Key, Kind
-from backends.timeline.incident import Lane, Timeline
+from backends.util.errors import Unreachable
 from tests.tui.stage import cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.unit.details.timeline_world import DEPLOY, HOUR, NIGHT, NOW, REBOOT, WORKER
 from tui.app.app import Appearance
 from tui.app.workspace import Workspace
-from tui.demo import DemoCluster, DemoTransport
 from tui.text.ago import moment
 
 
@@ -50,7 +50,7 @@ class ScriptedHistory:
 @pytest.fixture
 def history(monkeypatch: pytest.MonkeyPatch) -> ScriptedHistory:
     scripted = ScriptedHistory()
-    monkeypatch.setattr("backends.timeline.reading.read_timeline", scripted.read)
+    monkeypatch.setattr("backends.history.timeline.reading.read_timeline", scripted.read)
     monkeypatch.setattr(Workspace, "replay_at", lambda _, at, key=None: scripted.replays.append((at, key)))
     return scripted
 

@@ -4,22 +4,22 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from backends.demo.launch import DemoCluster, DemoTransport
+from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.diagnosis.faults.fix_plan import ShellFix
+from backends.diagnosis.faults.fix_run import FixResult
+from backends.diagnosis.trace.report import TracedPath, TraceReport
 from backends.engine.client import SdkEngine
-from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
-from backends.faults.fix_plan import ShellFix
-from backends.faults.fix_run import FixResult
-from backends.trace.report import TracedPath, TraceReport
 from tests.tui.stage import FakeSessionFactory, screen_text
 from tests.tui.test_app_start import shows, until
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
 from tui.app.app import DnetApp
-from tui.demo import DemoCluster, DemoTransport
-from tui.frame.input_guard import IDLE_TIME
-from tui.frame.session import Session
-from tui.locations import Location
 from tui.screens.pages.network import trace as trace_page
-from tui.tables.registry import TABLES
+from tui.views.locations import Location
+from tui.views.tables.registry import TABLES
+from tui.widgets.frame.input_guard import IDLE_TIME
+from tui.widgets.frame.session import Session
 
 
 def app_at(location: Location) -> DnetApp:

@@ -6,8 +6,8 @@ import asyncio
 from dataclasses import replace
 
 from backends.model import Changes, Key, Kind, Snapshot
-from backends.traffic.connections import ConnectionTable
-from backends.traffic.flow import NO_RESPONSE_YET, Traffic
+from backends.state.traffic.connections import ConnectionTable
+from backends.state.traffic.flow import NO_RESPONSE_YET, Traffic
 from tests.tui.stage import cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.unit.details import test_traffic as shop

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from backends.api import LogBatch, LogLine, LogOptions
 from backends.model import Key
+from backends.model.api import LogBatch, LogLine, LogOptions
 from tests.tui.stage import cluster_of, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.tui.test_nav_app import row

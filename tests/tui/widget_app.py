@@ -8,9 +8,8 @@ from textual.app import App, ComposeResult
 from textual.widget import Widget
 
 from tests.unit.tables.table_sample import LOCATION, Thing, World, by_group, errors
-from tui.look.themes import install
-from tui.look.tokens import ColorMode, palette
 from tui.text.bar import BarItem
+from tui.text.look.tokens import ColorMode, palette
 from tui.text.span import Line
 from tui.widgets.bar import Bar
 from tui.widgets.events import EventStrip
@@ -18,6 +17,7 @@ from tui.widgets.lines import LinesView
 from tui.widgets.paint import Painter
 from tui.widgets.rule import TitleRule
 from tui.widgets.table import ResourceTable
+from tui.widgets.themes import install
 
 
 class WidgetApp(App[None]):

@@ -8,10 +8,10 @@ from typing import Any, cast
 
 import pytest
 
-from backends.cluster_api import Cluster
 from backends.model import EMPTY, Changes, Key, Kind
-from tui.bridge import BURST, DEBOUNCE, FLOOD, INTERVAL, STORM_INTERVAL, Bridge, Frame
-from tui.render import RenderContext
+from backends.nodes.cluster_api import Cluster
+from tui.views.bridge import BURST, DEBOUNCE, FLOOD, INTERVAL, STORM_INTERVAL, Bridge, Frame
+from tui.views.render import RenderContext
 
 
 class Handle:
@@ -89,7 +89,7 @@ class Harness:
 @pytest.fixture
 def harness(monkeypatch: pytest.MonkeyPatch) -> Harness:
     loop = Loop()
-    monkeypatch.setattr("tui.bridge.asyncio.get_running_loop", lambda: loop)
+    monkeypatch.setattr("tui.views.bridge.asyncio.get_running_loop", lambda: loop)
     return Harness(loop)
 
 

@@ -7,9 +7,9 @@ import sys
 
 import pytest
 
-from tui import tabs
+from tui.config.options import OPTIONS, StartOptions, UsageError, log_path, parse
 from tui.headless.failure import report_crash
-from tui.options import OPTIONS, StartOptions, UsageError, log_path, parse
+from tui.views import tabs
 
 
 def run(*arguments: str, **environ: str) -> subprocess.CompletedProcess[str]:

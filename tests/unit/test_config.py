@@ -11,11 +11,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from backends.access.target import NodeMapping
-from backends.contexts import EndpointSpec, resolve
+from backends.engine.contexts import EndpointSpec, resolve
+from backends.model.access.target import NodeMapping
 from backends.state.alarms import RULES
-from tui.config import Settings, keymap_of, load
-from tui.config_guards import ContextSettings
+from tui.config.guards import ContextSettings
+from tui.config.settings import Settings, keymap_of, load
 from tui.headless.config import SAMPLE
 
 
@@ -497,7 +497,7 @@ def test_the_sample_shows_every_setting(tmp_path: Path) -> None:
 
 
 def test_the_example_names_every_alarm_rule() -> None:
-    text = (Path(__file__).parents[2] / "tui" / "config.example.toml").read_text(encoding="utf-8")
+    text = (Path(__file__).parents[2] / "tui/config/config.example.toml").read_text(encoding="utf-8")
     listed = text.partition(":alarms lists them and their rules:")[2].partition(".\n")[0].replace("#", "")
     assert [name.strip() for name in listed.split(",")] == [rule.id for rule in RULES]
 
@@ -540,6 +540,6 @@ _VALUES = st.recursive(
 )
 def test_arbitrary_tables_never_raise(table: dict[str, object]) -> None:
     # GIVEN any table that TOML may give WHEN read THEN there is always a configuration
-    from tui.config import _SettingsReader
+    from tui.config.settings import _SettingsReader
 
     assert isinstance(_SettingsReader().config(table), Settings)

@@ -7,9 +7,9 @@ from hypothesis import strategies as st
 
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import ACTIONS
-from tui.frame.dock import DockShape, News, TabLabel, dock_areas, strip_items
 from tui.text.fit import line_width
 from tui.text.span import plain
+from tui.widgets.frame.dock import DockShape, News, TabLabel, dock_areas, strip_items
 
 SHAPES = st.builds(
     DockShape,

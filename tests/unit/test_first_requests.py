@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from tui.start.first_requests import first_kinds
-from tui.tables.interest import ALWAYS
-from tui.tables.registry import TABLES
+from tui.config.first_requests import first_kinds
+from tui.views.tables.interest import ALWAYS
+from tui.views.tables.registry import TABLES
 
 
 @pytest.mark.parametrize("view", TABLES)

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from backends import folders
+from backends.util import folders
 
 ACCOUNT = pwd.getpwuid(os.getuid()).pw_dir
 
@@ -65,7 +65,7 @@ def test_only_the_folders_module_looks_up_home() -> None:
         if "fake" not in path.parts
         if any(pattern in path.read_text(encoding="utf-8") for pattern in patterns)
     }
-    assert modules == {"backends/folders.py"}
+    assert modules == {"backends/util/folders.py"}
 
 
 def test_a_program_without_home_and_account_starts(tmp_path: Path) -> None:
@@ -74,7 +74,7 @@ def test_a_program_without_home_and_account_starts(tmp_path: Path) -> None:
         "import pwd, sys\n"
         "def nobody(*_): raise KeyError\n"
         "pwd.getpwuid = pwd.getpwnam = nobody\n"
-        "from tui.cli import main\n"
+        "from tui.app.cli import main\n"
         "sys.exit(main(['plan', '--demo', '--', 'docker', 'network', 'create', 'x']))"
     )
     environ = {"PATH": os.environ["PATH"], "PYTHONPATH": str(Path(__file__).parents[2])}

@@ -10,11 +10,11 @@ import pytest
 
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
-from backends.errors import ReadOnly
+from backends.util.errors import ReadOnly
 from tests.fake import ThreadedFakeServer
-from tui.bootstrap import Composition
-from tui.config import load
-from tui.options import parse
+from tui.app.bootstrap import Composition
+from tui.config.options import parse
+from tui.config.settings import load
 
 WRONG = '[contexts.default]\nmark = "production"\nread-only = true\n'
 

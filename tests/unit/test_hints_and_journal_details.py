@@ -10,19 +10,19 @@ from unittest.mock import Mock
 import asyncssh
 import pytest
 
-from backends.access.target import SshTarget
 from backends.change.predict.drain import drain
 from backends.change.run.engine_errors import explain_error
 from backends.change.run.journal import Journal, new_entry
 from backends.change.run.send import send
 from backends.change.stack.compose_file import ComposeFile, blame_missing_variables, locate_cli_error
-from backends.errors import ApiError
+from backends.diagnosis.trace.evaluate import report
+from backends.diagnosis.trace.report import HopResult
 from backends.model import Snapshot, Task
-from backends.model.routes import KnownRoutes, NodeRoutes
-from backends.ssh import problems
-from backends.ssh.hostkeys import KnownHosts
-from backends.trace.evaluate import report
-from backends.trace.report import HopResult
+from backends.model.access.target import SshTarget
+from backends.model.ip_routes import KnownRoutes, NodeRoutes
+from backends.nodes.ssh import problems
+from backends.nodes.ssh.hostkeys import KnownHosts
+from backends.util.errors import ApiError
 from tests.unit.change.scripted import NoWait, Scripted, compiled_line
 from tests.unit.change.world import NOW, by_id, task, world
 from tests.unit.forms.test_network_form import _form
@@ -33,11 +33,11 @@ from tui.actions.line.docker_lines import translate
 from tui.forms.spec import FormData
 from tui.headless import completion
 from tui.headless.settle import skipped_nodes
-from tui.locations import Location
 from tui.screens.change.flow import ChangeFlow
-from tui.tables.journal import outcome_line
-from tui.tables.registry import TABLES
 from tui.text.span import plain
+from tui.views.locations import Location
+from tui.views.tables.journal import outcome_line
+from tui.views.tables.registry import TABLES
 
 _DECODING = "decoding failed due to the following error(s): error decoding 'Volumes[0]': "
 _VOLUMES = """\

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tui import logfile
+from tui.config import logfile
 
 
 def record(text: str) -> logging.LogRecord:

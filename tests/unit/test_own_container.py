@@ -10,18 +10,18 @@ from pathlib import Path
 
 import pytest
 
-from backends import own_container
-from backends.api import ExecRequest
-from backends.contexts import resolve
+from backends.cluster.swarm import SwarmCluster, open_swarm
 from backends.engine.client import SdkEngine
-from backends.errors import Unreachable
-from backends.forwards import Forwards
+from backends.engine.contexts import resolve
 from backends.model import Key, Kind
-from backends.own_container import HostResource
-from backends.routes import RouteCache
-from backends.swarm import SwarmCluster, open_swarm
-from backends.transport import local
-from backends.transport.local import explain
+from backends.model.api import ExecRequest
+from backends.nodes.ip_routes import RouteCache
+from backends.nodes.transport import local
+from backends.nodes.transport.local import explain
+from backends.operations.port_forwards import Forwards
+from backends.util import own_container
+from backends.util.errors import Unreachable
+from backends.util.own_container import HostResource
 from tests.fake import FakeServer, ThreadedFakeServer
 from tui.actions.line.paths import is_local_engine
 
@@ -150,7 +150,7 @@ def run_script(name: str, tmp_path: Path, programs: dict[str, str], **variables:
 def test_entrypoint_detects_whether_the_configuration_is_mounted(
     tmp_path: Path, mount_point: str, missing: bool
 ) -> None:
-    rule = f"{sys.executable} -c 'from backends import own_container; print(own_container.config_missing())'"
+    rule = f"{sys.executable} -c 'from backends.util import own_container; print(own_container.config_missing())'"
     assert run_script("entrypoint.sh", tmp_path, {"findmnt": f"echo {mount_point}", "dnet-tui": rule}) == f"{missing}\n"
 
 

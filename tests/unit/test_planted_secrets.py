@@ -18,7 +18,6 @@ from urllib.parse import quote
 import pytest
 from msgspec.structs import replace
 
-from backends.api import Interest
 from backends.change.equivalent import read_equivalent
 from backends.change.request import redacted_line
 from backends.change.run.recording import record_of
@@ -26,34 +25,35 @@ from backends.change.service.changes import changed_values, changes
 from backends.change.stack.export import export_stack
 from backends.change.stack.fingerprints import add_fingerprints, keep_fingerprints
 from backends.change.stack.revisions import differences
-from backends.fresh_tasks import fetch_tasks
+from backends.history.recording.export import export_period
+from backends.history.recording.redacting import Redactor, redacted_lines
+from backends.history.recording.writer import RecordingWriter
+from backends.history.timeline.spec_changes import describe_changes, read_task_changes
 from backends.model import Container, Event, Kind, Service, Snapshot, Task
-from backends.recording.export import export_period
-from backends.recording.redacting import Redactor, redacted_lines
-from backends.recording.writer import RecordingWriter
-from backends.redaction import SecretValues, redacted, secrets_of
-from backends.redaction.values import FINGERPRINTS_LABEL, fingerprint
+from backends.model.api import Interest
+from backends.model.wire import decode
+from backends.model.wire.detail import container_detail
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Listing
+from backends.state.fresh_tasks import fetch_tasks
 from backends.state.secrets import redacted_in, service_secrets
-from backends.timeline.spec_changes import describe_changes, read_task_changes
-from backends.wire import decode
-from backends.wire.detail import container_detail
+from backends.util.redaction import SecretValues, redacted, secrets_of
+from backends.util.redaction.values import FINGERPRINTS_LABEL, fingerprint
 from tests.contract.test_changer_contract import harness
 from tests.unit.forms.test_edit import opened
 from tests.unit.headless.test_arguments import parse
 from tests.unit.recording.support import all_bytes
 from tui.actions.line.history import is_safe_to_store
-from tui.details.describe import describe
+from tui.config.logfile import LogFile
 from tui.forms.drafts import draft_of
 from tui.forms.draw import command_rows
 from tui.headless import doctor, events, lists, trace
 from tui.headless.plan import plan_rows
 from tui.headless.settle import ConnectedCluster
-from tui.logfile import LogFile
-from tui.render import RenderContext
-from tui.tables.custom_columns import with_columns
-from tui.tables.services import SERVICES, ServiceRow
+from tui.views.details.describe import describe
+from tui.views.render import RenderContext
+from tui.views.tables.custom_columns import with_columns
+from tui.views.tables.services import SERVICES, ServiceRow
 
 __all__ = ["harness"]
 

@@ -6,10 +6,10 @@ import random
 import subprocess
 from pathlib import Path
 
-from backends import quoting
 from backends.change.cli.words import line_words
-from backends.firewall.fixes import delete_command
-from backends.firewall.ruleset import Chain, FirewallRule
+from backends.diagnosis.firewall.fixes import delete_command
+from backends.diagnosis.firewall.ruleset import Chain, FirewallRule
+from backends.util import quoting
 
 PIECES = [*" '\"\\$`;&|<>()*?[]{}~#!=\n\r\t\x03\x15\x1b\x7fä", "$(touch x)", "; touch x;", "\x1b[201~", "a", "41", "$'"]
 

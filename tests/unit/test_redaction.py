@@ -19,11 +19,11 @@ from backends.change.line import parse_words
 from backends.change.request import Request, redacted_line
 from backends.change.steps import ApiCall
 from backends.change.verbs import verb_of
-from backends.faults.fault import FaultCause, NetworkFault
-from backends.redaction import redacted, redacted_argument, redacted_arguments, redacted_text
-from backends.trace.report import HopResult, TraceHop
+from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.trace.report import HopResult, TraceHop
+from backends.util.redaction import redacted, redacted_argument, redacted_arguments, redacted_text
 from tui.actions.line.history import is_safe_to_store
-from tui.logfile import LogFile
+from tui.config.logfile import LogFile
 
 #: Templates with a slot for a secret, and the non-alphanumeric characters that the secret may contain.
 TEMPLATES = [
@@ -311,7 +311,7 @@ def test_long_input_takes_linear_time() -> None:
         length = 32_000 if piece == "ab12" else 8_000
         if all(growth(piece, length) > 6.5 for _ in range(3)):
             # THEN two million characters take seconds, where a quadratic pattern would take hours
-            code = "import sys; from backends.redaction import redacted_arguments as run; run([sys.stdin.read()])"
+            code = "import sys; from backends.util.redaction import redacted_arguments as run; run([sys.stdin.read()])"
             huge = long_argument(piece, 2_000_000)
             subprocess.run([sys.executable, "-c", code], input=huge, text=True, timeout=600, check=True)
 

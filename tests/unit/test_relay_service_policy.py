@@ -11,15 +11,16 @@ from typing import Any
 
 import pytest
 
-from backends import folders, own_container, swarm
-from backends.access.relay_service import RelayPolicy, RelayRecord
 from backends.change.line import is_change
 from backends.change.run.journal import Journal
 from backends.change.run.link_journal import LinkJournal
+from backends.cluster import swarm
 from backends.model import EMPTY
-from tui.bootstrap import Composition
-from tui.config import load_user_config
-from tui.options import UsageError, parse
+from backends.model.access.relay_service import RelayPolicy, RelayRecord
+from backends.util import folders, own_container
+from tui.app.bootstrap import Composition
+from tui.config.options import UsageError, parse
+from tui.config.settings import load_user_config
 
 ALWAYS = 'via_swarm = "always"\n'
 

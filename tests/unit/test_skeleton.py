@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 from rich.color import ColorSystem
 
-from tui.look.detection import wants_ascii
-from tui.look.tokens import ColorMode, Depth, detect, palette
-from tui.options import StartOptions, parse
-from tui.start.skeleton import Skeleton, _SgrStyler, frame, read_appearance
+from tui.app.start.skeleton import Skeleton, _SgrStyler, frame, read_appearance
+from tui.config.options import StartOptions, parse
+from tui.text.look.detection import wants_ascii
+from tui.text.look.tokens import ColorMode, Depth, detect, palette
 
 UTF8 = {"LANG": "C.UTF-8", "TERM": "xterm-256color"}
 
@@ -124,7 +124,7 @@ def test_terminal_is_restored(monkeypatch: pytest.MonkeyPatch) -> None:
     try:
         os.dup2(slave, 0)
         os.dup2(slave, 1)
-        monkeypatch.setattr("tui.start.skeleton.write", lambda text: os.write(1, text.encode()))
+        monkeypatch.setattr("tui.app.start.skeleton.write", lambda text: os.write(1, text.encode()))
         before = termios.tcgetattr(0)
         # WHEN the skeleton was shown and the program ends
         skeleton = Skeleton(StartOptions())

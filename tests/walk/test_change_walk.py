@@ -30,7 +30,7 @@ def app(lab: Lab, state: Path) -> Iterator[Tmux]:
     """dnet-tui in the manager's own namespaces, with the services shown."""
     if shutil.which("tmux") is None:
         pytest.fail("tmux is not installed; run tests/lab/packages.sh")
-    program = f"cd {ROOT} && XDG_STATE_HOME={state} exec {sys.executable} -m tui.cli -v services"
+    program = f"cd {ROOT} && XDG_STATE_HOME={state} exec {sys.executable} -m tui.app.cli -v services"
     command = lab.manager.enter(["sh", "-c", program])
     with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as tmux:
         tmux.until(lambda screen: bool(re.search(r"\bweb\b.*3/3", screen)), "web 3/3")

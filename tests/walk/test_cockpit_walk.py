@@ -23,7 +23,7 @@ def app(lab: Lab, tmp_path: Path) -> Iterator[Tmux]:
     """dnet-tui in the manager's own namespaces, as after a login there."""
     if shutil.which("tmux") is None:
         pytest.fail("tmux is not installed; run tests/lab/packages.sh")
-    program = [sys.executable, "-m", "tui.cli", "--log-file", str(tmp_path / "log")]
+    program = [sys.executable, "-m", "tui.app.cli", "--log-file", str(tmp_path / "log")]
     command = lab.manager.enter(["sh", "-c", f"cd {ROOT} && exec {' '.join(program)}"])
     with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as tmux:
         tmux.wait("live")

@@ -38,7 +38,7 @@ def test_marked_containers_on_two_nodes_stop_and_start_together(
     lab: Lab, node_pair: tuple[LabNode, LabNode], tmp_path: Path
 ) -> None:
     # GIVEN two marked containers on two nodes
-    program = f"cd {ROOT} && XDG_STATE_HOME={tmp_path} exec {sys.executable} -m tui.cli -v containers"
+    program = f"cd {ROOT} && XDG_STATE_HOME={tmp_path} exec {sys.executable} -m tui.app.cli -v containers"
     with Tmux(lab.manager.enter(["sh", "-c", program]), env={"TERM": "xterm-256color"}) as app:
         app.wait("live")
         app.keys("/")
@@ -61,7 +61,7 @@ def test_marked_containers_on_two_nodes_stop_and_start_together(
 
 def test_ambiguous_container_name_requires_a_node(lab: Lab, node_pair: tuple[LabNode, LabNode], tmp_path: Path) -> None:
     def do(*args: str) -> subprocess.CompletedProcess[str]:
-        program = ["env", f"XDG_STATE_HOME={tmp_path}", sys.executable, "-m", "tui.cli", "do", "--yes", *args]
+        program = ["env", f"XDG_STATE_HOME={tmp_path}", sys.executable, "-m", "tui.app.cli", "do", "--yes", *args]
         return subprocess.run(lab.manager.enter(program), cwd=ROOT, capture_output=True, text=True)
 
     # GIVEN a name that two containers have WHEN one is to be stopped THEN it is refused with both nodes

@@ -49,7 +49,7 @@ def app(lab: Lab, reader: str, tmp_path: Path) -> Iterator[Tmux]:
     editor.chmod(0o755)
     state = f"EDITOR={editor} VISUAL= XDG_STATE_HOME={tmp_path}"
     command = lab.manager.enter(
-        ["sh", "-c", f"cd {ROOT} && {state} exec {sys.executable} -m tui.cli --debug -v configs"]
+        ["sh", "-c", f"cd {ROOT} && {state} exec {sys.executable} -m tui.app.cli --debug -v configs"]
     )
     with Tmux(command, rows=30, env={"COLORTERM": "", "TERM": "xterm-256color"}) as tmux:
         tmux.record(tmp_path / "drawn")

@@ -19,7 +19,7 @@ PREFIX = "C-]"
 @pytest.fixture
 def app(tmp_path: Path) -> Iterator[Tmux]:
     env = {"XDG_STATE_HOME": str(tmp_path), "XDG_CONFIG_HOME": str(tmp_path), "LC_ALL": "C.UTF-8"}
-    with Tmux([sys.executable, "-m", "tui.cli", "--demo", "--view", "services"], env=env) as app:
+    with Tmux([sys.executable, "-m", "tui.app.cli", "--demo", "--view", "services"], env=env) as app:
         app.wait("edge_traefik")
         yield app
 

@@ -48,7 +48,7 @@ def project(lab, tmp_path):
 
 def command(lab, folder, user, *args):
     env = ("env", f"PYTHONPATH={ROOT}", f"XDG_STATE_HOME={folder / user}", f"SUDO_USER={user}")
-    return lab.manager.enter([*env, sys.executable, "-m", "tui.cli", *args], cwd=folder)
+    return lab.manager.enter([*env, sys.executable, "-m", "tui.app.cli", *args], cwd=folder)
 
 
 def deploy(lab, folder, page, *variables):

@@ -25,7 +25,7 @@ _GET = "import sys, urllib.request as r; sys.stdout.write(r.urlopen(sys.argv[1],
 
 def argv(lab: Lab, *args: str) -> list[str]:
     """Returns the command that runs dnet-tui as root on the manager."""
-    return lab.manager.enter([sys.executable, "-m", "tui.cli", *args], cwd=ROOT)
+    return lab.manager.enter([sys.executable, "-m", "tui.app.cli", *args], cwd=ROOT)
 
 
 def run(lab: Lab, *args: str) -> subprocess.CompletedProcess[bytes]:
@@ -91,7 +91,7 @@ def test_editing_a_remote_file_preserves_owner_and_mode(lab: Lab, container: Cal
         "-c",
         "mkdir /tmp/e; echo old > /tmp/e/note; chown 33:44 /tmp/e/note; chmod 640 /tmp/e/note",
     )
-    line = f"cd {ROOT} && EDITOR='sed -i s/old/new/' exec {sys.executable} -m tui.cli --view containers"
+    line = f"cd {ROOT} && EDITOR='sed -i s/old/new/' exec {sys.executable} -m tui.app.cli --view containers"
     with Tmux(lab.manager.enter(["sh", "-c", line]), columns=120, rows=36) as app:
         app.until(lambda _: "worker1" in app.listed(), "the containers of the worker")
         app.keys("/")

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from backends.faults.view import SETTLE_TIME
+from backends.diagnosis.faults.view import SETTLE_TIME
 from tests.lab.relay import slow
 from tests.walk.fix_lab import FixCase, check, findings, fix_lab, run_steps, stale_record, trace
 from tests.walk.packet_faults import DNS_SERVER, OUT, M, W

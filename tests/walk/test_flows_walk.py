@@ -70,7 +70,7 @@ def _is_reachable(lab: Lab, address: str) -> Callable[[], bool]:
 
 
 def _command(lab: Lab, *args: str) -> list[str]:
-    return lab.manager.enter([sys.executable, "-m", "tui.cli", *args], cwd=ROOT)
+    return lab.manager.enter([sys.executable, "-m", "tui.app.cli", *args], cwd=ROOT)
 
 
 def _flows(lab: Lab, *args: str) -> dict[tuple[object, ...], int]:

@@ -42,7 +42,7 @@ def run(lab: Lab, *args: str, node: str = "", stdin: bytes = b"") -> subprocess.
         # On a busy machine, a login through the docker CLI can take over 10 s.
         after = args.index(command_name) + 1
         args = (*args[:after], "--timeout", "40", *args[after:])
-    command = machine.enter([*home, sys.executable, "-m", "tui.cli", *args], cwd=ROOT)
+    command = machine.enter([*home, sys.executable, "-m", "tui.app.cli", *args], cwd=ROOT)
     return subprocess.run(command, capture_output=True, input=stdin, timeout=120)
 
 
@@ -127,7 +127,7 @@ def test_exec_nodes_runs_on_the_hosts(far_lab: Lab) -> None:
 def test_worker_events_carry_their_node(far_lab: Lab) -> None:
     # GIVEN a process that follows events
     args = ["events", "--follow", "--json", "-f", "name=by-hand"]
-    command = far_lab.manager.enter([sys.executable, "-m", "tui.cli", *args], cwd=ROOT)
+    command = far_lab.manager.enter([sys.executable, "-m", "tui.app.cli", *args], cwd=ROOT)
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as program:
         assert program.stdout is not None
         # WHEN containers are created on a worker until the stream is connected

@@ -23,7 +23,7 @@ ROOT = Path(__file__).parents[2]
 
 def argv(lab: Lab, *args: str) -> list[str]:
     """Returns the command that runs dnet-tui as root on the manager."""
-    return lab.manager.enter([sys.executable, "-m", "tui.cli", *args], cwd=ROOT)
+    return lab.manager.enter([sys.executable, "-m", "tui.app.cli", *args], cwd=ROOT)
 
 
 def run(lab: Lab, *args: str, stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:
@@ -149,7 +149,7 @@ def test_interactive_shell_runs_nano_and_restores_the_terminal(shell: Tmux) -> N
     # GIVEN the current terminal settings
     shell.type("stty -g > /tmp/before; clear\n")
     # WHEN a shell is opened by the container's name alone
-    shell.type(f"{sys.executable} -m tui.cli exec localbox\n")
+    shell.type(f"{sys.executable} -m tui.app.cli exec localbox\n")
     shell.wait("#")
     shell.type("nano /tmp/written\n")
     shell.wait("^X Exit")

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from backends.watcher.program import TITLE
+from backends.nodes.metrics.program import TITLE
 from tests.lab.engine_api import wait_for
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
@@ -80,13 +80,13 @@ def cpu_range(lab: Lab, container_id: str) -> Iterator[Callable[[float], None]]:
 
 
 def test_busiest_container_is_first_and_matches_docker_stats(lab: Lab, busy: str) -> None:
-    line = f"cd {ROOT} && exec {sys.executable} -m tui.cli --view top"
+    line = f"cd {ROOT} && exec {sys.executable} -m tui.app.cli --view top"
     with Tmux(lab.manager.enter(["sh", "-c", line]), columns=80, rows=24) as app:
         app.until(lambda screen: "burner" in screen.splitlines()[4], "the busiest in the first row")
         app.keys("i")
         app.wait("while :; do")
     with cpu_range(lab, busy) as matches:
-        command = lab.manager.enter([sys.executable, "-m", "tui.cli", "stats", "--json", "burner"], cwd=ROOT)
+        command = lab.manager.enter([sys.executable, "-m", "tui.app.cli", "stats", "--json", "burner"], cwd=ROOT)
         ours = json.loads(subprocess.run(command, capture_output=True, check=True, timeout=120).stdout)
         docker = cpu_by_docker(lab, busy)
     matches(ours["cpu"])
@@ -95,7 +95,7 @@ def test_busiest_container_is_first_and_matches_docker_stats(lab: Lab, busy: str
 
 
 def test_no_collector_remains_after_sigkill(lab: Lab) -> None:
-    command = [sys.executable, "-m", "tui.cli", "top", "--follow"]
+    command = [sys.executable, "-m", "tui.app.cli", "top", "--follow"]
     following = subprocess.Popen(lab.manager.enter(command, cwd=ROOT), stdout=subprocess.DEVNULL)
     while len(collector_nodes(lab)) < len(lab.nodes):
         assert following.poll() is None

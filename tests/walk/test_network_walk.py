@@ -26,7 +26,7 @@ def app(lab: Lab, tmp_path: Path) -> Iterator[Tmux]:
     """dnet-tui in the manager's own namespaces, with the networks shown."""
     if shutil.which("tmux") is None:
         pytest.fail("tmux is not installed; run tests/lab/packages.sh")
-    program = f"cd {ROOT} && XDG_STATE_HOME={tmp_path / 'state'} exec {sys.executable} -m tui.cli -v networks"
+    program = f"cd {ROOT} && XDG_STATE_HOME={tmp_path / 'state'} exec {sys.executable} -m tui.app.cli -v networks"
     command = lab.manager.enter(["sh", "-c", program])
     with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as tmux:
         tmux.wait("labnet", 40)

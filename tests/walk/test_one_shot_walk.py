@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from backends.firewall.fixes import persistence_note
+from backends.diagnosis.firewall.fixes import persistence_note
 from tests.lab import lab as labs
 from tests.lab.engine_api import wait_for
 from tests.lab.fixtures import require_lab

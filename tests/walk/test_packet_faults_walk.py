@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from backends.faults.view import SETTLE_TIME
+from backends.diagnosis.faults.view import SETTLE_TIME
 from tests.evidence.plugin import diagnose, recorded
 from tests.lab.engine_api import wait_for
 from tests.lab.fixtures import require_lab
@@ -21,7 +21,7 @@ from tests.walk.packet_lab import packet_lab
 from tests.walk.test_headless_walk import objects
 
 pytestmark = pytest.mark.lab
-DNET_TUI = f"env PYTHONPATH={REPOSITORY} {sys.executable} -m tui.cli"
+DNET_TUI = f"env PYTHONPATH={REPOSITORY} {sys.executable} -m tui.app.cli"
 #: One fault for each kind of place. DNET_SLOW=1 runs all.
 ALWAYS = ("server veth down", "vxlan nftables", "mesh large responses", "dead tunnel", "ipv6 rule", "udp rule")
 

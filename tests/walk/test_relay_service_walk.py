@@ -41,7 +41,7 @@ def test_one_dialog_leads_to_a_shell_on_a_worker(swarm: Lab) -> None:
     manager = swarm.manager
     user = {"HOME": "/home/ops", "USER": "ops", "LOGNAME": "ops"}
     command = manager.enter(
-        [*AS_OPS, sys.executable, "-m", "tui.cli", "--view", "services"], cwd=ROOT, environment=user
+        [*AS_OPS, sys.executable, "-m", "tui.app.cli", "--view", "services"], cwd=ROOT, environment=user
     )
     with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as app:
         app.until(lambda screen: "mysql.1" in screen or "worker1" in screen, "the task of mysql")

@@ -53,7 +53,7 @@ def start(swarm: Lab, tmp_path: Path) -> Start:
 
     @contextlib.contextmanager
     def launch(view: str, columns: int = 80, rows: int = 24) -> Iterator[Tmux]:
-        program = [sys.executable, "-m", "tui.cli", "--view", view, "--log-file", str(tmp_path / "log")]
+        program = [sys.executable, "-m", "tui.app.cli", "--view", view, "--log-file", str(tmp_path / "log")]
         command = swarm.manager.enter(["sh", "-c", f"cd {ROOT} && exec {' '.join(program)}"])
         env = {"COLORTERM": "", "TERM": "xterm-256color"}
         with Tmux(command, columns=columns, rows=rows, env=env) as tmux:

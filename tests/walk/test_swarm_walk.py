@@ -51,7 +51,7 @@ def state(tmp_path: Path) -> Path:
 @pytest.fixture
 def app(standalone: Lab, state: Path) -> Iterator[Tmux]:
     """dnet-tui on the first of them, as root logged in there."""
-    program = f"cd {ROOT} && XDG_STATE_HOME={state} exec {sys.executable} -m tui.cli -v nodes"
+    program = f"cd {ROOT} && XDG_STATE_HOME={state} exec {sys.executable} -m tui.app.cli -v nodes"
     command = standalone.nodes["one"].enter(["sh", "-c", program])
     with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as tmux:
         tmux.wait("one is not part of a swarm", 60)

@@ -53,7 +53,7 @@ def shop() -> Iterator[Lab]:
 
 
 def _as_root(lab: Lab, *args: str) -> list[str]:
-    return lab.manager.enter([sys.executable, "-m", "tui.cli", *args], cwd=REPOSITORY)
+    return lab.manager.enter([sys.executable, "-m", "tui.app.cli", *args], cwd=REPOSITORY)
 
 
 def _trace(lab: Lab, target: str) -> tuple[int, dict[str, Any]]:

@@ -59,7 +59,7 @@ def _create(lab: Lab, name: str, node: str, *options: str) -> None:
 
 
 def _trace(lab: Lab, *args: str) -> tuple[int, dict[str, Any]]:
-    command = lab.manager.enter([sys.executable, "-m", "tui.cli", "trace", "--json", *args], cwd=ROOT)
+    command = lab.manager.enter([sys.executable, "-m", "tui.app.cli", "trace", "--json", *args], cwd=ROOT)
     result = subprocess.run(command, capture_output=True, timeout=120)
     return result.returncode, json.loads(result.stdout)
 
@@ -160,7 +160,7 @@ def test_fault_is_diagnosed_and_clears_once_fixed(
 
 def test_overview_to_copied_fix_in_few_keystrokes(shop: Lab) -> None:
     # GIVEN a firewall rule between web and its database
-    command = shop.manager.enter([sys.executable, "-m", "tui.cli"], cwd=ROOT)
+    command = shop.manager.enter([sys.executable, "-m", "tui.app.cli"], cwd=ROOT)
     with _vxlan_blocked(shop), Tmux(command) as screen:
         screen.wait("services")
         # WHEN a trace is started from web, with the first suggested target

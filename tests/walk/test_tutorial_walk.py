@@ -304,7 +304,7 @@ class Walk:
 
 def test_the_whole_tutorial_in_one_terminal(machines: Lab) -> None:
     one = machines.nodes["one"]
-    command = one.enter(["sh", "-c", f"cd {ROOT} && exec {sys.executable} -m tui.cli"])
+    command = one.enter(["sh", "-c", f"cd {ROOT} && exec {sys.executable} -m tui.app.cli"])
     with Tmux(command, env={"COLORTERM": "truecolor" if SCREENSHOTS else "", "TERM": "xterm-256color"}) as app:
         Walk(app, machines).follow_the_tutorial()
 

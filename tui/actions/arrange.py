@@ -10,8 +10,8 @@ from typing import Any
 from tui.actions.handlers import CallHandler
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import LIST_IDS, TABLE_IDS
-from tui.tables.load import LOAD
-from tui.tables.spec import Column, TableSpec
+from tui.views.tables.load import LOAD
+from tui.views.tables.spec import Column, TableSpec
 
 Tables = Mapping[str, TableSpec[Any]]
 

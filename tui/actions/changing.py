@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct
 
-from backends import quoting
 from backends.model import RUNNING, Container, Key, Kind, Mode, Service, Snapshot
 from backends.state.relations import relations
-from backends.state.wording import listing, short_image
+from backends.util import quoting
+from backends.util.wording import listing, short_image
 from tui.actions.handlers import ChangeHandler, Prompts, can_change_row, program_command, selected
 from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines, LineBuilder
-from tui.details.objects import NODE_LOCAL, MaybeElsewhere, find, format_kinds, get, name_of, unreached_nodes
+from tui.views.details.objects import NODE_LOCAL, MaybeElsewhere, find, format_kinds, get, name_of, unreached_nodes
 
 if TYPE_CHECKING:
     from backends.change.cli.flag_error import FlagError

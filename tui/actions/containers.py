@@ -16,8 +16,8 @@ from tui.actions.opening import GoTo
 from tui.actions.shell import connects_on_demand, container_for
 from tui.actions.spec import ActionContext, ActionSpec, ChangeLines, LineBuilder
 from tui.actions.views import LIST_IDS
-from tui.details.objects import MaybeElsewhere, find, get, unreached_nodes
-from tui.locations import Location
+from tui.views.details.objects import MaybeElsewhere, find, get, unreached_nodes
+from tui.views.locations import Location
 
 _CONTAINER = frozenset({Kind.CONTAINER})
 _CONTAINERS = frozenset({"containers", "top"})

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from backends.model import Key, Kind, Snapshot
-from backends.quoting import command_line
-from tui.details.objects import get, name_of
+from backends.util.quoting import command_line
+from tui.views.details.objects import get, name_of
 
 #: Arguments of ``:copy``.
 COPIES: tuple[str, ...] = ("name", "id", "command")

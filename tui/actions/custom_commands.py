@@ -10,7 +10,7 @@ from typing import Any
 from backends.model import Key, Snapshot
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import VIEWS
-from tui.details.objects import get, name_of
+from tui.views.details.objects import get, name_of
 
 _FIELD = re.compile(r"\{(\w+)\}")
 #: Row fields that an argument can reference as ``{name}``.

@@ -14,7 +14,7 @@ from tui.actions.keys.presets import PRESETS
 from tui.actions.registry import actions_for
 from tui.actions.spec import ActionSpec
 from tui.actions.views import LISTS, VIEWS
-from tui.tabs import title
+from tui.views.tabs import title
 
 _HEAD = """# Keys and commands
 
@@ -127,7 +127,7 @@ def _cell(text: str) -> str:
 
 def main() -> None:
     """Writes ``docs/keys.md``, or the file given as the first command-line argument."""
-    from tui.tables.registry import TABLES
+    from tui.views.tables.registry import TABLES
 
     path = Path(sys.argv[1]) if len(sys.argv) > 1 else Path(__file__).parents[2] / "docs" / "keys.md"
     path.write_text(docs(TABLES), encoding="utf-8")

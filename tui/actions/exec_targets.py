@@ -8,9 +8,9 @@ from msgspec import Struct
 
 from backends.model import Container, Key, Kind, LinkState, Snapshot, Task
 from backends.state.relations import relations
-from backends.state.wording import listing
-from tui.details.container import container_name
-from tui.details.objects import is_connected, name_of
+from backends.util.wording import listing
+from tui.views.details.container import container_name
+from tui.views.details.objects import is_connected, name_of
 
 #: The types of object that are or have containers.
 EXEC_KINDS = frozenset({Kind.CONTAINER, Kind.TASK, Kind.SERVICE})

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from backends.model import Key, Kind
-from backends.quoting import command_line
 from backends.state.relations import relations
+from backends.util.quoting import command_line
 from tui.actions.copy_line import CopyLine, parse_copy
 from tui.actions.exec_targets import EXEC_KINDS, exec_targets
 from tui.actions.handlers import GoToFound, page_key, with_arguments
 from tui.actions.shell import LOOKUP_ORDER, connects_on_demand
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import LIST_IDS
-from tui.details.objects import find, name_of, short_name
-from tui.locations import Location
+from tui.views.details.objects import find, name_of, short_name
+from tui.views.locations import Location
 
 
 def _container(context: ActionContext, key: Key) -> Key | str:

@@ -13,8 +13,8 @@ from msgspec import Struct
 
 from backends.model import Key, Kind, Value
 from tui.actions.spec import ActionContext, ActionSpec, Applies, LineBuilder
-from tui.details.objects import get
-from tui.locations import Location
+from tui.views.details.objects import get
+from tui.views.locations import Location
 
 _Parsed = TypeVar("_Parsed")
 

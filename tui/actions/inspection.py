@@ -11,9 +11,9 @@ from tui.actions.handlers import CallHandler, GoToFound, page_action, page_key
 from tui.actions.opening import GoTo, scope_with
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import LIST_IDS, PAGE_IDS, TEXT_IDS
-from tui.details.objects import name_of
-from tui.details.task import other_tasks_in_slot
-from tui.locations import Location
+from tui.views.details.objects import name_of
+from tui.views.details.task import other_tasks_in_slot
+from tui.views.locations import Location
 
 #: Kinds that can be inspected.
 INSPECTED = frozenset(Kind) - {Kind.STACK, Kind.PROJECT, Kind.SWARM, Kind.ENGINE}

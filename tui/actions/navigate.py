@@ -8,7 +8,7 @@ from typing import Any
 from tui.actions.handlers import CallHandler
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS, LISTS, MORE_IDS, PAGE_IDS, TABLE_IDS, TEXT_IDS, ViewSpec
-from tui.locations import Location
+from tui.views.locations import Location
 
 
 def _view(view: ViewSpec) -> ActionSpec:

@@ -17,8 +17,8 @@ from backends.state.service_health import desired_tasks, restarts_immediately
 from tui.actions.handlers import GoToFound
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS, VIEWS
-from tui.details.objects import get, name_of
-from tui.locations import Location
+from tui.views.details.objects import get, name_of
+from tui.views.locations import Location
 
 
 def scope_with(location: Location, key: Key) -> tuple[Key, ...]:

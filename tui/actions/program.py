@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tui.actions.handlers import CallHandler, OpenHandler, program_command
 from tui.actions.spec import ActionContext, ActionSpec
-from tui.locations import Location
+from tui.views.locations import Location
 
 
 def _page(view: str, title: str, help: str, *aliases: str) -> ActionSpec:

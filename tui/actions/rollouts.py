@@ -7,7 +7,7 @@ from dataclasses import replace
 from backends.model import Key, Kind
 from tui.actions.changing import rollback
 from tui.actions.spec import ActionContext, ActionSpec, Applies
-from tui.locations import Location
+from tui.views.locations import Location
 
 _SERVICE = frozenset({Kind.SERVICE})
 

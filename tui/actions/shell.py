@@ -11,14 +11,14 @@ from functools import partial
 
 from msgspec import Struct
 
-from backends import own_container
-from backends.api import ExecRequest
 from backends.model import Container, Key, Kind, LinkState, Snapshot
+from backends.model.api import ExecRequest
+from backends.util import own_container
 from tui.actions.exec_targets import EXEC_KINDS, exec_targets, tasks_unlisted, unreachable_reason
 from tui.actions.spec import ActionContext, ActionSpec, Applies, Ui
 from tui.actions.views import LIST_IDS
-from tui.details.objects import find
-from tui.locations import Location
+from tui.views.details.objects import find
+from tui.views.locations import Location
 
 #: Name lookup order.
 LOOKUP_ORDER = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE)

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Protocol
 
 from msgspec import Struct
 
-from backends.api import ExecRequest
-from backends.cluster_api import Cluster
 from backends.model import Key, Kind, Snapshot
-from tui.locations import Location
+from backends.model.api import ExecRequest
+from backends.nodes.cluster_api import Cluster
+from tui.views.locations import Location
 
 if TYPE_CHECKING:
     from tui.actions.exec_targets import ExecTarget

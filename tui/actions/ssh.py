@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from functools import partial
 
-from backends.errors import HostKeyRefused
 from backends.model import Key, Kind, LinkState
+from backends.util.errors import HostKeyRefused
 from tui.actions.handlers import CallHandler, program_command
 from tui.actions.opening import GoTo
 from tui.actions.spec import ActionContext, ActionSpec, Applies

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from functools import partial
 
-from backends import quoting
 from backends.model import Image, Key, Kind, LinkState, Snapshot, Volume
+from backends.util import quoting
 from tui.actions.changing import format_error, removal_lines
 from tui.actions.containers import prefill_command
 from tui.actions.handlers import ChangeHandler, OpenHandler, Prompts, page_key, program_command, selected
 from tui.actions.opening import GoTo
 from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines
-from tui.details.objects import get
-from tui.locations import Location
+from tui.views.details.objects import get
+from tui.views.locations import Location
 
 
 def _command_on(snapshot: Snapshot, node_id: str, *args: str) -> str:

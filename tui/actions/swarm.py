@@ -5,13 +5,13 @@ from __future__ import annotations
 from functools import partial
 
 from backends.model import Kind
-from backends.quoting import command_line
+from backends.util.quoting import command_line
 from tui.actions.changing import removal_lines
 from tui.actions.forms import opens_form
 from tui.actions.handlers import OpenHandler, OpensForm, can_change_row, needs_manager, program_command
 from tui.actions.spec import ActionContext, ActionSpec, Applies
-from tui.locations import Location
-from tui.tabs import NEEDS_MANAGER
+from tui.views.locations import Location
+from tui.views.tabs import NEEDS_MANAGER
 
 
 def _is_node(context: ActionContext) -> Applies:

@@ -3,7 +3,7 @@
 Each view has an ID and the commands that open it from the ``:`` command line. It also names the kinds of object that it
 lists.
 
-Tab titles, shortcut keys and tab order are kept separately in ``tui.tabs``, so that the startup screen can use them
+Tab titles, shortcut keys and tab order are in ``tui.views.tabs``, so that the startup screen can use them
 without the delay of importing this module.
 """
 
@@ -14,7 +14,7 @@ from types import MappingProxyType
 from msgspec import Struct
 
 from backends.model import Kind
-from tui.tabs import MORE, TABS, title
+from tui.views.tabs import MORE, TABS, title
 
 #: The types of Docker object. ``SWARM`` and ``ENGINE`` are left out: they identify rows that stand for no object.
 ALL_KINDS = frozenset(Kind) - {Kind.SWARM, Kind.ENGINE}

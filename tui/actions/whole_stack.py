@@ -7,8 +7,8 @@ from functools import partial
 from typing import LiteralString
 
 from backends.model import Kind, Service
-from backends.quoting import command_line
 from backends.state.relations import relations
+from backends.util.quoting import command_line
 from tui.actions.handlers import ChangeHandler, can_change_row, page_key
 from tui.actions.opening import GoTo
 from tui.actions.spec import ActionContext, ActionSpec, Applies, ChangeLines

@@ -16,17 +16,17 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from backends import folders
-from backends.api import Interest
 from backends.model import Changes, Key, Kind, LinkState
+from backends.model.api import Interest
 from backends.state.alarms import CHANNELS, Alarm, Alarms, advance
-from backends.state.wording import listing
-from tui.config_nodes import mute_alarm
-from tui.details.objects import get
-from tui.locations import Location
+from backends.util import folders
+from backends.util.wording import listing
+from tui.config.saving import mute_alarm
 from tui.terminal.notice import notification_sequence
 from tui.text.ago import stamp
 from tui.text.clean import clean
+from tui.views.details.objects import get
+from tui.views.locations import Location
 
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace
@@ -107,7 +107,7 @@ class AlarmWatcher:
         self._interval = FLOOD_CHECK_INTERVAL if len(events) > FLOOD_EVENTS else CHECK_INTERVAL
         self.state = advance(self.state, cluster.snapshot, events, now)
         if self.state.fired:
-            from tui.tables.alarms import ALARMS
+            from tui.views.tables.alarms import ALARMS
 
             # The list opens at the newest alarm, which a filter could hide.
             history, newest = self._workspace.nav, ALARMS.key(self.state.fired[0])

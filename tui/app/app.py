@@ -20,14 +20,14 @@ from tui.app.clusters import OpenClusters
 from tui.app.main import MainScreen
 from tui.app.takeover import Takeover
 from tui.app.workspace import STARTUP_DELAY, Workspace
-from tui.bridge import INTERVAL
-from tui.frame.session import Session, SessionFactory
-from tui.locations import Location
-from tui.look.themes import install
-from tui.look.tokens import ColorMode, palette
 from tui.terminal.clipboard import wrapped
-from tui.textual_internals.base import TerminalApp
+from tui.terminal.textual_internals.base import TerminalApp
+from tui.text.look.tokens import ColorMode, palette
+from tui.views.bridge import INTERVAL
+from tui.views.locations import Location
+from tui.widgets.frame.session import Session, SessionFactory
 from tui.widgets.paint import Painter
+from tui.widgets.themes import install
 
 _log = logging.getLogger(__name__)
 #: Number of unhandled errors that the app survives; a screen that fails on every paint would otherwise loop forever.

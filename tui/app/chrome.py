@@ -8,15 +8,15 @@ from backends.model import Kind, LinkState
 from tui.actions.keys.footer import footer, only_kind, replay_keys
 from tui.actions.replay.refusals import replay_refusal
 from tui.actions.views import VIEWS
-from tui.bridge import Frame
-from tui.frame import states
-from tui.frame.header import folded_events, header, tab_items
 from tui.text import hints
 from tui.text.bar import BarItem
 from tui.text.fit import line_width
 from tui.text.span import Line, line
 from tui.text.symbols import sym
+from tui.views.bridge import Frame
 from tui.widgets.bar import Bar
+from tui.widgets.frame import states
+from tui.widgets.frame.header import folded_events, header, tab_items
 
 if TYPE_CHECKING:
     from textual.timer import Timer

@@ -9,15 +9,15 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from backends.errors import BackendError
 from backends.model import Changes, LinkState
+from backends.util.errors import BackendError
 from tui.actions.views import PAGE_IDS
 from tui.app.quitting import LeavePrompt, confirm_leaving
 from tui.app.workspace import Workspace
-from tui.frame.header import ClusterTab, worst_state
-from tui.frame.session import ContextRow, Session
-from tui.frame.states import no_engine
-from tui.locations import Location
+from tui.views.locations import Location
+from tui.widgets.frame.header import ClusterTab, worst_state
+from tui.widgets.frame.session import ContextRow, Session
+from tui.widgets.frame.states import no_engine
 
 if TYPE_CHECKING:
     from tui.app.app import DnetApp

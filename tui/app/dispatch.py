@@ -8,12 +8,12 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from backends.model import Key, Kind
-from backends.state.wording import listing
+from backends.util.wording import listing
 from tui.actions.keys.keymap import availability
 from tui.actions.registry import CALLED
 from tui.actions.replay.refusals import replay_refusal
 from tui.actions.spec import ActionContext, ActionSpec
-from tui.details.objects import is_connected, name_of
+from tui.views.details.objects import is_connected, name_of
 
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace

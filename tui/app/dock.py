@@ -13,16 +13,12 @@ from textual import events
 from textual.geometry import Region
 from textual.timer import Timer
 
-from backends.api import Interest
 from backends.model import Kind
+from backends.model.api import Interest
 from tui.actions.exec_targets import EXEC_KINDS
 from tui.actions.keys.footer import mode_footer
 from tui.actions.keys.modes import GLOBAL_ACTIONS
 from tui.actions.views import DOCKABLE_IDS, LIST_IDS
-from tui.bridge import Frame
-from tui.frame.dock import BESIDE_WIDTH, DockAreas, DockShape, News, TabLabel, dock_areas, is_too_low, strip_items
-from tui.frame.layout import Area, Layout, layout
-from tui.locations import Location
 from tui.screens.page import Page
 from tui.screens.pages.terminal import TerminalPage
 from tui.screens.registry import make_page
@@ -30,12 +26,25 @@ from tui.screens.yes_no import YesNo
 from tui.text.bar import BarItem
 from tui.text.fit import line_width
 from tui.text.span import Line
+from tui.views.bridge import Frame
+from tui.views.locations import Location
+from tui.widgets.frame.dock import (
+    BESIDE_WIDTH,
+    DockAreas,
+    DockShape,
+    News,
+    TabLabel,
+    dock_areas,
+    is_too_low,
+    strip_items,
+)
+from tui.widgets.frame.layout import Area, Layout, layout
 from tui.widgets.handle import Handle, HandleBar, HandleLine
 
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace
-    from tui.emulation.emulator import Emulator
-    from tui.emulation.shell import Shell
+    from tui.terminal.emulation.emulator import Emulator
+    from tui.terminal.emulation.shell import Shell
 
 _LOG_KINDS = EXEC_KINDS | {Kind.STACK, Kind.PROJECT}
 #: Seconds that the list's cursor must rest on a row before a log tab switches to that row's log, and seconds between

@@ -8,20 +8,20 @@ from textual import events
 from textual.app import ComposeResult
 from textual.widget import Widget
 
-from backends import own_container
-from tui import tabs
+from backends.util import own_container
 from tui.actions.keys.keymap import Keymap
 from tui.actions.keys.names import display
 from tui.actions.keys.remapped import remapped
 from tui.actions.views import VIEWS
 from tui.app.chrome import Chrome
 from tui.app.toast import Toast
-from tui.frame.input_guard import InputGuard
-from tui.frame.layout import DETAIL_SIZES, layout
-from tui.locations import Location
-from tui.textual_internals.base import SteadyScreen, wait_until_mounted
-from tui.textual_internals.painting import paint_now
+from tui.terminal.textual_internals.base import SteadyScreen, wait_until_mounted
+from tui.terminal.textual_internals.painting import paint_now
+from tui.views import tabs
+from tui.views.locations import Location
 from tui.widgets.bar import Bar
+from tui.widgets.frame.input_guard import InputGuard
+from tui.widgets.frame.layout import DETAIL_SIZES, layout
 
 if TYPE_CHECKING:
     from tui.app.app import DnetApp

@@ -9,17 +9,17 @@ from textual.app import ComposeResult
 from textual.widget import Widget
 
 from backends.state.projects import is_standalone
-from tui.frame import states
-from tui.frame.history import History
-from tui.frame.layout import DETAIL_SIZES
-from tui.locations import Location
 from tui.screens.page import Page
 from tui.screens.pages.contexts import contexts_table
 from tui.screens.pages.state import StatePage
 from tui.screens.panes import PlannedWidget
 from tui.screens.registry import make_page, page_id
-from tui.tables.registry import table_of
-from tui.tables.spec import TableSpec
+from tui.views.locations import Location
+from tui.views.tables.registry import table_of
+from tui.views.tables.spec import TableSpec
+from tui.widgets.frame import states
+from tui.widgets.frame.history import History
+from tui.widgets.frame.layout import DETAIL_SIZES
 
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace

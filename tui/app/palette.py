@@ -13,15 +13,15 @@ from textual.command import DiscoveryHit, Hit, Hits, Provider
 from textual.content import Content
 
 from backends.model import Key, Kind, Snapshot
-from backends.state.wording import plural
+from backends.util.wording import plural
 from tui.actions.keys.keymap import availability
 from tui.actions.keys.names import display
 from tui.actions.line.command import parse
 from tui.actions.line.context import NAMED, LineContext, ParsedCommand
 from tui.actions.spec import ActionContext, ActionSpec
-from tui.details.objects import get, name_of, names
-from tui.tables.registry import TABLES
 from tui.text.clean import clean
+from tui.views.details.objects import get, name_of, names
+from tui.views.tables.registry import TABLES
 
 if TYPE_CHECKING:
     from tui.app.app import DnetApp

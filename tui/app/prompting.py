@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from tui.details.machines.access import blocked_nodes, held_questions, question_of
-from tui.details.objects import is_connected
-from tui.frame.input_guard import KEY_ORIGIN, KeyOrigin
-from tui.render import RenderContext
 from tui.screens.dialog import Dialog
+from tui.views.details.machines.access import blocked_nodes, held_questions, question_of
+from tui.views.details.objects import is_connected
+from tui.views.render import RenderContext
+from tui.widgets.frame.input_guard import KEY_ORIGIN, KeyOrigin
 
 if TYPE_CHECKING:
-    from backends.access.questions import Question
+    from backends.model.access.questions import Question
     from tui.app.workspace import Workspace
 
 #: Seconds after a key that connects to a node during which its login prompts count as triggered by the user.

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from backends.errors import HostKeyChanged
 from backends.model import Node
-from tui.details import ssh_prompts
-from tui.render import RenderContext
+from backends.util.errors import HostKeyChanged
 from tui.screens.dialog import Button, Dialog
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line
+from tui.views.details import ssh_prompts
+from tui.views.render import RenderContext
 
 if TYPE_CHECKING:
-    from backends.access.questions import Question
+    from backends.model.access.questions import Question
     from tui.app.prompting import PromptScheduler
     from tui.app.workspace import Workspace
 
@@ -128,7 +128,7 @@ class UnknownHostKeyDialog(QuestionDialog):
         return False
 
     def on_button(self, act: str) -> None:
-        from backends.access.questions import YES
+        from backends.model.access.questions import YES
 
         self._prompts.answer(self.question, YES if act == "trust" else None)
 

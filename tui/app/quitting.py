@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from backends.state.wording import plural
-from tui.render import RenderContext
+from backends.util.wording import plural
 from tui.screens.yes_no import YesNo
 from tui.text.fit import wrap
 from tui.text.span import Line
 from tui.text.symbols import sym
+from tui.views.render import RenderContext
 
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace

@@ -11,22 +11,22 @@ import os
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from backends import own_container
-from backends.access.questions import YES, Question, QuestionKind
-from backends.access.status import LinkPhase, SshStep
-from backends.cluster_api import Nodes
-from backends.errors import BackendError, Unreachable
 from backends.model import LinkState, Snapshot
-from backends.quoting import command_line
+from backends.model.access.questions import YES, Question, QuestionKind
+from backends.model.access.status import LinkPhase, SshStep
+from backends.nodes.cluster_api import Nodes
 from backends.state.waiting import wait_until
-from backends.state.wording import listing, plural
-from tui.details.machines.access import blocked_nodes, is_blocked, question_of
-from tui.details.objects import is_connected
-from tui.details.reaching import Choices
-from tui.render import RenderContext
+from backends.util import own_container
+from backends.util.errors import BackendError, Unreachable
+from backends.util.quoting import command_line
+from backends.util.wording import listing, plural
+from tui.config.relay_service import journal_problem
 from tui.screens.reaching import HostKeyList, MissingKey, ReachDialog, WaitingForNodes
 from tui.screens.yes_no import YesNo
-from tui.start.relay_service import journal_problem
+from tui.views.details.machines.access import blocked_nodes, is_blocked, question_of
+from tui.views.details.objects import is_connected
+from tui.views.details.reaching import Choices
+from tui.views.render import RenderContext
 
 if TYPE_CHECKING:
     from tui.app.prompting import PromptScheduler

@@ -9,14 +9,14 @@ import asyncio
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from backends import folders
-from backends.recording.errors import RecordingError, RecordingLocked
-from backends.recording.limits import RecordingLimits
-from backends.recording.recorder import RECORDED, ClusterRecorder
+from backends.history.recording.errors import RecordingError, RecordingLocked
+from backends.history.recording.limits import RecordingLimits
+from backends.history.recording.recorder import RECORDED, ClusterRecorder
+from backends.util import folders
 
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace
-    from tui.config import RecordSettings
+    from tui.config.settings import RecordSettings
 
 #: Seconds between attempts to start recording while another process is recording the same cluster.
 _RETRY_DELAY = 30.0

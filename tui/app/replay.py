@@ -7,29 +7,29 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from backends.errors import BackendError
+from backends.history.replay.cluster import ReplayCluster
+from backends.history.replay.moment import NotRecorded, ReplayedMoment, TimeStep, read_moment, recorded_spans
+from backends.history.replay.periods import around, resolve_time
 from backends.model import Changes, Key, Kind, LinkState, Snapshot, Task
-from backends.replay.cluster import ReplayCluster
-from backends.replay.moment import NotRecorded, ReplayedMoment, TimeStep, read_moment, recorded_spans
-from backends.replay.periods import around, resolve_time
 from backends.state.alarms import RULES, Alarms, Rule
 from backends.state.waiting import wait_until
+from backends.util.errors import BackendError
 from tui.actions.inspection import previous_task
 from tui.actions.opening import scope_with
 from tui.actions.replay.refusals import VIEWS_REFUSED
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import LISTS, PAGE_IDS
 from tui.app.alarms import AlarmWatcher
-from tui.details.errors import described_failure
-from tui.frame.session import Session
-from tui.locations import Location
-from tui.logs.last_lines import recorded_lines
 from tui.text.ago import date_time, duration
 from tui.text.clean import clean
+from tui.views.details.errors import described_failure
+from tui.views.locations import Location
+from tui.views.logs.last_lines import recorded_lines
+from tui.widgets.frame.session import Session
 
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace
-    from tui.render import LastLogLines
+    from tui.views.render import LastLogLines
 
 #: How far each action moves through the recording, by action name.
 STEPS = {
@@ -57,7 +57,7 @@ def file_session(path: str, at: str, now: float) -> Session:
     """
     from pathlib import Path
 
-    from backends.recording.reader import open_recording
+    from backends.history.recording.reader import open_recording
 
     file = Path(path).absolute()
     recording = open_recording(file)

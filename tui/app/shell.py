@@ -14,16 +14,16 @@ from typing import TYPE_CHECKING
 
 from textual.app import SuspendNotSupported
 
-from backends.api import ExecRequest, ExecSession
-from backends.errors import BackendError, Conflict, NotFound, Unreachable
 from backends.model import Key, Kind
-from backends.quoting import join
+from backends.model.api import ExecRequest, ExecSession
+from backends.util.errors import BackendError, Conflict, NotFound, Unreachable
+from backends.util.quoting import join
 from tui.app.shell_targets import load_replicas, shell_target, successor
-from tui.details.objects import is_connected
-from tui.emulation.shell import Shell, ShellEnd, ShellTarget
+from tui.terminal.emulation.shell import Shell, ShellEnd, ShellTarget
 from tui.terminal.handover import discard_input, hand_over, raw, wait_for_enter, window
 from tui.terminal.pipes import write_all
 from tui.text.clean import clean
+from tui.views.details.objects import is_connected
 
 if TYPE_CHECKING:
     from backends.change.run.one_off import OneOff
@@ -220,8 +220,8 @@ async def _tools(workspace: Workspace, node_id: str) -> tuple[str, str]:
     Returns (image, description). The image is empty if the node's binaries are used. The description is printed when
     the shell opens.
     """
-    from backends.debug_tools import has_image
-    from backends.probe.probes import PrivilegeMethod
+    from backends.nodes.debug_tools import has_image
+    from backends.nodes.probe.probes import PrivilegeMethod
     from tui.screens.helper_consent import prepare_node_access
 
     image = workspace.settings.tools_image

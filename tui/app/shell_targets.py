@@ -6,15 +6,15 @@ import contextlib
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from backends.api import ExecRequest
-from backends.errors import BackendError, TimedOut
 from backends.model import Key, Kind
+from backends.model.api import ExecRequest
 from backends.state.relations import relations
 from backends.state.waiting import wait_until
+from backends.util.errors import BackendError, TimedOut
 from tui.actions.exec_targets import ExecTarget, exec_targets, tasks_unlisted
-from tui.details.container import container_name
-from tui.details.objects import name_of
-from tui.emulation.shell import ShellTarget
+from tui.terminal.emulation.shell import ShellTarget
+from tui.views.details.container import container_name
+from tui.views.details.objects import name_of
 
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace

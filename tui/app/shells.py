@@ -9,15 +9,15 @@ from collections.abc import Awaitable, Callable, Coroutine
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from backends.api import ExecRequest
-from backends.errors import BackendError
 from backends.model import Key, LinkState
+from backends.model.api import ExecRequest
 from backends.state.waiting import wait_until
+from backends.util.errors import BackendError
 
 if TYPE_CHECKING:
     from backends.change.run.one_off import OneOff
     from tui.app.workspace import Workspace
-    from tui.emulation.shell import Shell
+    from tui.terminal.emulation.shell import Shell
 
 _log = logging.getLogger(__name__)
 

@@ -12,8 +12,8 @@ from tui.headless.failure import report_crash
 
 if TYPE_CHECKING:
     from tui.app.app import DnetApp
-    from tui.options import StartOptions
-    from tui.start.skeleton import Skeleton
+    from tui.app.start.skeleton import Skeleton
+    from tui.config.options import StartOptions
 
 _log = logging.getLogger(__name__)
 #: Seconds that connections, threads and widgets get to shut down cleanly.

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING
 
 from textual.events import Event
 
-from backends.cluster_api import Cluster
-from tui.config import SLOW_RATE
-from tui.start.startup import Startup
-from tui.textual_internals.frame_driver import FrameDriver
-from tui.textual_internals.painting import is_busy, paint_all
+from backends.nodes.cluster_api import Cluster
+from tui.app.start.startup import Startup
+from tui.config.settings import SLOW_RATE
+from tui.terminal.textual_internals.frame_driver import FrameDriver
+from tui.terminal.textual_internals.painting import is_busy, paint_all
 
 if TYPE_CHECKING:
     from tui.app.app import DnetApp

@@ -16,10 +16,10 @@ from textual.app import SuspendNotSupported
 from textual.geometry import Size
 from textual.timer import Timer
 
-from backends import own_container
-from backends.api import ExecRequest, Interest
-from backends.errors import BackendError
 from backends.model import Changes, Key, Kind, Snapshot, Task
+from backends.model.api import ExecRequest, Interest
+from backends.util import own_container
+from backends.util.errors import BackendError
 from tui.actions.replay.refusals import NO_CHANGES, VIEWS_REFUSED
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.app import dispatch
@@ -28,27 +28,27 @@ from tui.app.filtering import FilterInput
 from tui.app.pages import PageHost
 from tui.app.prompting import PromptScheduler
 from tui.app.shells import Shells
-from tui.bridge import Bridge, Frame
-from tui.frame import states
-from tui.frame.input_guard import KEY_ORIGIN
-from tui.frame.layout import Layout
-from tui.frame.session import Session
-from tui.frame.tally import Tally
-from tui.locations import Location
-from tui.render import RenderContext
 from tui.screens.change.active import ActiveChanges
 from tui.screens.dialog import Dialog, DialogWidget
 from tui.screens.page import Page
 from tui.screens.prompt import Prompt, PromptPane
 from tui.screens.yes_no import YesNo
-from tui.tables.interest import ALWAYS
 from tui.terminal.clipboard import copy_and_report
-from tui.textual_internals.painting import paint_now
-from tui.textual_internals.typeahead import TypedAhead
+from tui.terminal.textual_internals.painting import paint_now
+from tui.terminal.textual_internals.typeahead import TypedAhead
+from tui.views.bridge import Bridge, Frame
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.interest import ALWAYS
+from tui.widgets.frame import states
+from tui.widgets.frame.input_guard import KEY_ORIGIN
+from tui.widgets.frame.layout import Layout
+from tui.widgets.frame.session import Session
+from tui.widgets.frame.tally import Tally
 
 if TYPE_CHECKING:
-    from backends.forwards import Forwards
-    from backends.traffic.flow import Traffic
+    from backends.operations.port_forwards import Forwards
+    from backends.state.traffic.flow import Traffic
     from tui.actions.exec_targets import ExecTarget
     from tui.app.alarms import AlarmWatcher
     from tui.app.app import DnetApp
@@ -56,13 +56,13 @@ if TYPE_CHECKING:
     from tui.app.drift import DriftReader
     from tui.app.reaching import NodeReach
     from tui.app.replay import ReplayControls
-    from tui.emulation.shell import Shell
-    from tui.logs.last_lines import LastLinesReader
     from tui.screens.change.flow import ChangeFlow
     from tui.screens.copies import Copies, Copy
     from tui.screens.form.create_and_return import CreateAndReturn
     from tui.screens.pages.terminal import TerminalPage
     from tui.screens.pages.timeline.reader import TimelineReader
+    from tui.terminal.emulation.shell import Shell
+    from tui.views.logs.last_lines import LastLinesReader
 
 _log = logging.getLogger(__name__)
 
@@ -182,7 +182,7 @@ class Workspace:
 
     @property
     def forwards(self) -> Forwards:
-        from backends.forwards import Forwards
+        from backends.operations.port_forwards import Forwards
 
         self._forwards = self._forwards or Forwards(self.cluster)
         return self._forwards
@@ -476,10 +476,10 @@ class Workspace:
         key = page.current_location.cursor or next(iter(page.targets), None)
         if key is None or key.kind not in (Kind.SERVICE, Kind.TASK) or page.pane == "log":
             return
-        from tui.details.errors import described_failure
+        from tui.views.details.errors import described_failure
 
         if (task := described_failure(key, self.cluster.snapshot, in_slot=self.is_replay)) is not None:
-            from tui.logs.last_lines import LastLinesReader
+            from tui.views.logs.last_lines import LastLinesReader
 
             fetch = self.replay.last_lines if self.replay is not None else None
             self._last_logs = self._last_logs or LastLinesReader(self.cluster, self._on_last_logs, fetch)
@@ -597,7 +597,7 @@ class Workspace:
             self._opening_replay = self.start_task(open_replay(self, at, key, settle=settle), "Replay")
 
     def resolve_time(self, text: str) -> float | None:
-        from backends.replay.periods import resolve_time
+        from backends.history.replay.periods import resolve_time
 
         replay = self.replay
         if text.strip().lower() == "now" and (replay is None or replay.live is not None):

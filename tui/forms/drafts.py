@@ -15,10 +15,10 @@ from pathlib import Path
 
 import msgspec
 
-from backends import folders
 from backends.change.cli.secrets import secrets_in_flags, without_secret
 from backends.model import Key
-from backends.redaction import HIDDEN, SecretValues
+from backends.util import folders
+from backends.util.redaction import HIDDEN, SecretValues
 from tui.forms.fields import all_fields
 from tui.forms.model import Form
 from tui.forms.spec import Values

@@ -10,9 +10,8 @@ from itertools import takewhile
 from backends.change.candidates import Candidate
 from backends.change.diagnostic import Diagnostic, Severity
 from backends.change.request import OWN_PROGRAM
-from backends.redaction import redacted_text
-from backends.state.wording import listing, plural
-from tui.details.command import command_lines
+from backends.util.redaction import redacted_text
+from backends.util.wording import listing, plural
 from tui.forms.drafts import form_secrets
 from tui.forms.fields import Field, FieldGroup, InputType, all_fields, groups_of
 from tui.forms.lines import bad, wrapped
@@ -23,6 +22,7 @@ from tui.text.fit import cut_line, cut_text, fit, head, line_width, tail, width,
 from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, Span, line
 from tui.text.symbols import sym
+from tui.views.details.command import command_lines
 
 #: Matches two variables mistakenly typed as one value (``A=1,B=2`` or ``A=1 B=2``). Only upper-case names match, so
 #: that Docker's long syntax (``type=bind,src=…``) does not.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from tui.actions.line.complete_change import docker_start
 from tui.actions.line.context import LineContext
 from tui.actions.line.own_lines import OWN_LINE, spelled_out
-from tui.locations import Location
+from tui.views.locations import Location
 
 
 def _words(text: str) -> tuple[str, ...]:

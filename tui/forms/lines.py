@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from backends.state.wording import plural
+from backends.util.wording import plural
 from tui.forms.spec import FieldHint, FormView
 from tui.text.fit import cut_line, fit, line_width, wrap
 from tui.text.span import Line, line

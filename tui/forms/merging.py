@@ -16,7 +16,7 @@ from backends.change.cli.flag_error import BadValue
 from backends.change.run.outcome import Outcome
 from backends.change.service.edit import KEYS, before_equals
 from backends.change.service.ports import parse_ports, show_port
-from backends.change.spec import as_object
+from backends.model.spec import as_object
 from tui.forms.fields import InputType, all_fields
 from tui.forms.model import Form
 from tui.forms.service.facts import ports_in

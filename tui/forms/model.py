@@ -11,13 +11,13 @@ import stat
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from backends.api import Engine
 from backends.change.candidates import Candidate, CompletionContext, candidates
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flags import Source
 from backends.change.completion import value_candidates
 from backends.change.diagnostic import Diagnostic, Severity
 from backends.change.request import Request
+from backends.model.api import Engine
 from tui.actions.keys.form_keys import FORM_KEYS
 from tui.actions.keys.modes import ModeKeys
 from tui.actions.line.paths import is_local_engine, paths
@@ -25,8 +25,8 @@ from tui.forms.fields import Field, FieldGroup, InputType, ListItem, all_fields,
 from tui.forms.spec import FieldOffer, FormData, FormSpec, FormView, Original, Values
 from tui.forms.validation import Validation, field_name, validate
 from tui.forms.values import cleaned, values_of
-from tui.render import RenderContext
 from tui.text.line_edit import LineEdit
+from tui.views.render import RenderContext
 
 _KEYS = ModeKeys(FORM_KEYS)
 #: Maximum length of a field: more than the kernel allows for one environment variable.

@@ -7,7 +7,7 @@ from importlib import import_module
 from backends.change.verbs import verb_named
 from backends.model import Key
 from tui.forms.spec import FormSpec
-from tui.locations import Location
+from tui.views.locations import Location
 
 #: Maps a form ID to where its ``FormSpec`` is defined, as ``module:name``.
 FORMS: dict[str, str] = {

@@ -15,16 +15,16 @@ from backends.change.diagnostic import Diagnostic, Severity
 from backends.change.network.users import seen_from
 from backends.change.request import Request
 from backends.change.verbs import AnyVerb
-from backends.errors import BackendError
 from backends.model import Key, Snapshot
-from backends.model.routes import SubnetRoute
-from tui.locations import Location
-from tui.render import RenderContext
+from backends.model.ip_routes import SubnetRoute
+from backends.util.errors import BackendError
 from tui.text.span import Line
+from tui.views.locations import Location
+from tui.views.render import RenderContext
 
 if TYPE_CHECKING:
     from backends.change.run.outcome import Outcome
-    from backends.cluster_api import Cluster
+    from backends.nodes.cluster_api import Cluster
 
 _T = TypeVar("_T")
 #: Maps a field name to its values. The name is that of a flag without the leading dashes (``env``), or of a positional

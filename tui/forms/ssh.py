@@ -10,14 +10,14 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from backends import folders, quoting
-from backends.access import names
-from backends.access.target import NodeMapping, SshTarget, mapping_of
 from backends.change.candidates import Candidate
 from backends.change.cli.flag_error import BadValue
 from backends.change.cli.flags import Flag, Section
 from backends.change.cli.value_types import STRING, ValueType
 from backends.model import Node
+from backends.model.access import names
+from backends.model.access.target import NodeMapping, SshTarget, mapping_of
+from backends.util import folders, quoting
 from tui.forms.draw import RenderedFields, button_row
 from tui.forms.lines import quiet, wrapped
 from tui.forms.model import Form

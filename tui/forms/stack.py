@@ -6,7 +6,6 @@ import os
 import shlex
 from collections.abc import Iterator
 
-from backends import folders
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flags import Section
 from backends.change.compose.discovery import find_files
@@ -14,13 +13,14 @@ from backends.change.deploy.requests import ComposeDeploy
 from backends.change.diagnostic import Diagnostic, error
 from backends.change.verbs import verb_for
 from backends.model import Key, Kind
-from backends.state.wording import listing, plural
+from backends.util import folders
+from backends.util.wording import listing, plural
 from tui.actions.line.pasted_file import save_pasted_compose
 from tui.forms.lines import and_more, good, heading, quiet, wrapped
 from tui.forms.spec import FieldSpec, FormSpec, FormView, Values, cached
-from tui.locations import Location
 from tui.text.fit import cut_line
 from tui.text.span import BLANK, Line
+from tui.views.locations import Location
 
 #: Maximum number of services in the side panel.
 _MAX_SERVICES = 12

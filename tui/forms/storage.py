@@ -6,14 +6,14 @@ from backends.change.cli import value_types as types
 from backends.change.cli.flags import Flag, Section
 from backends.change.image.requests import ImagePull
 from backends.change.run.outcome import Outcome
-from backends.change.spec import nested
 from backends.change.verbs import verb_for
 from backends.change.volume.verbs import VolumeCreate
-from backends.cluster_api import Cluster
 from backends.model import Key, Kind
+from backends.model.spec import nested
+from backends.nodes.cluster_api import Cluster
 from tui.forms.network import facts
 from tui.forms.spec import ExtraFields, FieldSpec, FormData, FormSpec, FormView, TargetEngine
-from tui.locations import Location
+from tui.views.locations import Location
 
 
 async def _fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:

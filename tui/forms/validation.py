@@ -11,7 +11,7 @@ from backends.change.cli.pflags import value_error
 from backends.change.diagnostic import Diagnostic, Severity, as_diagnostic
 from backends.change.plan import check
 from backends.change.request import Request, RequestSequence, render
-from backends.redaction import HIDDEN
+from backends.util.redaction import HIDDEN
 from tui.forms.fields import Field, InputType, all_fields
 from tui.forms.spec import FormView, Values
 from tui.forms.values import BuildResult, build

@@ -1,6 +1,6 @@
 """Non-interactive subcommands for scripts, such as ``ps``, ``services``, ``exec`` and ``events``.
 
-``tui.options.COMMANDS`` lists them all. They share their backend code and messages with the interactive UI, but import
+``tui.config.options.COMMANDS`` lists them all. They share their backend code and messages with the UI, but import
 neither Textual nor Rich's console.
 
 Scripts rely on the exit codes: see ``docs/headless.md``.
@@ -10,8 +10,8 @@ from __future__ import annotations
 
 import gc
 
+from tui.config.options import VERSION, StartOptions, UsageError, show
 from tui.headless.failure import report_failure
-from tui.options import VERSION, StartOptions, UsageError, show
 
 
 def main(options: StartOptions) -> int:

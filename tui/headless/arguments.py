@@ -6,9 +6,18 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from tui.options import COMMANDS, SHARED, STACK_COMMANDS, Option, StartOptions, UsageError, option_rows, parse_option
-from tui.options import OPTIONS as GLOBAL_OPTIONS
-from tui.options import check as check_options
+from tui.config.options import (
+    COMMANDS,
+    SHARED,
+    STACK_COMMANDS,
+    Option,
+    StartOptions,
+    UsageError,
+    option_rows,
+    parse_option,
+)
+from tui.config.options import OPTIONS as GLOBAL_OPTIONS
+from tui.config.options import check as check_options
 
 _YES: Option = (
     "--yes",

@@ -5,22 +5,22 @@ from __future__ import annotations
 import time
 from dataclasses import replace
 
-from backends.api import Interest
-from backends.capture.capture import DEFAULT_FILE_MIB, Capture, interest, running
-from backends.capture.options import CaptureOptions
-from backends.capture.packet_log import DeliveryStatus, Packet
-from backends.capture.pcap import PcapFile
-from backends.errors import BackendError
+from backends.diagnosis.capture.capture import DEFAULT_FILE_MIB, Capture, interest, running
+from backends.diagnosis.capture.options import CaptureOptions
+from backends.diagnosis.capture.packet_log import DeliveryStatus, Packet
+from backends.diagnosis.capture.pcap import PcapFile
 from backends.model import Kind
+from backends.model.api import Interest
+from backends.util.errors import BackendError
+from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import needed_nodes, resolve_name
 from tui.headless.probes import start_probes
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
-from tui.options import UsageError
-from tui.tables.network.capture import format_endpoint, time_of
 from tui.text.ago import stamp
 from tui.text.span import line
+from tui.views.tables.network.capture import format_endpoint, time_of
 
 _KINDS = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE, Kind.NETWORK)
 _NEED = RequiredData(frozenset({Kind.NODE, *_KINDS}), frozenset({Kind.CONTAINER}), everywhere=True)

@@ -8,19 +8,19 @@ from __future__ import annotations
 import time
 from dataclasses import replace
 
-from backends.api import Interest, Json
 from backends.model import Kind, Snapshot
+from backends.model.api import Interest, Json
 from backends.state.evaluation import services_health
 from backends.state.findings import Finding, findings
-from backends.state.wording import listing
+from backends.util.wording import listing
+from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.load import wait_for_metrics
 from tui.headless.settle import ConnectedCluster, RequiredData, settle, starting_links, wait_for_change
-from tui.options import UsageError
-from tui.tables.interest import MAX_SERVICES
 from tui.text.ago import stamp
 from tui.text.clean import clean
+from tui.views.tables.interest import MAX_SERVICES
 
 _PER_NODE = frozenset({Kind.CONTAINER})
 #: Maps the name of a check (``Finding.check``) to the object kinds that it needs besides nodes and services.

@@ -11,12 +11,12 @@ from datetime import datetime
 from typing import Any
 
 from backends.state.severity import severity
-from backends.state.wording import short_image
+from backends.util.wording import short_image
 from tui.headless import plain
 from tui.headless.arguments import Arguments
-from tui.tables.spec import Record
 from tui.text.ago import age, size
 from tui.text.span import Line
+from tui.views.tables.spec import Record
 
 
 def _bytes(name: str) -> Callable[[Any], str]:

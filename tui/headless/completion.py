@@ -17,13 +17,13 @@ from importlib.resources import files
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from backends import folders, quoting
-from tui import tabs
+from backends.util import folders, quoting
+from tui.config.options import COMMANDS, THEMES, Option, StartOptions, UsageError, parse_option, show
+from tui.config.options import OPTIONS as GLOBAL_OPTIONS
 from tui.headless import arguments
 from tui.headless.arguments import Arguments
-from tui.options import COMMANDS, THEMES, Option, StartOptions, UsageError, parse_option, show
-from tui.options import OPTIONS as GLOBAL_OPTIONS
 from tui.text.clean import clean
+from tui.views import tabs
 
 if TYPE_CHECKING:
     from backends.model import Snapshot
@@ -173,7 +173,7 @@ class _TypedCommand:
             case "--theme":
                 return ((name, "") for name in THEMES)
             case "--context":
-                from backends.contexts import list_contexts
+                from backends.engine.contexts import list_contexts
 
                 return ((context.name, context.url) for context in list_contexts(os.environ, Path(folders.home())))
         return self._names(row[2])
@@ -189,7 +189,7 @@ class _TypedCommand:
 
             yield from ((name, "") for name in CHECKS if name not in self._arguments)
         elif named := [kind for kind in kinds if kind in ("SERVICE", "CONTAINER", "NODE", "NETWORK", "STACK")]:
-            from tui.details.container import container_name
+            from tui.views.details.container import container_name
 
             snapshot = self._snapshot("containers" if "CONTAINER" in named else "services")
             for kind in named:
@@ -221,9 +221,9 @@ class _TypedCommand:
         ``views`` says which kinds to fetch, such as ``services``. Returns an empty snapshot if the engine is remote or
         does not respond within ``_TIMEOUT`` seconds.
         """
-        from backends.first_snapshot import first_snapshot
+        from backends.engine.first_snapshot import first_snapshot
         from backends.model import EMPTY, Kind
-        from tui.start.first_requests import first_kinds, send_first_requests
+        from tui.config.first_requests import first_kinds, send_first_requests
 
         kinds = {kind for view in views for kind in first_kinds(view)}
         prefetch = send_first_requests(self._options, kinds)

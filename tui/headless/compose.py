@@ -6,10 +6,10 @@ from pathlib import Path
 
 from backends.change.stack.export import compose_file
 from backends.change.steps import Recorder
+from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
-from tui.options import UsageError
 from tui.text.clean import clean
 
 

@@ -6,14 +6,14 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
-from backends import folders
-from backends.contexts import list_contexts
-from tui.config import Settings, SettingsProblem, keymap_of
-from tui.config_guards import is_address
+from backends.engine.contexts import list_contexts
+from backends.util import folders
+from tui.config.guards import is_address
+from tui.config.settings import Settings, SettingsProblem, keymap_of
 from tui.headless import plain
 from tui.text.clean import clean
 
-SAMPLE = Path(__file__).parents[1].joinpath("config.example.toml")
+SAMPLE = Path(__file__).parents[1].joinpath("config", "config.example.toml")
 
 
 def run(settings: Settings, problems: Sequence[SettingsProblem], *, sample: bool) -> int:

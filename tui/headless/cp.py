@@ -10,17 +10,17 @@ import time
 
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
-from backends.errors import ReadOnly
-from backends.files.copying import copy_in, copy_out
-from backends.files.journaling import copy_line, journaled
-from backends.files.tree import CopyProgress
-from backends.files.writing import Declined, Overwrite
+from backends.operations.files.copying import copy_in, copy_out
+from backends.operations.files.journaling import copy_line, journaled
+from backends.operations.files.tree import CopyProgress
+from backends.operations.files.writing import Declined, Overwrite
+from backends.util.errors import ReadOnly
 from tui.actions.copy_line import parse_copy
+from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import Finder
 from tui.headless.settle import ConnectedCluster
-from tui.options import UsageError
 from tui.text.ago import size
 
 _CLEAR_ROW = "\r\x1b[K"

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 from dataclasses import replace
 
-from backends.api import Json
 from backends.change.container.requests import ContainerRun
 from backends.change.diagnostic import format_diagnostic
 from backends.change.plan import ConfirmationLevel, Plan
@@ -17,12 +16,13 @@ from backends.change.run.report import ChangeResult
 from backends.change.run.watch import Goal, interest_for
 from backends.change.stack.compile import is_digest_warning
 from backends.change.verbs import verb_of
+from backends.model.api import Json
+from tui.config.options import STACK_COMMANDS, UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.failure import record_error
 from tui.headless.plan import USAGE_ERROR, file_report, is_for_stack, plan_rows, prepare, print_usage
 from tui.headless.settle import ConnectedCluster
-from tui.options import STACK_COMMANDS, UsageError
 from tui.text.clean import clean
 
 #: Exit codes for a change that was refused or failed, and for one whose outcome is unknown.

@@ -5,12 +5,12 @@ from __future__ import annotations
 import contextlib
 from pathlib import Path
 
-from backends import folders
-from backends.api import Interest, Json
-from backends.doctor.examine import examine, is_minor
-from backends.doctor.history import save_run
-from backends.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.doctor.examine import examine, is_minor
+from backends.diagnosis.doctor.history import save_run
+from backends.diagnosis.faults.fault import FaultCause, NetworkFault
 from backends.model import Kind
+from backends.model.api import Interest, Json
+from backends.util import folders
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.probes import inaccessible_nodes

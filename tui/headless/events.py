@@ -6,23 +6,23 @@ import asyncio
 import time
 from collections.abc import Sequence
 
-from backends.api import EventLog
-from backends.cluster_api import Cluster
 from backends.model import Event, EventSource, Kind, Snapshot
+from backends.model.api import EventLog
+from backends.nodes.cluster_api import Cluster
 from backends.state.feed.listening import HISTORY
-from backends.state.wording import duration
-from tui.details.events import event_object, mark_text
+from backends.util.wording import duration
+from tui.config.options import UsageError
 from tui.headless import arguments, plain
 from tui.headless.arguments import Arguments
 from tui.headless.lists import filter_of, record_of
 from tui.headless.settle import ConnectedCluster, RequiredData, settle, wait_for_change
-from tui.options import UsageError
-from tui.render import RenderContext
-from tui.tables.events import EventRow, events_table
-from tui.tables.spec import Record
 from tui.text.ago import stamp
 from tui.text.fit import fit
 from tui.text.span import line
+from tui.views.details.events import event_object, mark_text
+from tui.views.render import RenderContext
+from tui.views.tables.events import EventRow, events_table
+from tui.views.tables.spec import Record
 
 #: Networks are loaded because the creation time of ``bridge`` shows when an engine last started.
 _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK})

@@ -6,8 +6,8 @@ import contextlib
 import os
 import sys
 
-from backends import folders
-from tui.options import STACK_COMMANDS, StartOptions, log_path
+from backends.util import folders
+from tui.config.options import STACK_COMMANDS, StartOptions, log_path
 
 
 def report_failure(command: str, args: list[str], text: str, code: int) -> int:
@@ -44,7 +44,7 @@ def report_crash(options: StartOptions, crash: Exception) -> int:
     """Prints a one-line crash message, writes the traceback to the log, and returns the exit code."""
     import traceback
 
-    from backends.redaction import redacted_text
+    from backends.util.redaction import redacted_text
 
     path = options.log_file or log_path()
     try:

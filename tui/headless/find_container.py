@@ -6,20 +6,20 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
-from backends.api import Interest
-from backends.cluster_api import Cluster
-from backends.errors import BackendError, NotFound
 from backends.model import Container, Key, Kind, Snapshot, Task
+from backends.model.api import Interest
+from backends.nodes.cluster_api import Cluster
 from backends.state.relations import relations
-from backends.state.wording import listing
+from backends.util.errors import BackendError, NotFound
+from backends.util.wording import listing
 from tui.actions.exec_targets import exec_targets
 from tui.actions.shell import container_for
-from tui.details.container import container_name
-from tui.details.needed_nodes import nodes_of, nodes_of_service
-from tui.details.objects import all_of, find, is_connected, matches, name_of
+from tui.config.options import UsageError
 from tui.headless.plain import SkippedNode
 from tui.headless.settle import RequiredData, manager_snapshot, settle, skipped_nodes, starts_links
-from tui.options import UsageError
+from tui.views.details.container import container_name
+from tui.views.details.needed_nodes import nodes_of, nodes_of_service
+from tui.views.details.objects import all_of, find, is_connected, matches, name_of
 
 _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER})
 _PRIMARY_ONLY = RequiredData(_KINDS, frozenset({Kind.CONTAINER}))

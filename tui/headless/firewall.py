@@ -6,17 +6,17 @@ import contextlib
 import re
 from ipaddress import ip_address
 
-from backends.errors import Unsupported
-from backends.faults.view import NetworkState, read
-from backends.firewall.required import FORMATS, NodeFirewall, required_traffic
+from backends.diagnosis.faults.view import NetworkState, read
+from backends.diagnosis.firewall.required import FORMATS, NodeFirewall, required_traffic
 from backends.model import Kind
-from backends.probe import responses
-from backends.probe.one_shot import OneShotProbes
+from backends.nodes.probe import responses
+from backends.nodes.probe.one_shot import OneShotProbes
+from backends.util.errors import Unsupported
+from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.probes import inaccessible_nodes
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
-from tui.options import UsageError
 
 _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 

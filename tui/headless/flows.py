@@ -4,20 +4,20 @@ from __future__ import annotations
 
 import time
 
-from backends.api import Interest
-from backends.cluster_api import Cluster
 from backends.model import Kind
+from backends.model.api import Interest
+from backends.nodes.cluster_api import Cluster
 from backends.state.load import monitored_nodes
-from backends.traffic.flow import Traffic
-from tui.details.traffic import service_of, sides_of
+from backends.state.traffic.flow import Traffic
+from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.columns import write
 from tui.headless.find_container import resolve_name
 from tui.headless.plain import SkippedNode
 from tui.headless.settle import ConnectedCluster, RequiredData, settle, wait_for_change
-from tui.options import UsageError
-from tui.tables.spec import Record
+from tui.views.details.traffic import service_of, sides_of
+from tui.views.tables.spec import Record
 
 _NEED = RequiredData(
     frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK, Kind.TASK}),

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from backends.api import Interest
-from backends.forwards import Forwards, is_running
 from backends.model import Kind
+from backends.model.api import Interest
+from backends.operations.port_forwards import Forwards, is_running
 from tui.actions.network.forwarding import explicit_ports
-from tui.details.needed_nodes import nodes_of_slot
+from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import Finder
 from tui.headless.settle import ConnectedCluster, contact, starts_links, wait_for_change
-from tui.options import UsageError
+from tui.views.details.needed_nodes import nodes_of_slot
 
 
 async def run(connection: ConnectedCluster, args: Arguments) -> int:

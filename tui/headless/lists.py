@@ -8,36 +8,36 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
-from backends.api import Interest
-from backends.cluster_api import Cluster
+from backends.diagnosis.proxy.reading import read_static_files
 from backends.model import RUNNING, Kind, Snapshot
-from backends.proxy.reading import read_static_files
-from backends.redaction import RedactionCache, redacted
+from backends.model.api import Interest
+from backends.nodes.cluster_api import Cluster
 from backends.state.secrets import service_secrets
 from backends.state.service_health import desired_tasks
-from backends.state.wording import listing
-from tui.actions.line.filter import Filter, compile_filter
+from backends.util.redaction import RedactionCache, redacted
+from backends.util.wording import listing
+from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.columns import write
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
-from tui.locations import Location
-from tui.options import UsageError
-from tui.render import RenderContext
-from tui.tables.containers import CONTAINERS
-from tui.tables.network.networks import NETWORKS
-from tui.tables.network.routes import ROUTES, routes_table
-from tui.tables.nodes import NODES
-from tui.tables.ranking import ranker
-from tui.tables.services import SERVICES
-from tui.tables.spec import Record, TableSpec
-from tui.tables.stacks import STACKS
-from tui.tables.storage import CONFIGS, IMAGES, SECRETS, VOLUMES
-from tui.tables.tasks import TASKS
+from tui.views.filter import Filter, compile_filter
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.containers import CONTAINERS
+from tui.views.tables.network.networks import NETWORKS
+from tui.views.tables.network.routes import ROUTES, routes_table
+from tui.views.tables.nodes import NODES
+from tui.views.tables.ranking import ranker
+from tui.views.tables.services import SERVICES
+from tui.views.tables.spec import Record, TableSpec
+from tui.views.tables.stacks import STACKS
+from tui.views.tables.storage import CONFIGS, IMAGES, SECRETS, VOLUMES
+from tui.views.tables.tasks import TASKS
 
 if TYPE_CHECKING:
-    from backends.access.status import NodeAccessStatus
     from backends.change.stack.drift import StackDrift
+    from backends.model.access.status import NodeAccessStatus
 
 #: If at most this many tasks are running, all tasks are loaded to assess service health. Otherwise, only the tasks of
 #: services with missing replicas are loaded.

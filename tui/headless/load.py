@@ -8,15 +8,13 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from functools import partial
 
-from backends.api import Interest
-from backends.cluster_api import Cluster
 from backends.model import Container, Key, Kind, LinkState, Snapshot, Task
+from backends.model.api import Interest
+from backends.nodes.cluster_api import Cluster
 from backends.state.load import monitored_nodes
 from backends.state.relations import relations
-from backends.state.wording import listing
-from tui.details.load import HIDDEN
-from tui.details.needed_nodes import nodes_of
-from tui.details.objects import get
+from backends.util.wording import listing
+from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.columns import write
@@ -24,10 +22,12 @@ from tui.headless.find_container import needed_nodes, node_id, on_node, resolve_
 from tui.headless.lists import filter_of, ordered
 from tui.headless.plain import SkippedNode
 from tui.headless.settle import ConnectedCluster, RequiredData, settle, wait_for_change
-from tui.locations import Location
-from tui.options import UsageError
-from tui.render import RenderContext
-from tui.tables.top import TOP
+from tui.views.details.load import HIDDEN
+from tui.views.details.needed_nodes import nodes_of
+from tui.views.details.objects import get
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.top import TOP
 
 _NEED = RequiredData(
     frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.TASK}), frozenset({Kind.CONTAINER}), everywhere=True

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from tui.config.options import COMMANDS, NOTES, OPTIONS, PURPOSE, VERSION, Option
 from tui.headless import arguments
-from tui.options import COMMANDS, NOTES, OPTIONS, PURPOSE, VERSION, Option
 
 _ABOUT = (
     "Shows a whole Docker Swarm live, changes it, opens a shell in any container on any node, and finds out why A "

@@ -14,17 +14,17 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from backends.api import Json
-from backends.errors import ApiError, BackendError
-from backends.quoting import command_line
-from backends.state.wording import listing
+from backends.model.api import Json
+from backends.util.errors import ApiError, BackendError
+from backends.util.quoting import command_line
+from backends.util.wording import listing
 from tui.text.clean import clean
 from tui.text.fit import cut_line, width
 from tui.text.span import Line, Span, plain
 
 if TYPE_CHECKING:
-    from backends.access.status import SshObstacle
-    from backends.cluster_api import Cluster
+    from backends.model.access.status import SshObstacle
+    from backends.nodes.cluster_api import Cluster
 
 #: ANSI codes for the style names of the UI's theme.
 _COLOURS = {"ok": "32", "chg": "36", "warn": "33", "err": "31", "muted": "2", "faint": "2", "bold": "1"}

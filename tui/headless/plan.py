@@ -12,8 +12,6 @@ import time
 from collections.abc import Sequence
 from dataclasses import replace
 
-from backends import folders
-from backends.api import Interest
 from backends.change.cli.environment import MAX_INPUT_BYTES, CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.diagnostic import Severity, format_diagnostic, with_suggestion
@@ -27,11 +25,12 @@ from backends.change.run.journal import Journal
 from backends.change.steps import ApiCall
 from backends.change.usage import help_target, usage_lines
 from backends.change.verbs import verb_of
-from backends.errors import TimedOut
 from backends.model import Kind
-from backends.redaction import redacted
+from backends.model.api import Interest
 from backends.state.fold.inputs import LOCAL_KINDS
-from tui.details.needed_nodes import node_of_container
+from backends.util import folders
+from backends.util.errors import TimedOut
+from backends.util.redaction import redacted
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.failure import record_error
@@ -45,6 +44,7 @@ from tui.headless.settle import (
     wait_for_change,
 )
 from tui.text.clean import clean
+from tui.views.details.needed_nodes import node_of_container
 
 #: Exit code for an invalid or unconfirmed command.
 USAGE_ERROR = 2

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from backends.cluster_api import Cluster
 from backends.model import Snapshot
-from backends.probe.probes import NodeAccess
+from backends.nodes.cluster_api import Cluster
+from backends.nodes.probe.probes import NodeAccess
 from tui.headless import plain
 from tui.headless.plain import SkippedNode
 

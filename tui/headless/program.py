@@ -17,24 +17,25 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from importlib import import_module
 from pathlib import Path
 
-from backends import docker_config, folders, own_container
-from backends.access.relay_service import ViaSwarm
-from backends.api import Interest
 from backends.change.run import shutdown
-from backends.cluster import EngineCluster
-from backends.contexts import EndpointSpec, engine_label, resolve
+from backends.cluster.combined import EngineCluster
+from backends.cluster.swarm import open_swarm
+from backends.engine import docker_config
 from backends.engine.client import SdkEngine
-from backends.errors import BackendError, ReadOnly, TimedOut
+from backends.engine.contexts import EndpointSpec, engine_label, resolve
 from backends.model import EngineInfo, Kind
-from backends.swarm import open_swarm
-from tui.config import Settings, load_user_config
-from tui.config_guards import ContextSettings
+from backends.model.access.relay_service import ViaSwarm
+from backends.model.api import Interest
+from backends.util import folders, own_container
+from backends.util.errors import BackendError, ReadOnly, TimedOut
+from tui.config.guards import ContextSettings
+from tui.config.options import STACK_COMMANDS, StartOptions, UsageError
+from tui.config.settings import Settings, load_user_config
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.failure import report_failure
 from tui.headless.relay_service import script_policy
 from tui.headless.settle import ConnectedCluster, starts_links
-from tui.options import STACK_COMMANDS, StartOptions, UsageError
 from tui.text.clean import clean
 
 _Command = Callable[[ConnectedCluster, Arguments], Awaitable[int]]
@@ -241,8 +242,8 @@ async def _with_swarm_guards(
     """
     if not config.swarms and not config.guarded_urls:
         return config
-    from tui.start.known_swarms import KnownSwarms
-    from tui.start.swarm_guards import GuardTracker
+    from tui.config.known_swarms import KnownSwarms
+    from tui.config.swarm_guards import GuardTracker
 
     tracker = GuardTracker(config, spec, KnownSwarms())
     may_change = _makes_changes(args) or options.via_swarm or args.allow_helper
@@ -328,8 +329,8 @@ def _watched(command: str) -> frozenset[Kind]:
 
 
 def _demo(scene: str, interest: Interest, *, logins: bool) -> EngineCluster:
-    from backends.fake.scenes import SCENARIOS
-    from tui.demo import DemoCluster, DemoTransport
+    from backends.demo.launch import DemoCluster, DemoTransport
+    from backends.demo.scenes import SCENARIOS
 
     if scene and scene not in SCENARIOS:
         raise UsageError(f"unknown demo scenario {scene}; available scenarios: {', '.join(SCENARIOS)}")
@@ -341,7 +342,7 @@ def _configure_logging(options: StartOptions) -> None:
     if not options.log_file and not options.debug:
         logging.getLogger().addHandler(logging.NullHandler())
         return
-    from tui import logfile
+    from tui.config import logfile
 
     if problem := logfile.start_logging(options):
         plain.print_message(problem)

@@ -5,18 +5,18 @@ It lists them, or finishes, undoes or discards one of them.
 
 from __future__ import annotations
 
-from backends.api import Json
 from backends.change.diagnostic import format_diagnostic
 from backends.change.run.changer import Changer
 from backends.change.run.recovery import RecoveryPlan, Unfinished, discard, find_unfinished, prepare_recovery
 from backends.change.run.unfinished import InUse, abandoned, folder_of
 from backends.model import Kind
-from backends.state.wording import listing
+from backends.model.api import Json
+from backends.util.wording import listing
+from tui.config.options import UsageError
 from tui.headless import do, plain
 from tui.headless.arguments import Arguments
 from tui.headless.plan import plan_rows
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
-from tui.options import UsageError
 from tui.text.ago import stamp
 from tui.text.clean import clean
 

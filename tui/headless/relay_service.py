@@ -16,18 +16,18 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from backends import folders, own_container
-from backends.access.relay_service import RelayPolicy, RelayRecord, ViaSwarm
-from backends.contexts import EndpointSpec, engine_label
-from backends.errors import BackendError
+from backends.engine.contexts import EndpointSpec, engine_label
 from backends.model import Snapshot
-from backends.quoting import command_line
-from backends.state.wording import listing
-from tui.config import Settings
+from backends.model.access.relay_service import RelayPolicy, RelayRecord, ViaSwarm
+from backends.util import folders, own_container
+from backends.util.errors import BackendError
+from backends.util.quoting import command_line
+from backends.util.wording import listing
+from tui.config.options import StartOptions, UsageError
+from tui.config.relay_service import journal_problem, journal_recorder, production_names, relay_policy
+from tui.config.settings import Settings
 from tui.headless import plain
 from tui.headless.arguments import LINK_TIMEOUT, Arguments
-from tui.options import StartOptions, UsageError
-from tui.start.relay_service import journal_problem, journal_recorder, production_names, relay_policy
 
 _WHAT = "a temporary service with root rights"
 #: Seconds to delay the "starting" message, so that it can name all nodes: SSH fails on each at a different time.

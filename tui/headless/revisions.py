@@ -6,21 +6,21 @@ import re
 import time
 from collections.abc import Sequence
 
-from backends.api import Json
 from backends.change.cli.flag_error import BadCommand
 from backends.change.deploy.rollback import chosen_revision
 from backends.change.diagnostic import with_suggestion
 from backends.change.plan_summary import DeployAction, ServiceChange
 from backends.change.stack.drift import drift_of
 from backends.change.stack.revisions import Revision, RevisionStatus, StackState, differences, read_stack
-from backends.errors import BackendError
 from backends.model import Kind
-from backends.redaction import redacted_text
-from backends.state.wording import listing
+from backends.model.api import Json
+from backends.util.errors import BackendError
+from backends.util.redaction import redacted_text
+from backends.util.wording import listing
+from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
-from tui.options import UsageError
 from tui.text.ago import age, stamp
 from tui.text.clean import clean
 from tui.text.span import Line

@@ -7,14 +7,14 @@ import time
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from backends import folders
-from backends.api import Interest
-from backends.cluster_api import Cluster
-from backends.errors import BackendError, NotManager, TimedOut, Unreachable
 from backends.model import Kind, LinkState, Node, Snapshot
-from backends.quoting import command_line
+from backends.model.api import Interest
+from backends.nodes.cluster_api import Cluster
 from backends.state.fold.inputs import LOCAL_KINDS, SWARM_KINDS
-from tui.config import Settings
+from backends.util import folders
+from backends.util.errors import BackendError, NotManager, TimedOut, Unreachable
+from backends.util.quoting import command_line
+from tui.config.settings import Settings
 from tui.headless.plain import SkippedNode, Style
 
 _GONE = frozenset({LinkState.UNREACHABLE, LinkState.DENIED})

@@ -6,25 +6,25 @@ import contextlib
 from collections.abc import Sequence
 from dataclasses import replace
 
-from backends.access.names import is_address
-from backends.api import Interest
-from backends.cluster_api import Cluster
-from backends.errors import BackendError, NotFound, TimedOut
-from backends.faults.fault import NetworkFault
+from backends.diagnosis.faults.fault import NetworkFault
+from backends.diagnosis.trace.ends import TraceEndpoint
+from backends.diagnosis.trace.owners import named, owner_of
+from backends.diagnosis.trace.report import HopResult, TraceReport, TraceVerdict
 from backends.model import Kind
+from backends.model.access.names import is_address
+from backends.model.api import Interest
+from backends.nodes.cluster_api import Cluster
 from backends.state.relations import relations
-from backends.trace.ends import TraceEndpoint
-from backends.trace.owners import named, owner_of
-from backends.trace.report import HopResult, TraceReport, TraceVerdict
+from backends.util.errors import BackendError, NotFound, TimedOut
 from tui.actions.network.trace_endpoints import KINDS, is_url, parse_endpoint, problem_with, run_trace
-from tui.details.objects import matches, name_of
+from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import resolve_name
 from tui.headless.probes import inaccessible_nodes
 from tui.headless.settle import ConnectedCluster, RequiredData, Settled, settle, starts_links
-from tui.options import UsageError
 from tui.text.clean import clean
+from tui.views.details.objects import matches, name_of
 
 CODES = {TraceVerdict.REACHED: 0, TraceVerdict.BLOCKED: 1, TraceVerdict.UNKNOWN: 3}
 _NEED = RequiredData(frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK}))

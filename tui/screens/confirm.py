@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from tui.render import RenderContext
 from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import PageUi
 from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
+from tui.views.render import RenderContext
 
 
 class ConfirmDialog(Dialog):

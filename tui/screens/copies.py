@@ -7,16 +7,16 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from backends import folders
-from backends.errors import BackendError
-from backends.files.copying import copy_in, copy_out
-from backends.files.journaling import copy_line, journaled
-from backends.files.tree import CopyProgress
-from backends.files.writing import Declined
-from backends.forwards import container_at
 from backends.model import Key
+from backends.operations.files.copying import copy_in, copy_out
+from backends.operations.files.journaling import copy_line, journaled
+from backends.operations.files.tree import CopyProgress
+from backends.operations.files.writing import Declined
+from backends.operations.port_forwards import container_at
 from backends.state.relations import node_of
-from backends.state.wording import listing
+from backends.util import folders
+from backends.util.errors import BackendError
+from backends.util.wording import listing
 from tui.screens.overwrite import confirm_on
 from tui.text.ago import size
 from tui.text.fit import cut_line

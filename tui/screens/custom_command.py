@@ -6,8 +6,8 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from backends import quoting
 from backends.model import Key
+from backends.util import quoting
 from tui.actions.custom_commands import CustomCommand
 from tui.screens.protocol import PageUi
 from tui.screens.yes_no import YesNo

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from backends.forwards import Forwards, PortsSwapped
 from backends.model import Key, Kind
+from backends.operations.port_forwards import Forwards, PortsSwapped
 from backends.state.relations import node_of
 from tui.screens.protocol import PageUi
 from tui.screens.yes_no import YesNo

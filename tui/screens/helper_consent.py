@@ -9,18 +9,18 @@ import asyncio
 import contextlib
 from collections.abc import Callable, Iterable, Sequence
 
-from backends.cluster_api import Cluster
-from backends.errors import BackendError
-from backends.probe.helper import CAPABILITIES, equivalent_command, sweep
-from backends.probe.probes import NodeAccess, PrivilegeMethod
-from backends.state.wording import listing, plural
-from tui.details.sheet import Sheet
-from tui.render import RenderContext
+from backends.nodes.cluster_api import Cluster
+from backends.nodes.probe.helper import CAPABILITIES, equivalent_command, sweep
+from backends.nodes.probe.probes import NodeAccess, PrivilegeMethod
+from backends.util.errors import BackendError
+from backends.util.wording import listing, plural
 from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import PageUi
 from tui.text.fit import cut_text
 from tui.text.span import BLANK, Line
 from tui.text.symbols import sym
+from tui.views.details.sheet import Sheet
+from tui.views.render import RenderContext
 
 #: Cells from the start of a label to its value.
 _LABEL = 12

@@ -6,14 +6,14 @@ from collections.abc import Mapping, Sequence
 from typing import Protocol
 
 from backends.model import Snapshot
-from tui.details.task import task_state_line
-from tui.logs.render import label as label_of
-from tui.render import RenderContext
 from tui.screens.dialog import Dialog
 from tui.screens.picker_rows import cursor_table
 from tui.screens.protocol import PageUi
 from tui.text.span import Line
 from tui.text.symbols import state, sym
+from tui.views.details.task import task_state_line
+from tui.views.logs.render import label as label_of
+from tui.views.render import RenderContext
 from tui.widgets.log import LogView
 
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from backends.files.writing import Confirm, Declined, Overwrite
-from tui.render import RenderContext
+from backends.operations.files.writing import Confirm, Declined, Overwrite
 from tui.screens.confirm import ConfirmDialog
 from tui.screens.protocol import PageUi
 from tui.text.fit import wrap
 from tui.text.span import Line
+from tui.views.render import RenderContext
 
 
 def confirm_on(ui: PageUi, name: str) -> Confirm:

@@ -13,22 +13,22 @@ from typing import TYPE_CHECKING
 
 from textual import events
 
-from backends.api import Interest
 from backends.model import Key
-from tui.bridge import Frame
-from tui.details.objects import short_name
-from tui.frame.dock import News
-from tui.frame.layout import Layout
-from tui.locations import Location
-from tui.render import RenderContext
+from backends.model.api import Interest
 from tui.screens.panes import PlannedWidget
 from tui.screens.protocol import PageUi
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line
+from tui.views.bridge import Frame
+from tui.views.details.objects import short_name
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.widgets.frame.dock import News
+from tui.widgets.frame.layout import Layout
 from tui.widgets.rule import TitleRule
 
 if TYPE_CHECKING:
-    from backends.access.questions import Question
+    from backends.model.access.questions import Question
 
 _numbers = itertools.count()
 

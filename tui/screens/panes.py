@@ -11,7 +11,7 @@ from textual.geometry import NULL_OFFSET, NULL_SPACING, Region, Size
 from textual.layout import Layout, WidgetPlacement
 from textual.widget import Widget
 
-from tui.frame.layout import Area
+from tui.widgets.frame.layout import Area
 from tui.widgets.rule import TitleRule
 
 #: Maps a size to regions by widget ID. A widget without a region is hidden.

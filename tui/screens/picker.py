@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Protocol
 
-from backends.api import ExecRequest
 from backends.model import Key, Kind, Snapshot
+from backends.model.api import ExecRequest
 from tui.actions.exec_targets import ExecTarget, exec_targets, skipped_replicas
-from tui.details.objects import name_of
-from tui.render import RenderContext
 from tui.screens.dialog import Button, Dialog
 from tui.screens.picker_rows import equivalent_command_rows, picker_rows
 from tui.screens.protocol import PageUi
 from tui.text.ago import plural
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line
+from tui.views.details.objects import name_of
+from tui.views.render import RenderContext
 
 #: Maximum number of unreachable replicas listed with a reason.
 _MAX_SKIPPED = 3

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from backends.model import Kind
-from backends.quoting import command_line, over_ssh
 from backends.state.relations import relations
+from backends.util.quoting import command_line, over_ssh
 from tui.actions.exec_targets import ExecTarget
-from tui.details.machines.access import access_line, address
-from tui.details.sheet import grid
-from tui.details.task import task_state_line
-from tui.render import RenderContext
 from tui.text.fit import fit, wrap_line
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import state, sym
+from tui.views.details.machines.access import access_line, address
+from tui.views.details.sheet import grid
+from tui.views.details.task import task_state_line
+from tui.views.render import RenderContext
 
 
 def picker_rows(choice: Sequence[ExecTarget], cursor: int, ctx: RenderContext, cells: int) -> list[Line]:

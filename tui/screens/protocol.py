@@ -12,13 +12,13 @@ if TYPE_CHECKING:
     import asyncio
     from collections.abc import Callable, Coroutine, Iterable, Sequence, Sized
 
-    from backends.cluster_api import Cluster
     from backends.model import Key
+    from backends.nodes.cluster_api import Cluster
     from tui.actions.keys.keymap import Keymap
-    from tui.frame.history import History
-    from tui.frame.session import Session
-    from tui.locations import Location
     from tui.screens.dialog import Dialog
+    from tui.views.locations import Location
+    from tui.widgets.frame.history import History
+    from tui.widgets.frame.session import Session
 
 
 class PromptQueue(Protocol):

@@ -5,21 +5,21 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Literal
 
-from backends.state.wording import listing, plural
-from tui.details.machines.access import access_line, is_blocked
-from tui.details.objects import is_connected
-from tui.details.reaching import Choices, choice_rows, host_key_rows, missing_key_rows
-from tui.render import RenderContext
+from backends.util.wording import listing, plural
 from tui.screens.confirm import ConfirmDialog
 from tui.screens.dialog import Button
 from tui.screens.prompt import Prompt
 from tui.screens.protocol import PageUi
 from tui.text.fit import cut_line
 from tui.text.span import Line, line
+from tui.views.details.machines.access import access_line, is_blocked
+from tui.views.details.objects import is_connected
+from tui.views.details.reaching import Choices, choice_rows, host_key_rows, missing_key_rows
+from tui.views.render import RenderContext
 
 if TYPE_CHECKING:
-    from backends.access.questions import Question
-    from backends.access.status import SshObstacle
+    from backends.model.access.questions import Question
+    from backends.model.access.status import SshObstacle
 
 #: Number of nodes whose progress is shown.
 _MAX_ROWS = 3

@@ -9,8 +9,8 @@ from collections.abc import Callable
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from tui.locations import Location
-from tui.tables.spec import TableSpec
+from tui.views.locations import Location
+from tui.views.tables.spec import TableSpec
 
 if TYPE_CHECKING:
     from tui.screens.page import Page

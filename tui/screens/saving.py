@@ -9,10 +9,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from backends import folders
-from tui.render import RenderContext
+from backends.util import folders
 from tui.text.clean import clean
 from tui.text.span import plain
+from tui.views.render import RenderContext
 from tui.widgets.table import ResourceTable
 
 

@@ -9,15 +9,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from backends.model import Key, Kind, Service, Snapshot
-from backends.quoting import command_line
 from backends.state.mentions import mentioned
 from backends.state.relations import relations
-from backends.state.wording import listing
+from backends.util.quoting import command_line
+from backends.util.wording import listing
 from tui.actions.network.trace_endpoints import KINDS, is_url, parse_endpoint, problem_with, require_published, shown
 from tui.actions.opening import scope_with
-from tui.details.objects import find, name_of
-from tui.locations import Location
-from tui.render import RenderContext
 from tui.screens.page import Page
 from tui.screens.pages.list import ListPage
 from tui.screens.prompt import Prompt
@@ -25,6 +22,9 @@ from tui.screens.protocol import PageUi
 from tui.text.fit import cut_line, width
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line, line
+from tui.views.details.objects import find, name_of
+from tui.views.locations import Location
+from tui.views.render import RenderContext
 
 #: Maximum number of suggestions shown at once.
 _MAX_SUGGESTIONS = 6

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from tui.render import RenderContext
 from tui.screens.dialog import Button
 from tui.screens.prompt import Prompt
 from tui.screens.protocol import PageUi
 from tui.text.fit import wrap
 from tui.text.span import Line
+from tui.views.render import RenderContext
 
 
 class YesNo(Prompt):

@@ -14,8 +14,8 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Protocol
 
-from backends import folders
-from backends.folders import file_system_type
+from backends.util import folders
+from backends.util.folders import file_system_type
 from tui.terminal.handover import discard_input, preserved_modes
 
 #: Editors tried where neither VISUAL nor EDITOR is set.

@@ -17,7 +17,7 @@ from collections.abc import Callable, Coroutine, Iterator
 from dataclasses import dataclass
 from typing import Protocol
 
-from backends.errors import BackendError
+from backends.util.errors import BackendError
 from tui.terminal.pipes import ThreadedWriter
 
 #: The detach key ``ctrl+]``, as in telnet.

@@ -1,0 +1,1 @@
+"""Textual widgets, and the header and layout around a page."""

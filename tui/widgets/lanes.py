@@ -11,8 +11,8 @@ from textual import events
 from textual.message import Message
 from textual.strip import Strip
 
-from tui.details.timeline.lanes import LaneChart, legend
 from tui.text.span import Line
+from tui.views.details.timeline.lanes import LaneChart, legend
 from tui.widgets.paint import painter_of
 from tui.widgets.scrolling import Scrolled
 

@@ -7,9 +7,9 @@ from bisect import bisect_left
 from textual.message import Message
 from textual.strip import Strip
 
-from tui.logs.buffer import LogBuffer
-from tui.logs.render import LogDisplayOptions, rows
 from tui.text.span import Line
+from tui.views.logs.buffer import LogBuffer
+from tui.views.logs.render import LogDisplayOptions, rows
 from tui.widgets.paint import painter_of
 from tui.widgets.scrolling import Scrolled, lines_for_step
 

@@ -8,8 +8,8 @@ from rich.segment import Segment
 from textual.strip import Strip
 from textual.widget import Widget
 
-from tui.look.tokens import ColorMode, Palette, palette
 from tui.text.exact import exact_line
+from tui.text.look.tokens import ColorMode, Palette, palette
 from tui.text.span import Line, Span
 
 #: Maximum number of cached strips, about 4 kB each. Enough for a few 200x60 screens, including highlighted rows.

@@ -9,11 +9,11 @@ from typing import Any, NamedTuple
 
 from msgspec import Struct
 
-from tui.render import RenderContext
-from tui.tables.spec import Column, TableSpec
 from tui.text.clean import clean
 from tui.text.fit import ELLIPSIS, fit, head, line_width, width, without_head, words_within, wrap_line
 from tui.text.span import Line, Span, plain, restyle
+from tui.views.render import RenderContext
+from tui.views.tables.spec import Column, TableSpec
 
 #: Cells left of the first column: the cursor bar and the mark.
 LEFT = 2

@@ -15,13 +15,13 @@ from textual.strip import Strip
 from textual.timer import Timer
 
 from backends.model import Changes, Key, Kind
-from tui.frame.layout import WIDE
-from tui.locations import Location
-from tui.look.tokens import Depth
-from tui.render import RenderContext
-from tui.tables.model import Delta, Predicate
-from tui.tables.spec import TableSpec
+from tui.text.look.tokens import Depth
 from tui.text.span import Line
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.model import Delta, Predicate
+from tui.views.tables.spec import TableSpec
+from tui.widgets.frame.layout import WIDE
 from tui.widgets.paint import painter_of
 from tui.widgets.rows import PlacedColumn
 from tui.widgets.scrolling import Scrolled, lines_for_step

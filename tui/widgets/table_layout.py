@@ -10,13 +10,13 @@ from typing import Any
 from msgspec import Struct
 
 from backends.model import Key
-from tui.details.objects import name_of
-from tui.locations import Location
-from tui.render import RenderContext
-from tui.tables.model import Delta, TableModel
-from tui.tables.spec import TableSpec
 from tui.text.fit import cut_line, line_width, wrap_line
 from tui.text.span import Line, Span, plain, restyle
+from tui.views.details.objects import name_of
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.model import Delta, TableModel
+from tui.views.tables.spec import TableSpec
 from tui.widgets import rows
 from tui.widgets.row_lines import RowLines
 from tui.widgets.scroll import Scroll

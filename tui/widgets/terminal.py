@@ -14,14 +14,14 @@ from textual import events
 from textual.message import Message
 from textual.strip import Strip
 
-from tui.emulation.emulator import FEED_SLICE, Emulator
-from tui.emulation.mouse import NO_BUTTON, WHEEL_DOWN, WHEEL_UP, Action, encode_mouse
-from tui.emulation.pens import INVERTED, pen_style
-from tui.emulation.rows import cells, plain
-from tui.emulation.text import END, Point, find, text_between
-from tui.look.colors import THEMED
+from tui.terminal.emulation.emulator import FEED_SLICE, Emulator
+from tui.terminal.emulation.mouse import NO_BUTTON, WHEEL_DOWN, WHEEL_UP, Action, encode_mouse
+from tui.terminal.emulation.pens import INVERTED, pen_style
+from tui.terminal.emulation.rows import cells, plain
+from tui.terminal.emulation.text import END, Point, find, text_between
 from tui.text.clean import REPLACEMENT, is_simple
 from tui.text.exact import to_ascii
+from tui.text.look.colors import THEMED
 from tui.text.search import CURRENT, HIT
 from tui.widgets.cached import CachedWidget
 from tui.widgets.lines import HORIZONTAL_STEP

@@ -13,10 +13,11 @@ import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
-from backends import docker_config, folders
 from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.cli.image_reference import registry_of
-from backends.quoting import command_line
+from backends.engine import docker_config
+from backends.util import folders
+from backends.util.quoting import command_line
 
 #: Docker Hub's key in ``auths``.
 _HUB = "https://index.docker.io/v1/"

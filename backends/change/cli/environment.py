@@ -32,7 +32,8 @@ def _stored_credentials(image: str) -> str:
 
 
 def _proxies() -> Mapping[str, str]:
-    from backends import docker_config, folders
+    from backends.engine import docker_config
+    from backends.util import folders
 
     return docker_config.load(os.environ, Path(folders.home())).proxies
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from difflib import get_close_matches
 from enum import Enum, auto
 
-from backends.state.wording import listing
+from backends.util.wording import listing
 
 
 @dataclass(frozen=True, slots=True)

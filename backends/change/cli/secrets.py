@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from backends.change.cli.flags import Flag
-from backends.redaction import HIDDEN, NO_SECRETS, SecretValues, redacted_argument, redacted_text
-from backends.redaction.values import Sample
+from backends.util.redaction import HIDDEN, NO_SECRETS, SecretValues, redacted_argument, redacted_text
+from backends.util.redaction.values import Sample
 
 #: Flags whose values are never secret: names of cluster objects (``--constraint node.labels.key==a``), and the content
 #: of a config, which anyone with access to the swarm can read.

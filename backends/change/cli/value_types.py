@@ -8,12 +8,12 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Any
 
-from backends import csv_record
 from backends.change.cli import numbers
 from backends.change.cli.flag_error import BadValue
 from backends.change.cli.numbers import quoted
 from backends.change.cli.words import command_words
-from backends.change.spec import Spec
+from backends.model.spec import Spec
+from backends.util import csv_record
 
 _DOMAIN = re.compile(
     r"(:?(?::?[a-zA-Z0-9]|(?::?[a-zA-Z0-9][a-zA-Z0-9\-]*[a-zA-Z0-9]))"

@@ -17,8 +17,8 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
-from backends import folders
 from backends.change.cli.flag_error import BadCommand, BadValue, FlagError
+from backends.util import folders
 
 _BREAK = r"(?:\r\n|\r|\n)"
 #: Prompts of shells: ``$ ``, ``root@mgr:~# ``, ``[ops@mgr ~]$ ``, ``(venv) me@mac dir % ``,

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from backends.change.compose.section import ModelSection
-from backends.change.spec import as_object
 from backends.change.stack.order import HEALTHY
+from backends.model.spec import as_object
 
 
 def read_dependencies(services: Sequence[ModelSection]) -> dict[str, dict[str, str]]:

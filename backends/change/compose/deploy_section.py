@@ -6,7 +6,7 @@ Compose keys such as ``mem_limit`` and ``restart`` are converted to their equiva
 from __future__ import annotations
 
 from backends.change.compose.section import ModelSection
-from backends.change.spec import Spec, ensure_dict
+from backends.model.spec import Spec, ensure_dict
 
 #: How many times a job is retried if the Compose file sets no limit. The deploy waits for the job, so it needs a limit.
 JOB_ATTEMPTS = 3

@@ -37,7 +37,7 @@ from backends.change.compose.variables import (
     find_uses,
 )
 from backends.change.stack_change import FileNote
-from backends.state.wording import listing
+from backends.util.wording import listing
 
 _STACK_NAME = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.-]*")
 _COMPOSE_NAME = re.compile(r"[a-z0-9][a-z0-9_-]*")

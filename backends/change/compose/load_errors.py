@@ -19,7 +19,7 @@ from backends.change.stack.intercept import LOG_LINE
 from backends.change.stack.interpolation import estimated, nested_substitutions, substitutions
 from backends.change.stack.invisible import invisible_cause
 from backends.change.stack.yaml_tree import KeyPath, member, text_of
-from backends.redaction import redacted_text
+from backends.util.redaction import redacted_text
 
 _MAX_SHOWN = 500
 _PATH = re.compile(

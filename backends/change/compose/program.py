@@ -11,9 +11,9 @@ import signal
 from collections.abc import Sequence
 from pathlib import Path
 
-from backends import folders
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
+from backends.util import folders
 
 TIMEOUT = 30.0
 INSTALL = (

@@ -8,7 +8,7 @@ from typing import Any
 
 from backends.change.compose.locator import KeyLocator
 from backends.change.stack_change import FileNote, Variable
-from backends.redaction import NO_SECRETS, SecretValues
+from backends.util.redaction import NO_SECRETS, SecretValues
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,7 +18,7 @@ from backends.change.compose.locator import KeyLocator
 from backends.change.stack.interpolation import estimated
 from backends.change.stack.yaml_tree import entries, member, members, text_of
 from backends.change.stack_change import FileNote
-from backends.state.wording import listing
+from backends.util.wording import listing
 
 
 def profiles_of(name: str, written: KeyLocator) -> list[str]:

@@ -14,11 +14,11 @@ from typing import Any
 from backends.change.cli.flag_error import FilePosition, FlagError
 from backends.change.compose.no_effect import SERIOUS, explanation
 from backends.change.compose.project import LoadedProject
-from backends.change.spec import Spec, as_object
 from backends.change.stack.interpolation import estimated
 from backends.change.stack.yaml_tree import KeyPath, text_of
 from backends.change.stack_change import FileNote
-from backends.redaction import redacted_text
+from backends.model.spec import Spec, as_object
+from backends.util.redaction import redacted_text
 
 
 @dataclass(slots=True)

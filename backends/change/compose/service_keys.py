@@ -15,7 +15,7 @@ from backends.change.compose import cli_features as features
 from backends.change.compose.cli_features import StackFeature, StackFormat
 from backends.change.compose.deploy_section import deploy_section
 from backends.change.compose.section import ModelSection
-from backends.change.spec import Spec
+from backends.model.spec import Spec
 
 _UNCHANGED = (
     *("image", "hostname", "user", "working_dir", "labels", "init", "isolation", "read_only", "tty", "stdin_open"),

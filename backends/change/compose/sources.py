@@ -10,7 +10,6 @@ from functools import cached_property
 
 import yaml
 
-from backends import folders
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FilePosition, FlagError, closest, refuse
 from backends.change.compose.discovery import is_env_file
@@ -20,6 +19,7 @@ from backends.change.stack.interpolation import estimated
 from backends.change.stack.invisible import invisible_cause
 from backends.change.stack.limits import MAX_FILE_BYTES, checked_file
 from backends.change.stack.yaml_tree import KeyPath, entries, member, members, parse_documents, text_of, walk
+from backends.util import folders
 
 MAX_FILES = 200
 _REMOTE = re.compile(r"(?:https?|git|ssh|oci)://|git@|github\.com/")

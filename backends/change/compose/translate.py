@@ -22,12 +22,12 @@ from backends.change.compose.dependencies import read_dependencies
 from backends.change.compose.project import LoadedProject, StackFile
 from backends.change.compose.section import ModelSection, TranslationLog
 from backends.change.compose.service_keys import translate_service
-from backends.change.spec import DATA_LIMITS, Spec
 from backends.change.stack.interpolation import estimated
 from backends.change.stack.order import COMPLETED
 from backends.change.stack.yaml_tree import entries, text_of
 from backends.change.stack_change import FileNote
 from backends.model.network import LAN_DRIVERS
+from backends.model.spec import DATA_LIMITS, Spec
 
 #: Drivers whose networks exist on one node, unless they are created with ``--scope swarm``.
 _LOCAL_DRIVERS = ("macvlan", "ipvlan", "host", "none", "null")

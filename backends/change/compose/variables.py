@@ -15,7 +15,14 @@ from backends.change.stack.env_file import env_entries
 from backends.change.stack.interpolation import Substitution, estimated, nested_substitutions, substitutions
 from backends.change.stack.yaml_tree import KeyPath, text_of
 from backends.change.stack_change import Variable
-from backends.redaction import HIDDEN, SecretValues, is_secret_name, redacted_arguments, redacted_text, redacted_value
+from backends.util.redaction import (
+    HIDDEN,
+    SecretValues,
+    is_secret_name,
+    redacted_arguments,
+    redacted_text,
+    redacted_value,
+)
 
 ScopeValues = Mapping[VariableScope, Mapping[str, str]]
 

@@ -18,7 +18,7 @@ from backends.change.service.mounts import check_versions
 from backends.change.verb import CheckContext
 from backends.model import RUNNING, Kind, Network, Snapshot
 from backends.state.relations import relations
-from backends.state.wording import listing
+from backends.util.wording import listing
 
 _NAME = re.compile(r"/?[a-zA-Z0-9][a-zA-Z0-9_.-]+\Z")
 _POLICY = re.compile(r"(?:no|always|unless-stopped|on-failure(?::\d+)?)?\Z")

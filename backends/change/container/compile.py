@@ -12,9 +12,9 @@ from backends.change.cli.flags import OptionSet
 from backends.change.container.requests import ContainerRemove, ContainerRename, ContainerUpdate
 from backends.change.container.run_flags import CREATE
 from backends.change.request import MultiTargetRequest
-from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import ApiCall, Lookup, Recorder, WriteResult, name_segment, query
-from backends.errors import NotFound
+from backends.model.spec import Spec, as_object, nested
+from backends.util.errors import NotFound
 
 #: Seconds to wait for a container to stop if its own stop timeout is unknown.
 _STOP_TIMEOUT = 900.0

@@ -26,10 +26,10 @@ from backends.change.predict.tasks import will_restart
 from backends.change.predict.volumes import is_generated
 from backends.change.pruning import matcher
 from backends.change.request import MultiTargetRequest
-from backends.change.spec import as_object, nested
 from backends.change.steps import Compiled
 from backends.model import RUNNING, Container, Snapshot
-from backends.state.wording import listing, plural, short_image
+from backends.model.spec import as_object, nested
+from backends.util.wording import listing, plural, short_image
 
 #: Tells the user what happens when the container of a Swarm task stops.
 REPLACED = "the swarm starts a replacement"

@@ -14,8 +14,8 @@ from backends.change.container.run_flags import RUN
 from backends.change.service.container_parts import HEALTH, ULIMITS
 from backends.change.service.mounts import show_mount
 from backends.change.service.references import show_attachment
-from backends.change.spec import Spec, as_object, nested
 from backends.model.container import TASK_LABEL
+from backends.model.spec import Spec, as_object, nested
 
 #: Labels set by Compose and Swarm, which would mistake the new container for one of theirs.
 _OWNED_LABELS = ("com.docker.compose.", "com.docker.swarm.", "com.docker.stack.")

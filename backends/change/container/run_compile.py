@@ -12,7 +12,6 @@ import os
 from collections.abc import Sequence
 from typing import Any
 
-from backends.api import Json
 from backends.change.check_values import capability
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
@@ -24,10 +23,11 @@ from backends.change.network import compile as network_compile
 from backends.change.service.container_parts import HEALTH, ULIMITS, env_file, resolve_env
 from backends.change.service.mounts import MOUNTS
 from backends.change.service.parts import Build, FlagValues
-from backends.change.spec import Spec, as_object, assign, nested
 from backends.change.steps import ApiCall, Lookup, Recorder, WriteResult, inspect, pulled_reference, query, segment
-from backends.errors import BackendError, NotFound
-from backends.quoting import command_line
+from backends.model.api import Json
+from backends.model.spec import Spec, as_object, assign, nested
+from backends.util.errors import BackendError, NotFound
+from backends.util.quoting import command_line
 
 CREATED = "{id}"
 """Placeholder for a new container's ID in queued API requests, such as ``/containers/{id}/start``. It is replaced with

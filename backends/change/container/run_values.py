@@ -16,7 +16,7 @@ from backends.change.cli.flag_error import BadValue
 from backends.change.cli.value_types import ValueType, cut, matching, read_record
 from backends.change.service.ports import short_port
 from backends.change.service.references import parse_attachment, show_attachment
-from backends.change.spec import Spec
+from backends.model.spec import Spec
 
 #: Patterns for ``--mac-address`` and ``--device-cgroup-rule``. The docker CLI accepts an empty value for both.
 _MAC = r"\Z|[0-9a-fA-F]{2}(?:([:-])[0-9a-fA-F]{2})(?:\1[0-9a-fA-F]{2}){4}(?:(?:\1[0-9a-fA-F]{2}){2})?\Z"

@@ -15,13 +15,13 @@ from backends.change.diagnostic import Diagnostic, error
 from backends.change.names import check_data_name, find, not_found
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.request import MultiTargetRequest, Request
-from backends.change.spec import DATA_LIMITS, Spec, assign, mapping
 from backends.change.steps import Compiled, Recorder, removes
 from backends.change.verb import CheckContext, Verb
 from backends.model import Kind, Snapshot
-from backends.quoting import command_line
+from backends.model.spec import DATA_LIMITS, Spec, assign, mapping
 from backends.state.relations import relations
-from backends.state.wording import listing
+from backends.util.quoting import command_line
+from backends.util.wording import listing
 
 
 def _flags(what: str) -> tuple[Flag, ...]:

@@ -14,7 +14,7 @@ from backends.change.service.flags import UPDATE
 from backends.change.service.parts import CONTAINER
 from backends.change.service.references import CONFIGS, SECRETS
 from backends.change.service.requests import ServiceUpdate
-from backends.change.spec import Spec, nested
+from backends.model.spec import Spec, nested
 
 #: A name that ends in a version number, such as ``web_3`` or ``web_v3``.
 _NUMBERED = re.compile(r"((?:.*[-_.])?v?)(\d+)")

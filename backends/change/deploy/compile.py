@@ -9,7 +9,6 @@ from dataclasses import replace
 from functools import partial
 from itertools import pairwise
 
-from backends import folders
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import FilePosition, FlagError
 from backends.change.compose.load import load_project
@@ -18,7 +17,6 @@ from backends.change.compose.translate import translate, without_dots
 from backends.change.deploy.other_project import other_project_warnings
 from backends.change.deploy.requests import ComposeDeploy
 from backends.change.deploy.rotation import Rotation
-from backends.change.spec import as_object
 from backends.change.stack.compile import intercept, record_writes
 from backends.change.stack.compose_file import locate_cli_error
 from backends.change.stack.fingerprints import add_fingerprints
@@ -27,8 +25,10 @@ from backends.change.stack.loopback import loopback_ports
 from backends.change.stack.order import COMPLETED, HEALTHY, in_dependency_order
 from backends.change.stack.revisions import list_objects, read_revisions, read_stack
 from backends.change.steps import Recorder
-from backends.redaction import redacted_text
-from backends.state.wording import listing
+from backends.model.spec import as_object
+from backends.util import folders
+from backends.util.redaction import redacted_text
+from backends.util.wording import listing
 
 
 async def load(request: ComposeDeploy, env: CommandEnvironment) -> ComposeDeploy:

@@ -13,17 +13,17 @@ from backends.change.deploy.requests import StackImageUpdate, StackRestart, Stac
 from backends.change.service.compile import platforms_of
 from backends.change.service.logins import has_login
 from backends.change.service.registry import failure_reason, look_up
-from backends.change.spec import Spec, as_object, ensure_dict, image_of, nested, replicas
 from backends.change.stack.history import plan_revision, without_revision
 from backends.change.stack.order import COMPLETED, HEALTHY, STARTED, in_dependency_order, inverted
 from backends.change.stack.revisions import StackState, read_stack
 from backends.change.stack.stopping import is_job, started, stopped
 from backends.change.stack_change import DependsOn
 from backends.change.steps import Lookup, Recorder
-from backends.errors import BackendError
 from backends.model import Snapshot
 from backends.model.service import is_pinned
-from backends.state.wording import listing
+from backends.model.spec import Spec, as_object, ensure_dict, image_of, nested, replicas
+from backends.util.errors import BackendError
+from backends.util.wording import listing
 
 #: Number of concurrent registry lookups.
 _CONCURRENCY = 6

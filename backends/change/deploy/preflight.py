@@ -19,12 +19,12 @@ from backends.change.predict.node_queries import not_checked, query_nodes
 from backends.change.service.check import checked_service
 from backends.change.service.images import check_images
 from backends.change.service.parts import CONTAINER
-from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import Compiled
 from backends.model import Node, Service, Snapshot
-from backends.quoting import command_line
+from backends.model.spec import Spec, as_object, nested
 from backends.state.placement import Placement, placement
-from backends.state.wording import listing, size
+from backends.util.quoting import command_line
+from backends.util.wording import listing, size
 
 #: A problem, and the path of its key below the service's entry in the Compose file.
 _Located = tuple[Diagnostic, tuple[str | int, ...]]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from backends.change.predict.inspector import Inspector
-from backends.errors import ApiError
+from backends.util.errors import ApiError
 
 #: No image has this ID. An engine validates a new container's mounts first and looks up its image next, so a request
 #: to create a container from this image tests a bind source and always fails.

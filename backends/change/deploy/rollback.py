@@ -7,7 +7,6 @@ import copy
 from collections.abc import Mapping
 from dataclasses import replace
 
-from backends import quoting
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.deploy.requests import StackRollback
@@ -16,7 +15,6 @@ from backends.change.predict.inspector import Inspector
 from backends.change.request import render
 from backends.change.service.images import check_images, warned
 from backends.change.service.logins import has_login, registry_in
-from backends.change.spec import Spec, assign, ensure_dict, image_of, nested
 from backends.change.stack.history import plan_revision
 from backends.change.stack.order import HEALTHY, in_dependency_order
 from backends.change.stack.reconcile import reconciled_spec
@@ -24,7 +22,9 @@ from backends.change.stack.revisions import Revision, StackState, differences, l
 from backends.change.stack.stopping import is_job, stopped
 from backends.change.steps import Compiled, Lookup, Recorder, segment
 from backends.model import Snapshot
-from backends.state.wording import listing
+from backends.model.spec import Spec, assign, ensure_dict, image_of, nested
+from backends.util import quoting
+from backends.util.wording import listing
 
 _AUTH = "with-registry-auth"
 

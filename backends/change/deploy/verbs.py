@@ -32,7 +32,7 @@ from backends.change.stack.requests import StackRemove
 from backends.change.steps import Compiled
 from backends.change.verb import CheckContext, Verb
 from backends.model import Kind, Snapshot
-from backends.state.wording import listing
+from backends.util.wording import listing
 
 #: For each command: its title, its success message, and its message if there is nothing to do.
 _TEXTS: dict[type[SingleTargetRequest], tuple[str, str, str]] = {

@@ -29,12 +29,12 @@ from backends.change.image.removal import (
 from backends.change.image.requests import BuilderPrune, ImagePrune, ImagePull, ImageRemove, ImageTag
 from backends.change.names import find_image
 from backends.change.plan_summary import PlanSummary, Undo
-from backends.change.spec import nested
 from backends.change.steps import Compiled, Lookup
 from backends.change.verb import CheckContext
 from backends.model import Image, Kind, Snapshot
-from backends.quoting import command_line
-from backends.state.wording import listing, plural, size
+from backends.model.spec import nested
+from backends.util.quoting import command_line
+from backends.util.wording import listing, plural, size
 
 
 def on_node(snapshot: Snapshot) -> str:

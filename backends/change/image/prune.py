@@ -17,10 +17,10 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.image_reference import with_tag
 from backends.change.image.removal import ImageStore, container_users, own_images, repository, uses_containerd
 from backends.change.image.requests import ImagePrune
-from backends.change.spec import nested
 from backends.change.steps import ApiCall, Lookup, Recorder, filters, image_segments, query
 from backends.model import Image, Snapshot
-from backends.state.wording import listing
+from backends.model.spec import nested
+from backends.util.wording import listing
 
 ServiceImages = Mapping[str, Sequence[tuple[str, bool]]]
 """Maps an image's tag, digest or short ID to the services that use the image.

@@ -12,7 +12,7 @@ from itertools import pairwise
 from backends.change.cli.image_reference import with_tag
 from backends.model import RUNNING, Image, Snapshot, Volume
 from backends.state.relations import relations
-from backends.state.wording import listing
+from backends.util.wording import listing
 
 NO_SUCH_IMAGE = "does not exist"
 

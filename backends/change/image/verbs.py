@@ -14,7 +14,7 @@ from backends.change.plan_summary import Undo
 from backends.change.pruning import check_filters, fetch_inputs, prunes
 from backends.change.verb import Verb
 from backends.model import Kind
-from backends.state.wording import plural
+from backends.util.wording import plural
 
 #: Settings shared by all image subcommands.
 _COMMON: Mapping[str, Any] = MappingProxyType(

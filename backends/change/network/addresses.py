@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from backends.change.network.subnets import Subnet, read, read_address
 from backends.model import Network, Snapshot
 from backends.state.relations import relations
-from backends.state.wording import listing, plural
+from backends.util.wording import listing, plural
 
 #: Maximum number of addresses scanned for free ones.
 _MAX_SCAN = 65_536

@@ -24,14 +24,14 @@ from backends.change.network.driver_options import (
 from backends.change.network.requests import NetworkConnect, NetworkCreate, NetworkDisconnect, NetworkRemove
 from backends.change.network.subnets import Subnet
 from backends.change.network.users import PREDEFINED
-from backends.change.spec import mapping
 from backends.change.verb import CheckContext
 from backends.model import RUNNING, Container, Kind, Network, Snapshot
+from backends.model.ip_routes import SubnetRoute
 from backends.model.network import LAN_DRIVERS
-from backends.model.routes import SubnetRoute
-from backends.quoting import command_line
+from backends.model.spec import mapping
 from backends.state.relations import relations
-from backends.state.wording import listing, plural
+from backends.util.quoting import command_line
+from backends.util.wording import listing, plural
 
 
 def create(request: NetworkCreate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:

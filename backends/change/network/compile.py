@@ -20,9 +20,9 @@ from backends.change.network.requests import (
     NetworkRemove,
 )
 from backends.change.network.subnets import read as read_subnet
-from backends.change.spec import Spec, as_object, assign, mapping, nested
 from backends.change.steps import ApiCall, Lookup, Recorder, WriteResult, name_segment, segment
-from backends.errors import ApiError, NotFound
+from backends.model.spec import Spec, as_object, assign, mapping, nested
+from backends.util.errors import ApiError, NotFound
 
 
 def new_network(request: NetworkCreate, api_version: str = "") -> Spec:

@@ -12,9 +12,9 @@ from backends.change.network.requests import NetworkCreate, NetworkRemove
 from backends.change.plan_summary import AtomicSequence, PlanSummary
 from backends.change.request import Request
 from backends.change.service.requests import ServiceUpdate
-from backends.change.spec import mapping
 from backends.model import Network, Service, Snapshot
-from backends.state.wording import listing, plural
+from backends.model.spec import mapping
+from backends.util.wording import listing, plural
 
 
 def ingress_of(snapshot: Snapshot) -> Network | None:

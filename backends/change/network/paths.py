@@ -12,7 +12,7 @@ from backends.change.network.users import GATEWAY
 from backends.model import Container, Network, Snapshot
 from backends.state.mentions import hosts
 from backends.state.relations import relations
-from backends.state.wording import listing
+from backends.util.wording import listing
 
 
 def gateway_network(container: Container, network: Network, priority: int, snapshot: Snapshot) -> tuple[str, bool]:

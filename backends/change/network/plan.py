@@ -26,7 +26,7 @@ from backends.change.steps import Compiled, awaited_id
 from backends.model import Network, Snapshot
 from backends.state.drivers import DRIVERS
 from backends.state.relations import Users, relations
-from backends.state.wording import listing, plural
+from backends.util.wording import listing, plural
 
 
 def create(request: NetworkCreate, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from backends.change.network.users import GATEWAY, PREDEFINED, users_of
 from backends.change.pruning import has_label
 from backends.model import RUNNING, Network, Snapshot
-from backends.state.wording import listing, plural
+from backends.util.wording import listing, plural
 
 #: Networks younger than this many seconds are not preselected: they may be about to be used.
 MIN_PRUNE_AGE = 3600.0

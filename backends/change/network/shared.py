@@ -18,9 +18,9 @@ from backends.change.network.subnets import Subnet
 from backends.change.plan_summary import AtomicSequence, PlanSummary
 from backends.change.request import render
 from backends.model import EngineInfo
-from backends.model.routes import NodeRoutes
-from backends.quoting import command_line
-from backends.state.wording import listing, plural
+from backends.model.ip_routes import NodeRoutes
+from backends.util.quoting import command_line
+from backends.util.wording import listing, plural
 
 
 @dataclass(frozen=True, slots=True)

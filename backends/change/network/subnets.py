@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 
 from backends.model import Network, Snapshot
-from backends.model.routes import SubnetRoute
-from backends.state.wording import plural
+from backends.model.ip_routes import SubnetRoute
+from backends.util.wording import plural
 
 Subnet = IPv4Network | IPv6Network
 #: The engine's default address pools for bridges (moby ``ipamutils``).

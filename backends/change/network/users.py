@@ -9,10 +9,10 @@ from enum import StrEnum
 
 from msgspec.structs import replace as changed
 
-from backends import quoting
 from backends.model import RUNNING, Container, Key, Kind, Network, Service, Snapshot, Task
 from backends.state.relations import relations
-from backends.state.wording import listing, plural
+from backends.util import quoting
+from backends.util.wording import listing, plural
 
 #: Networks that every engine has and that cannot be created or removed.
 PREDEFINED = frozenset({"host", "none", "bridge", "default", "null"})

@@ -10,8 +10,8 @@ from backends.change.node.requests import NodeDemote, NodePromote, NodeRemove, N
 from backends.change.predict.quorum import is_manager
 from backends.change.verb import CheckContext
 from backends.model import Kind, Snapshot
-from backends.quoting import command_line
-from backends.state.wording import listing
+from backends.util.quoting import command_line
+from backends.util.wording import listing
 
 
 def update(request: NodeUpdate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:

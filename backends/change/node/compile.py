@@ -9,8 +9,8 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
 from backends.change.node.requests import NodeUpdate
 from backends.change.request import MultiTargetRequest
-from backends.change.spec import assign, mapping
 from backends.change.steps import Recorder, name_segment
+from backends.model.spec import assign, mapping
 
 
 async def update(request: NodeUpdate, recorder: Recorder, env: CommandEnvironment) -> None:

@@ -19,11 +19,11 @@ from backends.change.plan_summary import PlanRefusal, PlanSummary, Undo
 from backends.change.predict.drain import drain
 from backends.change.predict.quorum import QuorumChange, demoting, is_manager, promoting, votes
 from backends.change.predict.summary import task_counts, task_summary
-from backends.change.spec import as_object
 from backends.change.steps import Compiled
 from backends.model import Node, Snapshot
-from backends.redaction import redacted_argument
-from backends.state.wording import listing
+from backends.model.spec import as_object
+from backends.util.redaction import redacted_argument
+from backends.util.wording import listing
 
 
 def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:

@@ -13,7 +13,7 @@ from backends.change.effects import Action, PredictedEffect
 from backends.model import Kind, Mode, Node, Resources, Service, Snapshot, Task
 from backends.state.placement import capacity, generic_of, matches, placement, reserved
 from backends.state.relations import relations
-from backends.state.wording import listing
+from backends.util.wording import listing
 
 _REPLACED = (Action.REPLACE, Action.MOVE, Action.EVICT)
 #: For each resource, getters for a task's reservation and a node's capacity.

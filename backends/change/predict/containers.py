@@ -9,10 +9,10 @@ from backends.change.effects import Action, PredictedEffect
 from backends.change.predict import tasks
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.volumes import anonymous_paths, mounts_of
-from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import segment
 from backends.model import MountSpec, Snapshot
 from backends.model.container import TASK_LABEL
+from backends.model.spec import Spec, as_object, nested
 
 
 async def created(name: str, body: Spec, inspector: Inspector) -> list[PredictedEffect]:

@@ -14,7 +14,7 @@ from backends.model import Kind, Node, Service, Snapshot, Task
 from backends.state.placement import placement, reserved
 from backends.state.relations import Relations, relations
 from backends.state.service_health import FAILURE_WINDOW
-from backends.state.wording import duration, listing, plural
+from backends.util.wording import duration, listing, plural
 
 _GIB = 1 << 30
 #: Longest task start time, in seconds, that is used as an estimate; slower tasks were waiting for something else.

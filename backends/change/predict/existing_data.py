@@ -12,11 +12,11 @@ from dataclasses import replace
 from backends.change.effects import Action, PredictedEffect
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.tasks import data_of_pending, eligible_nodes, local_data, volumes_in_use
-from backends.change.spec import nested
 from backends.change.steps import filters, query
 from backends.model import Mode, MountSpec, Service, Snapshot
+from backends.model.spec import nested
 from backends.state.placement import placement
-from backends.state.wording import listing
+from backends.util.wording import listing
 
 
 async def with_missed_data(

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 
 from backends.change.effects import Action, PredictedEffect
-from backends.change.spec import Spec, nested
 from backends.change.stack_change import ServicePort
+from backends.model.spec import Spec, nested
 
 
 def port_of(service: str, port: Spec) -> ServicePort:

@@ -10,10 +10,10 @@ from collections.abc import Awaitable, Callable, Collection
 from dataclasses import replace
 from typing import Any
 
-from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import Lookup, filters, image_segments, inspect_path, query
-from backends.errors import ApiError, BackendError, NotFound, Unreachable
 from backends.model import Snapshot, Volume
+from backends.model.spec import Spec, as_object, nested
+from backends.util.errors import ApiError, BackendError, NotFound, Unreachable
 
 EngineOf = Callable[[str], Awaitable[Lookup]]
 """A function that connects to a node's engine, given the node ID. Raises ``BackendError``."""

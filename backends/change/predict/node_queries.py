@@ -8,8 +8,8 @@ from contextlib import suppress
 from typing import TypeVar
 
 from backends.change.predict.inspector import NODE_TIMEOUT
-from backends.errors import BackendError
-from backends.state.wording import listing
+from backends.util.errors import BackendError
+from backends.util.wording import listing
 
 T = TypeVar("T")
 

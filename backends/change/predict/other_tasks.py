@@ -17,8 +17,8 @@ from backends.change.predict.capacity import competitors, is_too_small, may_stay
 from backends.model import Mode, Node, Resources, Service, Snapshot, Task
 from backends.state.placement import matches
 from backends.state.relations import relations
-from backends.state.wording import listing
-from backends.versions import is_older
+from backends.util.versions import is_older
+from backends.util.wording import listing
 
 _ENDING = (Action.STOP, Action.REPLACE, Action.MOVE, Action.EVICT)
 _STARTING = (Action.START, Action.REPLACE, Action.MOVE, Action.EVICT)

@@ -10,8 +10,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from backends.model import Node, Snapshot
-from backends.quoting import command_line
-from backends.state.wording import listing, plural
+from backends.util.quoting import command_line
+from backends.util.wording import listing, plural
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 from backends.change.effects import Action, PredictedEffect
-from backends.state.wording import listing, plural
+from backends.util.wording import listing, plural
 
 _TASK_VERBS = {
     Action.STOP: "stop",

@@ -10,9 +10,9 @@ from msgspec.structs import replace as changed
 from backends.change.effects import Action, PredictedEffect, changed_fields
 from backends.change.predict import tasks
 from backends.change.predict.quorum import QuorumChange, is_manager, promoting
-from backends.change.spec import Spec, as_object
 from backends.model import Node, Snapshot
 from backends.model.relay import RUN_LABEL
+from backends.model.spec import Spec, as_object
 
 _ROTATED = {
     "rotateWorkerToken": "worker join token",

@@ -13,8 +13,8 @@ from types import MappingProxyType
 
 from backends.change.effects import Action, PredictedEffect
 from backends.change.predict.capacity import is_too_small, with_capacity
-from backends.change.spec import Spec, as_object
 from backends.model import Mode, MountSpec, Node, Service, Snapshot, Task
+from backends.model.spec import Spec, as_object
 from backends.state.placement import matches, placement
 from backends.state.relations import relations
 

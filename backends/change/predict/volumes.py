@@ -14,11 +14,11 @@ from dataclasses import replace
 
 from backends.change.effects import Action, PredictedEffect
 from backends.change.predict.inspector import Inspector
-from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import filters, query, segment
-from backends.errors import BackendError
 from backends.model import MountSpec, Service
 from backends.model.container import TASK_LABEL
+from backends.model.spec import Spec, as_object, nested
+from backends.util.errors import BackendError
 
 
 def is_generated(name: str) -> bool:

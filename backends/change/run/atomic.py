@@ -23,9 +23,9 @@ from backends.change.run.report import ChangeResult, target_label
 from backends.change.run.unfinished import Operation, Tracker
 from backends.change.run.watch import Goal
 from backends.change.steps import segment
-from backends.errors import BackendError, NotFound
 from backends.model import Key, Kind, Snapshot
-from backends.state.wording import listing
+from backends.util.errors import BackendError, NotFound
+from backends.util.wording import listing
 
 Part = tuple[Changer, Prepared]
 #: Seconds to wait for an engine to drop a network that the swarm has removed, and seconds between polls.

@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.data.verbs import DataCreate
 from backends.change.effects import Action
+from backends.change.network_survey import survey
 from backends.change.plan import Plan
 from backends.change.predict.drain import Drain
 from backends.change.predict.summary import warnings
@@ -21,8 +22,7 @@ from backends.change.run.unfinished import Operation
 from backends.change.steps import Compiled, awaited_id
 from backends.change.verbs import verb_of
 from backends.model import Key, Snapshot
-from backends.network_survey import survey
-from backends.state.wording import listing, plural
+from backends.util.wording import listing, plural
 
 #: Shown in the confirmation of a batch.
 ORDER = "Applied one by one; after a failure the rest are skipped."

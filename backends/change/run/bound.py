@@ -13,7 +13,6 @@ from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Any
 
-from backends.api import Json
 from backends.change.cli.flags import Source
 from backends.change.names import find
 from backends.change.plan import Plan
@@ -22,8 +21,9 @@ from backends.change.run.identity import Identities
 from backends.change.run.journal import JournalEntry
 from backends.change.steps import ApiCall, Compiled, Lookup, segment
 from backends.change.verbs import verb_of
-from backends.errors import NotFound
 from backends.model import Key, Kind, Snapshot
+from backends.model.api import Json
+from backends.util.errors import NotFound
 
 NamedObject = tuple[Kind, str]
 """An object's kind and the name by which a request refers to it."""

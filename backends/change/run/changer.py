@@ -16,7 +16,6 @@ from types import MappingProxyType
 
 from msgspec.structs import replace as changed
 
-from backends.api import Engine, Filters
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.cli.flag_error import did_you_mean as suggested
@@ -26,6 +25,7 @@ from backends.change.deploy.requests import StackRollback
 from backends.change.diagnostic import format_diagnostic
 from backends.change.names import find_container, find_node, unlisted_nodes
 from backends.change.network.users import seen_from
+from backends.change.network_survey import survey
 from backends.change.plan import ConfirmationLevel, Plan, plan, plan_of
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.other_tasks import affected_services
@@ -55,21 +55,21 @@ from backends.change.run.stack_run import (
 from backends.change.run.unfinished import Operation, Tracker, folder_of
 from backends.change.run.watch import Goal, NodeWatch, is_watched, progress_text, watch_all, watches
 from backends.change.service.convergence import Convergence, ConvergenceState
-from backends.change.spec import as_object, nested
 from backends.change.steps import Compiled, segment
 from backends.change.verbs import verb_of
-from backends.cluster_api import Cluster
-from backends.errors import BackendError, NotFound, NotManager, ReadOnly
-from backends.fresh_tasks import with_fresh_tasks
 from backends.model import Key, Kind, LinkState, Node, Service, Snapshot, Value
+from backends.model.api import Engine, Filters
 from backends.model.relay import is_relay
-from backends.network_survey import survey
-from backends.redaction import redacted_text
+from backends.model.spec import as_object, nested
+from backends.nodes.cluster_api import Cluster
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import LOCAL_KINDS, EngineInfoReceived, Listing, Scope
+from backends.state.fresh_tasks import with_fresh_tasks
 from backends.state.waiting import wait_until
-from backends.state.wording import listing
+from backends.util.errors import BackendError, NotFound, NotManager, ReadOnly
+from backends.util.redaction import redacted_text
+from backends.util.wording import listing
 
 ProgressCallback = Callable[[str], None]
 """Called with a status message whenever the progress changes."""

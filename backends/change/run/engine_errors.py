@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 
 from backends.change.diagnostic import Diagnostic, error
-from backends.errors import BackendError, Unreachable
+from backends.util.errors import BackendError, Unreachable
 
 _LOGIN = "log in with :login or docker login"
 _NAME_OR_LOGIN = f"check the image name; for a private image, {_LOGIN}"

@@ -6,14 +6,14 @@ import json
 from hashlib import blake2b
 from typing import Any
 
-from backends.api import Json
 from backends.change.image.removal import ImageStore
 from backends.change.service.defaults import normalized
-from backends.change.spec import as_object, nested
 from backends.change.steps import ApiCall, Lookup, inspect_path
-from backends.errors import ApiError, BackendError, NotFound
 from backends.model import Snapshot, Volume
-from backends.wire import rfc3339
+from backends.model.api import Json
+from backends.model.spec import as_object, nested
+from backends.model.wire import rfc3339
+from backends.util.errors import ApiError, BackendError, NotFound
 
 #: HTTP's status for a request whose precondition failed.
 _PRECONDITION_FAILED = 412

@@ -24,10 +24,10 @@ from uuid import uuid4
 
 import msgspec
 
-from backends import folders
 from backends.change.request import Request, redacted_line
 from backends.model import Key, Kind, Snapshot
-from backends.redaction import redacted_text
+from backends.util import folders
+from backends.util.redaction import redacted_text
 
 #: Format version, stored in each line. Lines of version 1 have neither this field nor the swarm ID.
 FORMAT = 2

@@ -11,11 +11,11 @@ import os
 from dataclasses import replace
 from uuid import uuid4
 
-from backends.access.relay_service import RelayRecord
 from backends.change.run.journal import RELAY, ChangeStatus, Journal, JournalEntry, cluster_ids
 from backends.model import Snapshot
-from backends.peers import user_name
-from backends.state.wording import listing, plural
+from backends.model.access.relay_service import RelayRecord
+from backends.nodes.socket_owner import user_name
+from backends.util.wording import listing, plural
 
 #: If the relay service starts on several nodes within this many seconds, they share one journal entry.
 _SAME_START = 15.0

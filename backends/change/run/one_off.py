@@ -13,7 +13,6 @@ from collections.abc import AsyncGenerator, Coroutine
 from dataclasses import dataclass, fields, replace
 from typing import Any, TypeVar
 
-from backends.api import ExecRequest, ExecSession
 from backends.change.cli.credentials import ANONYMOUS
 from backends.change.cli.flag_error import BadCommand
 from backends.change.diagnostic import Severity, format_diagnostic
@@ -26,14 +25,15 @@ from backends.change.run.outcome import OutcomeState
 from backends.change.service.edit import network_names
 from backends.change.service.one_off import copy_name, copy_request, describe, shared_mounts, with_main_process
 from backends.change.service.requests import ServiceCreate, ServiceRemove
-from backends.change.spec import as_object
 from backends.change.steps import inspect, segment
 from backends.engine.exec import ContainerGone, NoShell
-from backends.errors import ApiError, BackendError, Conflict, NotFound, TimedOut
-from backends.fresh_tasks import fetch_tasks
 from backends.model import Service, Task
-from backends.quoting import command_line
-from backends.redaction import redacted_text, secrets_of
+from backends.model.api import ExecRequest, ExecSession
+from backends.model.spec import as_object
+from backends.state.fresh_tasks import fetch_tasks
+from backends.util.errors import ApiError, BackendError, Conflict, NotFound, TimedOut
+from backends.util.quoting import command_line
+from backends.util.redaction import redacted_text, secrets_of
 
 _T = TypeVar("_T")
 #: Seconds between polls of the task's state. Docker has no events for tasks.

@@ -14,11 +14,11 @@ from msgspec.structs import replace
 
 from backends.change.service.one_off import expanded, local_mounts
 from backends.change.steps import inspect
-from backends.cluster_api import Cluster
-from backends.errors import BackendError
 from backends.model import LinkState, Mode, Node, Service, Snapshot
+from backends.nodes.cluster_api import Cluster
 from backends.state.placement import placement
 from backends.state.relations import relations
+from backends.util.errors import BackendError
 
 #: Timeout in seconds for asking a node whether it has the image and the volumes.
 _LOOKUP_TIMEOUT = 4.0

@@ -6,12 +6,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from backends.api import Json
 from backends.change.diagnostic import Diagnostic
 from backends.change.request import Request
 from backends.change.run.journal import JournalEntry
 from backends.change.steps import ApiCall, Compiled, SpecChange
-from backends.errors import BackendError
+from backends.model.api import Json
+from backends.util.errors import BackendError
 
 
 class OutcomeState(StrEnum):

@@ -7,11 +7,11 @@ from dataclasses import replace
 
 from backends.change.run.outcome import Outcome
 from backends.change.service.changes import FieldChange, changes, fields
-from backends.change.spec import as_object
 from backends.change.steps import Compiled, Lookup, SpecChange
-from backends.errors import BackendError
 from backends.model import Snapshot
-from backends.state.wording import listing
+from backends.model.spec import as_object
+from backends.util.errors import BackendError
+from backends.util.wording import listing
 
 
 class OverwriteCheck:

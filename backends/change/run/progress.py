@@ -6,11 +6,11 @@ import contextlib
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 
-from backends.api import Engine, Json
-from backends.change.spec import nested
 from backends.change.steps import ApiCall, image_segments
-from backends.errors import BackendError
-from backends.state.wording import size
+from backends.model.api import Engine, Json
+from backends.model.spec import nested
+from backends.util.errors import BackendError
+from backends.util.wording import size
 
 #: Engine statuses that mean a layer is complete.
 _COMPLETE = frozenset({"Pull complete", "Already exists"})

@@ -11,18 +11,18 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from uuid import uuid4
 
-from backends import quoting
-from backends.api import Json
 from backends.change.request import Request, redacted_line, render
 from backends.change.run.bound import Prepared
 from backends.change.run.identity import digest, fingerprint, inspected_identity, planned_identity
 from backends.change.run.outcome import id_of
 from backends.change.run.unfinished import ChangeRecord, Step, StepState, Tracker
-from backends.change.spec import nested
 from backends.change.steps import ApiCall, Compiled, SpecChange
 from backends.change.verbs import verb_of
 from backends.model import Kind
-from backends.redaction import redacted_text
+from backends.model.api import Json
+from backends.model.spec import nested
+from backends.util import quoting
+from backends.util.redaction import redacted_text
 
 
 def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request] = ()) -> ChangeRecord:

@@ -40,16 +40,16 @@ from backends.change.run.unfinished import (
 )
 from backends.change.service.images import check_images
 from backends.change.service.requests import is_rollback
-from backends.change.spec import Spec, nested
 from backends.change.stack.lock import remove_dead_locks
 from backends.change.stack.requests import StackDeploy
 from backends.change.steps import inspect
-from backends.errors import BackendError
-from backends.fresh_tasks import fetch_tasks
 from backends.model import Key, Kind, Service
+from backends.model.spec import Spec, nested
+from backends.model.wire import rfc3339
+from backends.state.fresh_tasks import fetch_tasks
 from backends.state.service_health import rollback_left_open
-from backends.state.wording import listing, plural
-from backends.wire import rfc3339
+from backends.util.errors import BackendError
+from backends.util.wording import listing, plural
 
 #: Seconds that a step waits for the rollouts of earlier steps, and seconds between polls.
 _ROLLOUT_TIMEOUT, _POLL_INTERVAL = 300.0, 0.5

@@ -11,11 +11,11 @@ from backends.change.run.journal import ChangeStatus
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.watch import is_watched
 from backends.change.service.convergence import Convergence, ConvergenceState
-from backends.change.spec import nested
 from backends.change.steps import Compiled, SpecChange
 from backends.change.verbs import verb_of
-from backends.quoting import command_line
-from backends.state.wording import listing, plural
+from backends.model.spec import nested
+from backends.util.quoting import command_line
+from backends.util.wording import listing, plural
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,7 +10,6 @@ import json
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field, replace
 
-from backends.api import Json
 from backends.change.request import Request
 from backends.change.run.engine_errors import explain_error
 from backends.change.run.journal import ChangeStatus, Journal, JournalEntry
@@ -21,14 +20,15 @@ from backends.change.run.watch import is_watched
 from backends.change.service.changes import merge
 from backends.change.service.logins import registry_in, with_matching_login
 from backends.change.service.requests import is_rollback
-from backends.change.spec import as_object, nested
 from backends.change.steps import ApiCall, Compiled, Lookup, SpecChange, WriteResult
 from backends.change.verbs import verb_of
-from backends.errors import ApiError, BackendError, Conflict, NotFound, ReadOnly
-from backends.quoting import command_line
-from backends.redaction import redacted_text
+from backends.model.api import Json
+from backends.model.spec import as_object, nested
 from backends.state.feed.clock import Clock, SystemClock
-from backends.state.wording import listing
+from backends.util.errors import ApiError, BackendError, Conflict, NotFound, ReadOnly
+from backends.util.quoting import command_line
+from backends.util.redaction import redacted_text
+from backends.util.wording import listing
 
 #: A join, or a change without quorum, can take up to 20 s to respond.
 _WRITE_TIMEOUT = 40.0

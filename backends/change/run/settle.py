@@ -8,14 +8,14 @@ import re
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from backends.api import Json
 from backends.change.request import Request
 from backends.change.service.changes import changes
-from backends.change.spec import as_object, nested
 from backends.change.steps import ApiCall, Lookup, SpecChange, WriteResult, filters, inspect, inspect_path, query
 from backends.change.verbs import verb_of
-from backends.errors import ApiError, BackendError, BadResponse, Disconnected, TimedOut
+from backends.model.api import Json
+from backends.model.spec import as_object, nested
 from backends.state.feed.clock import Clock
+from backends.util.errors import ApiError, BackendError, BadResponse, Disconnected, TimedOut
 
 #: Seconds between polls; about half a minute in total.
 _POLL_DELAYS = (0.2, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0)

@@ -23,7 +23,6 @@ from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.unfinished import InUse, Operation, abandoned
 from backends.change.run.watch import Goal, progress_text, watch_all, watches
 from backends.change.service.convergence import Convergence, ConvergenceState, Watch
-from backends.change.spec import as_object, nested, replicas
 from backends.change.stack import history
 from backends.change.stack.lock import StackLock
 from backends.change.stack.remains import read_remains
@@ -31,11 +30,12 @@ from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.stack.revisions import RevisionStatus, differences, read_revisions, read_stack
 from backends.change.stack_change import StackChange
 from backends.change.steps import ApiCall, Compiled, Lookup
-from backends.cluster_api import Cluster
-from backends.errors import ApiError, BackendError, NotFound
 from backends.model import STOPPED_LABEL, Snapshot
+from backends.model.spec import as_object, nested, replicas
+from backends.nodes.cluster_api import Cluster
 from backends.state.feed.clock import Clock
-from backends.state.wording import duration, listing
+from backends.util.errors import ApiError, BackendError, NotFound
+from backends.util.wording import duration, listing
 
 #: Timeout in seconds for saving a revision after a change has been cancelled.
 _EXIT_TIMEOUT = 3.0

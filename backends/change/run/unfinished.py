@@ -17,11 +17,11 @@ from typing import Self
 
 import msgspec
 
-from backends import folders
 from backends.change.run.journal import Journal, cluster_ids
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.shutdown import FOLDER, RunningChange, running
 from backends.model import Snapshot
+from backends.util import folders
 
 FORMAT = 1
 

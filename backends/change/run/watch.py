@@ -10,21 +10,21 @@ from collections.abc import AsyncGenerator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from backends.api import Interest
 from backends.change.plan_summary import Effect
 from backends.change.request import Request
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.service.changes import changes, strongest_effect
 from backends.change.service.convergence import Convergence, ConvergenceState, Watch, evaluate_convergence
-from backends.change.spec import as_object
 from backends.change.steps import Compiled, SpecChange
 from backends.change.verbs import verb_of
-from backends.cluster_api import Cluster
 from backends.model import Key, Kind, LinkState, Node, Service, Snapshot
-from backends.quoting import command_line
+from backends.model.api import Interest
+from backends.model.spec import as_object
+from backends.nodes.cluster_api import Cluster
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.relations import relations
-from backends.state.wording import plural
+from backends.util.quoting import command_line
+from backends.util.wording import plural
 
 
 @dataclass(frozen=True, slots=True)

@@ -20,10 +20,10 @@ from backends.change.plan_summary import ChangedValue, Effect
 from backends.change.service.parts import CONTAINER, Path
 from backends.change.service.ports import show_port
 from backends.change.service.task_parts import resource_kind
-from backends.change.spec import Spec, nested, target_of
-from backends.redaction import HIDDEN, SecretValues, redacted, secrets_of
-from backends.redaction.values import FINGERPRINTS_LABEL
-from backends.state.wording import listing, short_image, truncate_at_difference
+from backends.model.spec import Spec, nested, target_of
+from backends.util.redaction import HIDDEN, SecretValues, redacted, secrets_of
+from backends.util.redaction.values import FINGERPRINTS_LABEL
+from backends.util.wording import listing, short_image, truncate_at_difference
 
 
 def _port_key(value: Any) -> str:

@@ -22,15 +22,15 @@ from backends.change.service.defaults import SINCE
 from backends.change.service.mounts import MOUNT_TYPES, check_versions
 from backends.change.service.parts import CONTAINER, RESOURCES, Path
 from backends.change.service.requests import ServiceCreate, ServiceRemove, ServiceRollback, ServiceScale, ServiceUpdate
-from backends.change.spec import Spec, nested
 from backends.change.verb import CheckContext
 from backends.model import Kind, Mode, Network, Node, Service, Snapshot
+from backends.model.spec import Spec, nested
+from backends.model.wire import decode
 from backends.state.constraints import parse_constraint, satisfies
 from backends.state.placement import placement
 from backends.state.ports import PublishedAt
 from backends.state.relations import relations
-from backends.state.wording import listing, plural
-from backends.wire import decode
+from backends.util.wording import listing, plural
 
 #: Placeholder ID for a service that does not exist yet.
 _NEW = "new"

@@ -13,9 +13,9 @@ from backends.change.cli.image_reference import with_digest, with_tag
 from backends.change.service.parts import Build, SpecPart
 from backends.change.service.registry import failure_reason, look_up
 from backends.change.service.requests import ServiceCreate, ServiceRollback, ServiceScale, ServiceUpdate
-from backends.change.spec import Spec, assign, ensure_dict, nested, target_of
 from backends.change.steps import Recorder, awaited_id, filters, name_segment, query, segment
-from backends.errors import NotFound
+from backends.model.spec import Spec, assign, ensure_dict, nested, target_of
+from backends.util.errors import NotFound
 
 
 def new_spec(request: ServiceCreate, env: CommandEnvironment) -> Build:

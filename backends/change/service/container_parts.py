@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from backends import quoting
 from backends.change.check_values import capability
 from backends.change.cli import numbers
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.value_types import CREDENTIAL, ULIMIT
 from backends.change.service.parts import CONTAINER, Build, FlagTexts, FlagValues, last, same_members
-from backends.change.spec import Spec, assign, ensure_dict, nested
+from backends.model.spec import Spec, assign, ensure_dict, nested
+from backends.util import quoting
 
 #: ``ALL`` means every capability; ``RESET`` clears the list (``update`` only).
 _ALL, _RESET = "ALL", "RESET"

@@ -24,7 +24,7 @@ from backends.state.service_health import (
     rollback_left_open,
     slots_of,
 )
-from backends.state.wording import count_of, duration, listing, plural
+from backends.util.wording import count_of, duration, listing, plural
 
 
 class ConvergenceState(StrEnum):

@@ -15,7 +15,7 @@ from typing import Any
 from backends.change.cli.environment import requires_newer_api
 from backends.change.cli.numbers import parse_float32
 from backends.change.service.parts import CONTAINER, Path
-from backends.change.spec import Spec
+from backends.model.spec import Spec
 
 # Paths contain no list indexes: each item of a list has the same path as the list.
 _MOUNTS, _PRIVILEGES = (*CONTAINER, "Mounts"), (*CONTAINER, "Privileges")

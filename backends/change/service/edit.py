@@ -19,8 +19,8 @@ from backends.change.service.parts import CONTAINER, Path, TextMap
 from backends.change.service.ports import parse_ports, show_port
 from backends.change.service.references import CONFIG, SECRET
 from backends.change.service.requests import ServiceCreate, ServiceUpdate
-from backends.change.spec import nested
 from backends.model import Snapshot
+from backends.model.spec import nested
 
 #: Flags that control how the command runs and are not stored in the service. They are copied to the update as they are.
 SENDING = ("detach", "quiet", "with-registry-auth", "no-resolve-image")

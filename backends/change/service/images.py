@@ -19,15 +19,15 @@ from backends.change.service.check import checked_service
 from backends.change.service.logins import has_login
 from backends.change.service.registry import LOOKUP_TIMEOUT, LookupFailure, failure_fix, failure_reason, look_up
 from backends.change.service.requests import is_rollback
-from backends.change.spec import Spec, as_object, image_of, nested, replicas
 from backends.change.steps import Compiled, Recorder, inspect_path
-from backends.errors import BackendError
 from backends.model import Node, Snapshot, Task
 from backends.model.service import IMAGE_LABEL
-from backends.quoting import command_line
+from backends.model.spec import Spec, as_object, image_of, nested, replicas
+from backends.model.wire import rfc3339
 from backends.state.placement import placement
-from backends.state.wording import listing, short_image
-from backends.wire import rfc3339
+from backends.util.errors import BackendError
+from backends.util.quoting import command_line
+from backends.util.wording import listing, short_image
 
 _CONTAINERS = "/containers/json"
 #: In seconds. A rollback or restart is urgent, so it waits longer for a registry only if a timeout would refuse it.

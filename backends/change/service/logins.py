@@ -11,12 +11,12 @@ import json
 from collections.abc import Mapping
 from dataclasses import replace
 
-from backends.api import Json
 from backends.change.cli.credentials import ANONYMOUS
 from backends.change.cli.image_reference import registry_of
-from backends.change.spec import as_object, image_of
 from backends.change.steps import ApiCall, Compiled, SpecChange
-from backends.state.wording import listing
+from backends.model.api import Json
+from backends.model.spec import as_object, image_of
+from backends.util.wording import listing
 
 
 def has_login(headers: Mapping[str, str]) -> bool:

@@ -9,12 +9,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from backends.api import Json
 from backends.change.effects import changed_fields
 from backends.change.predict.inspector import Inspector
 from backends.change.service.defaults import normalized
-from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import ApiCall, Compiled, SpecChange
+from backends.model.api import Json
+from backends.model.spec import Spec, as_object, nested
 
 _DANGER = "has no Placement field, so Swarm's own rollback could crash the managers"
 

@@ -14,7 +14,7 @@ from backends.change.cli.flag_error import BadValue, part_of_value, refuse
 from backends.change.cli.value_types import ValueType, read_record, write_record
 from backends.change.diagnostic import Diagnostic
 from backends.change.service.parts import CONTAINER, Build, FlagTexts, FlagValues, Path, parent
-from backends.change.spec import Spec, assign, ensure_dict, nested
+from backends.model.spec import Spec, assign, ensure_dict, nested
 
 _BIND_RECURSIVE = {
     "enabled": "",

@@ -13,8 +13,6 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from backends import quoting
-from backends.api import ExecRequest
 from backends.change.cli.flags import OptionSet
 from backends.change.plan_summary import PlanSummary
 from backends.change.service.changes import path_label
@@ -23,13 +21,15 @@ from backends.change.service.flags import CREATE
 from backends.change.service.parts import CONTAINER
 from backends.change.service.references import show_attachment
 from backends.change.service.requests import ServiceCreate
-from backends.change.spec import Spec
 from backends.model import MountSpec, Node, Service, Snapshot
+from backends.model.api import ExecRequest
 from backends.model.service import ONE_OFF_LABEL
-from backends.redaction import redacted_arguments, secrets_of
-from backends.redaction.values import FINGERPRINTS_LABEL
+from backends.model.spec import Spec
 from backends.state.relations import relations
-from backends.state.wording import listing, plural, short_image
+from backends.util import quoting
+from backends.util.redaction import redacted_arguments, secrets_of
+from backends.util.redaction.values import FINGERPRINTS_LABEL
+from backends.util.wording import listing, plural, short_image
 
 #: Hours after which the copy's ``sleep`` process exits.
 LIFETIME = 24

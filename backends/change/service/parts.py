@@ -14,7 +14,7 @@ from typing import Any, Protocol
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.value_types import cut
-from backends.change.spec import Spec, assign, ensure_dict, nested
+from backends.model.spec import Spec, assign, ensure_dict, nested
 
 #: Parsed values of the flags that were given, by flag name.
 FlagValues = Mapping[str, Sequence[Any]]

@@ -32,12 +32,12 @@ from backends.change.service.requests import (
     ServiceUpdate,
     is_rollback,
 )
-from backends.change.spec import as_object, image_of, replicas
 from backends.change.steps import Compiled
 from backends.model import Mode, RolloutConfig, Service, Snapshot
+from backends.model.spec import as_object, image_of, replicas
 from backends.state.placement import placement
 from backends.state.relations import relations
-from backends.state.wording import image_change, listing, plural, short_image
+from backends.util.wording import image_change, listing, plural, short_image
 
 
 def create(request: ServiceCreate, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:

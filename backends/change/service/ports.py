@@ -15,7 +15,7 @@ from backends.change.cli.flag_error import BadValue, part_of_value
 from backends.change.cli.numbers import parse_uint
 from backends.change.cli.value_types import ValueType, read_record
 from backends.change.service.parts import Build, FlagTexts, FlagValues, same_members
-from backends.change.spec import Spec, assign, ensure_dict, nested
+from backends.model.spec import Spec, assign, ensure_dict, nested
 
 _LONG = re.compile(r"[0-9A-Za-z_]+=[0-9A-Za-z_]+(,[0-9A-Za-z_]+=[0-9A-Za-z_]+)*")
 _PROTOCOLS = ("tcp", "udp", "sctp")

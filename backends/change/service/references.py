@@ -15,7 +15,7 @@ from backends.change.cli import numbers
 from backends.change.cli.flag_error import BadValue, part_of_value, refuse
 from backends.change.cli.value_types import ValueType, read_record, write_record
 from backends.change.service.parts import CONTAINER, Build, FlagTexts, FlagValues
-from backends.change.spec import Spec, assign, nested
+from backends.model.spec import Spec, assign, nested
 
 _LONG = re.compile(r"[0-9A-Za-z_]+=[0-9A-Za-z_]+(,[0-9A-Za-z_]+=[0-9A-Za-z_]+)*")
 

@@ -7,11 +7,11 @@ from collections.abc import Mapping
 from enum import Enum
 
 from backends.change.cli.image_reference import registry_of
-from backends.change.spec import Spec
 from backends.change.steps import Recorder, image_segments
-from backends.errors import ApiError, BackendError, TimedOut
-from backends.quoting import command_line
-from backends.redaction import redacted_text
+from backends.model.spec import Spec
+from backends.util.errors import ApiError, BackendError, TimedOut
+from backends.util.quoting import command_line
+from backends.util.redaction import redacted_text
 
 #: In seconds. A registry can be slow, but an unresponsive one must not block a change forever.
 LOOKUP_TIMEOUT = 30.0

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from backends.change.cli.flag_error import BadCommand, BadValue, refuse
 from backends.change.cli.numbers import parse_int
 from backends.change.service.parts import Build, FlagTexts, FlagValues, last, same_members
-from backends.change.spec import Spec, assign, ensure_dict, nested
+from backends.model.spec import Spec, assign, ensure_dict, nested
 
 #: Names of modes in a spec, by the value of ``--mode``.
 _MODES = {

@@ -16,11 +16,11 @@ from backends.change.service.requests import (
     ServiceUpdate,
     is_rollback,
 )
-from backends.change.spec import image_of, replicas
 from backends.change.steps import Compiled, removes
 from backends.change.verb import Verb
 from backends.model import Kind
-from backends.state.wording import short_image
+from backends.model.spec import image_of, replicas
+from backends.util.wording import short_image
 
 _SERVICE = (Source.SERVICE,)
 _TASKS = frozenset({Kind.TASK})

@@ -16,8 +16,6 @@ from dataclasses import replace
 from typing import Any, Protocol
 from urllib.parse import parse_qsl, unquote
 
-from backends import folders
-from backends.api import Json
 from backends.change.cli import value_types as types
 from backends.change.cli.credentials import helper_error
 from backends.change.cli.environment import CommandEnvironment
@@ -28,7 +26,6 @@ from backends.change.request import render
 from backends.change.service.check import taken_ports
 from backends.change.service.logins import has_login
 from backends.change.service.registry import LookupFailure, failure_fix, failure_reason, look_up
-from backends.change.spec import Spec, as_object, image_of, nested, replicas
 from backends.change.stack.hints import DeployHints
 from backends.change.stack.history import declared_by, plan_revision
 from backends.change.stack.intercept import LOG_LINE, CliRequest, docker_cli, run_docker
@@ -43,11 +40,14 @@ from backends.change.stack.shared_versions import warn_of_old_versions
 from backends.change.stack.stopping import is_job
 from backends.change.stack.validity import violations
 from backends.change.steps import ApiCall, Lookup, Recorder, filters, query, segment
-from backends.errors import ApiError, BackendError, NotFound
 from backends.model import STACK_LABEL
-from backends.quoting import command_line
-from backends.redaction import redacted_text
-from backends.state.wording import listing, short_image
+from backends.model.api import Json
+from backends.model.spec import Spec, as_object, image_of, nested, replicas
+from backends.util import folders
+from backends.util.errors import ApiError, BackendError, NotFound
+from backends.util.quoting import command_line
+from backends.util.redaction import redacted_text
+from backends.util.wording import listing, short_image
 
 #: Order of the requests: pruning frees ports, and services depend on everything else.
 _ORDER = ("DELETE", "networks", "secrets", "configs", "services")

@@ -16,9 +16,9 @@ import yaml
 
 from backends.change.cli.flag_error import FilePosition, FlagError, did_you_mean
 from backends.change.stack.yaml_tree import LOADER, entry_at, follow, matching_keys, member, members, scalars
-from backends.quoting import command_line
-from backends.redaction import HIDDEN, is_secret_name, redacted_arguments, redacted_text, redacted_value
-from backends.state.wording import listing
+from backends.util.quoting import command_line
+from backends.util.redaction import HIDDEN, is_secret_name, redacted_arguments, redacted_text, redacted_value
+from backends.util.wording import listing
 
 #: Error patterns. ``path`` is a dotted path, ``key`` and ``value`` are located below it, and ``field`` is the path of a
 #: Go field below any service.

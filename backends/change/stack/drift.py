@@ -9,11 +9,11 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from backends.change.plan_summary import ServiceChange
-from backends.change.spec import nested
 from backends.change.stack.revisions import Revision, RevisionStatus, StackState, differences, read_stack
 from backends.change.steps import Lookup
-from backends.errors import BackendError
 from backends.model import Snapshot
+from backends.model.spec import nested
+from backends.util.errors import BackendError
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,7 +14,7 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FilePosition, FlagError, refuse
 from backends.change.stack.interpolation import estimated
 from backends.change.stack.limits import MAX_FILE_BYTES, MAX_VALUE_BYTES
-from backends.redaction import HIDDEN
+from backends.util.redaction import HIDDEN
 
 _ENTRY = re.compile(
     r"""(?:export[ \t]++)?(?P<name>[\w.\[\]-]++)[ \t]*+(?:[=:][ \t]*+"""

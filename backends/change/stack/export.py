@@ -21,13 +21,13 @@ import yaml
 
 from backends.change.cli.image_reference import with_tag
 from backends.change.cli.numbers import show_cpus, show_duration, show_size
-from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import Recorder, segment
-from backends.errors import NotFound
 from backends.model import STACK_LABEL
 from backends.model.service import IMAGE_LABEL
-from backends.quoting import command_line
-from backends.redaction.values import FINGERPRINTS_LABEL
+from backends.model.spec import Spec, as_object, nested
+from backends.util.errors import NotFound
+from backends.util.quoting import command_line
+from backends.util.redaction.values import FINGERPRINTS_LABEL
 
 #: Container spec fields that map directly to a compose key.
 _COMPOSE_KEYS: Mapping[str, str] = {

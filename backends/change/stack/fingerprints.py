@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from backends.change.spec import Spec, ensure_dict, nested
-from backends.redaction import SecretValues, secrets_of
-from backends.redaction.objects import samples_of
-from backends.redaction.values import FINGERPRINTS_LABEL, MAX_FINGERPRINTS, fingerprint, fingerprints_in
+from backends.model.spec import Spec, ensure_dict, nested
+from backends.util.redaction import SecretValues, secrets_of
+from backends.util.redaction.objects import samples_of
+from backends.util.redaction.values import FINGERPRINTS_LABEL, MAX_FINGERPRINTS, fingerprint, fingerprints_in
 
 
 def add_fingerprints(specs: Sequence[Spec], variables: SecretValues) -> None:

@@ -24,9 +24,9 @@ from backends.change.stack.interpolation import nested_substitutions
 from backends.change.stack.invisible import invisible_cause, invisible_warnings
 from backends.change.stack.requests import StackDeploy
 from backends.change.stack.yaml_tree import entry_at, scalars
-from backends.quoting import command_line
-from backends.redaction import redacted_text
-from backends.state.wording import listing
+from backends.util.quoting import command_line
+from backends.util.redaction import redacted_text
+from backends.util.wording import listing
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,7 +17,6 @@ import msgspec
 
 from backends.change.cli.flag_error import refuse
 from backends.change.effects import Action, PredictedEffect
-from backends.change.spec import Spec, as_object, nested
 from backends.change.stack.revisions import (
     KEPT,
     MAX_BYTES,
@@ -36,6 +35,7 @@ from backends.change.stack_change import DependsOn, StackChange
 from backends.change.steps import ApiCall, Lookup, Recorder, query, segment
 from backends.model import STACK_LABEL
 from backends.model.own_configs import STATUS_LABEL
+from backends.model.spec import Spec, as_object, nested
 
 #: The fields of a network that are needed to create it again. The swarm chooses the VXLAN ID.
 _NETWORK_FIELDS = ("Name", "Driver", "Scope", "Internal", "Attachable", "EnableIPv6", "IPAM", "Labels")

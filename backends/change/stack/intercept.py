@@ -15,11 +15,12 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from backends import docker_config, folders
-from backends.api import Json
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
-from backends.errors import ApiError, BackendError
-from backends.transport.private import PrivateDirectory
+from backends.engine import docker_config
+from backends.model.api import Json
+from backends.nodes.transport.private import PrivateDirectory
+from backends.util import folders
+from backends.util.errors import ApiError, BackendError
 
 #: With an older ``DOCKER_API_VERSION``, the CLI looks up no digests, or refuses stacks. Such a value is ignored.
 _OLDEST_API = "1.30"

@@ -16,9 +16,9 @@ from uuid import uuid4
 
 import msgspec
 
-from backends import folders
 from backends.change.service.changes import changes, fields
-from backends.change.spec import Spec
+from backends.model.spec import Spec
+from backends.util import folders
 
 #: Storage for the demo, which writes no files.
 _IN_MEMORY: dict[str, LastDeploy] = {}

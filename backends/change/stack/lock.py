@@ -14,15 +14,15 @@ import time
 from pathlib import Path
 from uuid import uuid4
 
-from backends.change.spec import Spec, as_object, nested
 from backends.change.stack.history import operator
 from backends.change.stack.revisions import list_objects, object_name
 from backends.change.steps import Lookup, inspect, query, segment
-from backends.errors import BackendError, Conflict, NotFound
 from backends.model import LOCK_LABEL
 from backends.model.own_configs import LOCK_EXPIRY
-from backends.state.wording import duration
-from backends.wire import rfc3339
+from backends.model.spec import Spec, as_object, nested
+from backends.model.wire import rfc3339
+from backends.util.errors import BackendError, Conflict, NotFound
+from backends.util.wording import duration
 
 #: Seconds between renewals, and seconds without a renewal after which others may take the lock.
 _RENEW_INTERVAL, EXPIRY = 15.0, LOCK_EXPIRY

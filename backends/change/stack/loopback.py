@@ -11,11 +11,11 @@ import yaml
 from backends.change.cli.flag_error import BadValue
 from backends.change.predict.exposure import port_of
 from backends.change.service.ports import addressed_ports
-from backends.change.spec import Spec
 from backends.change.stack.compose_file import ComposeFile
 from backends.change.stack.interpolation import estimated
 from backends.change.stack.yaml_tree import entries, member, members, text_of
 from backends.change.stack_change import ServicePort
+from backends.model.spec import Spec
 
 
 def loopback_ports(stack: str, services: Mapping[str, Spec]) -> frozenset[ServicePort]:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 
-from backends.change.spec import nested
 from backends.change.stack_change import DependsOn
 from backends.change.steps import ApiCall
+from backends.model.spec import nested
 
 #: The conditions of ``depends_on``.
 STARTED, HEALTHY, COMPLETED = "service_started", "service_healthy", "service_completed_successfully"

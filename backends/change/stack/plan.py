@@ -13,14 +13,14 @@ from backends.change.service.check import checked_service, ignored_settings
 from backends.change.service.edit import network_names
 from backends.change.service.plan import task_count
 from backends.change.service.requests import ServiceRemove, ServiceRollback
-from backends.change.spec import as_object
 from backends.change.stack.compile import is_digest_warning
 from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.stack_change import StackChange
 from backends.change.steps import ApiCall, Compiled, SpecChange
 from backends.model import Service, Snapshot
-from backends.redaction import HIDDEN
-from backends.state.wording import listing, plural
+from backends.model.spec import as_object
+from backends.util.redaction import HIDDEN
+from backends.util.wording import listing, plural
 
 
 def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:

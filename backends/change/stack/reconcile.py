@@ -13,9 +13,9 @@ from typing import Any
 from backends.change.service.changes import keyed
 from backends.change.service.defaults import normalized
 from backends.change.service.parts import CONTAINER, Path
-from backends.change.spec import Spec, as_object, ensure_dict, nested
 from backends.change.stack.fingerprints import keep_fingerprints
 from backends.model.service import IMAGE_LABEL
+from backends.model.spec import Spec, as_object, ensure_dict, nested
 
 #: Lists whose order is irrelevant. The CLI sorts most of them, differently in each version.
 _UNORDERED = frozenset(

@@ -10,12 +10,12 @@ from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 
-from backends.change.spec import Spec, nested
 from backends.change.stack.revisions import list_objects
 from backends.change.steps import ApiCall, Lookup
-from backends.errors import ApiError
 from backends.model import STACK_LABEL
-from backends.state.wording import listing, plural
+from backends.model.spec import Spec, nested
+from backends.util.errors import ApiError
+from backends.util.wording import listing, plural
 
 
 @dataclass(frozen=True, slots=True)

@@ -21,12 +21,12 @@ import msgspec
 from backends.change.plan_summary import DeployAction, ServiceChange
 from backends.change.service.changes import FieldChange, changed_values, changes
 from backends.change.service.defaults import normalized
-from backends.change.spec import Spec, as_object, nested
 from backends.change.stack.stopping import started
 from backends.change.steps import Lookup, filters, inspect, query
 from backends.model import REVISION_LABEL, STACK_LABEL
 from backends.model.own_configs import STATUS_LABEL
-from backends.wire import rfc3339
+from backends.model.spec import Spec, as_object, nested
+from backends.model.wire import rfc3339
 
 FORMAT = 1
 #: Number of revisions that are kept for each stack.

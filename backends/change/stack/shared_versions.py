@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 
-from backends.change.spec import Spec, as_object, nested
 from backends.change.stack.revisions import list_objects, references
 from backends.change.steps import Recorder
-from backends.errors import ApiError
 from backends.model import STACK_LABEL
-from backends.state.wording import listing
+from backends.model.spec import Spec, as_object, nested
+from backends.util.errors import ApiError
+from backends.util.wording import listing
 
 #: Label on the second and later versions of a secret or config. Its value is the name of the first version.
 VERSION_OF = "dnet-tui.version-of"

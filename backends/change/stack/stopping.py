@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import copy
 
-from backends.change.spec import Spec, assign, ensure_dict, nested, replicas
 from backends.model import STOPPED_LABEL
 from backends.model.base import STOPPED_CONSTRAINT
+from backends.model.spec import Spec, assign, ensure_dict, nested, replicas
 
 
 def is_job(spec: Spec) -> bool:

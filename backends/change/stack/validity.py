@@ -17,9 +17,9 @@ from backends.change.cli.image_reference import reference_error
 from backends.change.diagnostic import choose_from
 from backends.change.names import check_data_name, check_name
 from backends.change.service.parts import CONTAINER, RESOURCES
-from backends.change.spec import DATA_LIMITS, Spec, as_object, nested
+from backends.model.spec import DATA_LIMITS, Spec, as_object, nested
 from backends.state.constraints import parse_constraint
-from backends.state.wording import listing
+from backends.util.wording import listing
 
 _CONSTRAINT_KEY = re.compile(r"[a-z_][a-z0-9_.-]+", re.IGNORECASE | re.ASCII)
 _CONSTRAINT_VALUE = re.compile(r"[\w:\s.*?+()\[\]\\^$|/-]+", re.ASCII)

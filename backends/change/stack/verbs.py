@@ -13,7 +13,7 @@ from backends.change.stack import compile, plan
 from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.verb import CheckContext, Verb
 from backends.model import Kind, Snapshot
-from backends.state.wording import listing
+from backends.util.wording import listing
 
 
 def _check_exists(request: StackRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:

@@ -10,8 +10,8 @@ from backends.change.network import subnets
 from backends.change.swarm.requests import SwarmInit, SwarmJoin, SwarmLeave, SwarmUpdate
 from backends.change.verb import CheckContext
 from backends.model import Snapshot
-from backends.model.routes import SubnetRoute
-from backends.state.wording import listing
+from backends.model.ip_routes import SubnetRoute
+from backends.util.wording import listing
 
 _TOKEN = re.compile(r"SWMTKN-1-[0-9a-z]{50}-[0-9a-z]{25}\Z")
 _SECOND = 10**9

@@ -8,7 +8,6 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import OptionSet
 from backends.change.request import Request
-from backends.change.spec import Spec, assign, ensure_dict, nested
 from backends.change.steps import ApiCall, Lookup, Recorder, WriteResult
 from backends.change.swarm.requests import (
     AVAILABILITIES,
@@ -21,6 +20,7 @@ from backends.change.swarm.requests import (
     SwarmUnlockKey,
     SwarmUpdate,
 )
+from backends.model.spec import Spec, assign, ensure_dict, nested
 
 
 def _availability(options: OptionSet) -> str:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from backends.change.spec import as_object, nested
 from backends.change.steps import Compiled, Lookup, segment
 from backends.change.swarm.requests import SwarmCa, SwarmInit, SwarmJoin, SwarmJoinToken, SwarmUnlockKey, SwarmUpdate
-from backends.quoting import command_line
+from backends.model.spec import as_object, nested
+from backends.util.quoting import command_line
 
 
 async def init(request: SwarmInit, compiled: Compiled, responses: Sequence[Any], engine: Lookup) -> dict[str, str]:

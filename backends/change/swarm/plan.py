@@ -22,7 +22,7 @@ from backends.change.swarm.requests import (
     SwarmUpdate,
 )
 from backends.model import Snapshot
-from backends.state.wording import listing, plural
+from backends.util.wording import listing, plural
 
 
 def leave(request: SwarmLeave, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:

@@ -11,7 +11,7 @@ from backends.change.cli.flag_error import BadValue, part_of_value, refuse
 from backends.change.cli.flags import QUIET, Flag, FlagTable, OptionSet, Section, Source, detach_flag, force_flag
 from backends.change.cli.value_types import ValueType, read_record, write_record
 from backends.change.request import Request
-from backends.change.spec import Spec
+from backends.model.spec import Spec
 
 _address = partial(Flag, section=Section.ADDRESSES)
 _basic = partial(Flag, section=Section.BASIC)

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from backends.change.cli import value_types as types
 from backends.change.cli.flags import Flag, OptionSet, Section
-from backends.change.spec import Spec, assign, mapping
+from backends.model.spec import Spec, assign, mapping
 
 _CHOICES = {
     "availability": ("active", "pause", "drain"),

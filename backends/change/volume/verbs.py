@@ -19,13 +19,13 @@ from backends.change.names import find_volume, node_of, not_found
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.pruning import PRUNE, Prune, PruneFilter, check_filters, delete_each, fetch_inputs, matcher, prunes
 from backends.change.request import MultiTargetRequest, Request
-from backends.change.spec import Spec, assign, mapping
 from backends.change.steps import Compiled, Recorder, removes
 from backends.change.verb import CheckContext, Verb
 from backends.change.volume.cluster import CLUSTER, cluster_spec
 from backends.model import Kind, Snapshot, Volume
+from backends.model.spec import Spec, assign, mapping
 from backends.state.relations import relations
-from backends.state.wording import listing, plural
+from backends.util.wording import listing, plural
 
 _NEEDS = frozenset({Kind.VOLUME, Kind.CONTAINER})
 #: The label that the engine puts on anonymous volumes.

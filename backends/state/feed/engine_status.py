@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from backends.errors import WrongEngine
 from backends.model import ClockOffset, EngineInfo, Kind
 from backends.state.event_times import choose_offset
 from backends.state.feed.clock import Clock
@@ -10,6 +9,7 @@ from backends.state.feed.schedule import QuerySchedule
 from backends.state.fold.inputs import ClockChanged, ClockMeasured, Dirty, EngineInfoReceived, Input, ManagerProblem
 from backends.state.manager_problems import plain_error, why_no_manager
 from backends.state.store import Store
+from backends.util.errors import WrongEngine
 
 #: Maximum age in seconds of the responses that ``backends.engine.prefetch`` requests early during startup.
 PREFETCH_AGE = 1.0

@@ -10,10 +10,10 @@ from types import MappingProxyType
 
 from msgspec.structs import replace as changed
 
-from backends.api import Engine
-from backends.errors import BackendError, WrongEngine
 from backends.model import EngineInfo, Link, LinkState, Node, Snapshot
+from backends.model.api import Engine
 from backends.state.feed.clock import Clock
+from backends.util.errors import BackendError, WrongEngine
 
 _log = logging.getLogger(__name__)
 

@@ -12,9 +12,8 @@ from collections.abc import Callable, Coroutine, Iterable
 
 from msgspec.structs import replace
 
-from backends.api import Engine, Interest
-from backends.errors import BackendError, BadAddress, PermissionRefused, TimedOut, Unreachable, Unsupported, WrongEngine
 from backends.model import Kind, Link, LinkState
+from backends.model.api import Engine, Interest
 from backends.state.feed.clock import Clock, WakeableTimer
 from backends.state.feed.engine_status import EngineStatus
 from backends.state.feed.fetcher import Fetcher
@@ -24,7 +23,16 @@ from backends.state.feed.schedule import QuerySchedule
 from backends.state.feed.watchdog import EngineWatchdog, unresponsive_error
 from backends.state.fold.inputs import LinkChanged, StreamMark
 from backends.state.store import Store
-from backends.state.wording import duration
+from backends.util.errors import (
+    BackendError,
+    BadAddress,
+    PermissionRefused,
+    TimedOut,
+    Unreachable,
+    Unsupported,
+    WrongEngine,
+)
+from backends.util.wording import duration
 
 _log = logging.getLogger(__name__)
 

@@ -9,19 +9,8 @@ from itertools import pairwise
 
 from msgspec.structs import replace
 
-from backends.api import Engine
-from backends.errors import (
-    BackendError,
-    Disconnected,
-    NoQuorum,
-    NotFound,
-    NotManager,
-    PermissionRefused,
-    TimedOut,
-    Unreachable,
-    WrongEngine,
-)
 from backends.model import Container, Image, Kind, Network, Swarm, Value, Volume
+from backends.model.api import Engine
 from backends.state.feed.clock import YIELD_DELAY, Clock, clock_timeout
 from backends.state.feed.engine_status import EngineStatus
 from backends.state.feed.queries import EngineQuery
@@ -37,6 +26,17 @@ from backends.state.fold.inputs import (
 )
 from backends.state.manager_problems import NO_LEADER, NO_RESPONSE
 from backends.state.store import Store
+from backends.util.errors import (
+    BackendError,
+    Disconnected,
+    NoQuorum,
+    NotFound,
+    NotManager,
+    PermissionRefused,
+    TimedOut,
+    Unreachable,
+    WrongEngine,
+)
 
 _log = logging.getLogger(__name__)
 

@@ -8,16 +8,16 @@ from itertools import islice
 
 from msgspec.structs import replace
 
-from backends.api import Engine
-from backends.errors import Disconnected, TimedOut, Unreachable
 from backends.model import Changes, Event, EventSource, Kind, Network
+from backends.model.api import Engine
 from backends.state.event_times import FIRST_START, fix_removal_times
 from backends.state.feed.clock import YIELD_DELAY, Clock, WakeableTimer
 from backends.state.feed.engine_status import PREFETCH_AGE, EngineStatus
 from backends.state.feed.schedule import QuerySchedule
 from backends.state.fold.inputs import EngineEvents, Gap
 from backends.state.store import Store, identity
-from backends.state.wording import duration
+from backends.util.errors import Disconnected, TimedOut, Unreachable
+from backends.util.wording import duration
 
 #: Seconds between applying batches of events; a single event is applied immediately. After ``MANY`` events at once, the
 #: next batch is collected for longer, since each batch copies the snapshot maps that it changes.

@@ -10,8 +10,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from backends.api import Filters
 from backends.model import Kind
+from backends.model.api import Filters
 from backends.state.fold.inputs import Scope
 
 #: Minimum seconds between any two requests for the same kind of object.

@@ -7,8 +7,8 @@ from collections.abc import Callable, Collection, Iterable
 from itertools import islice
 from operator import itemgetter
 
-from backends.api import Interest
 from backends.model import Key, Kind, Snapshot
+from backends.model.api import Interest
 from backends.model.load import ID_LENGTH
 from backends.state.feed.queries import (
     BACKLOG,

@@ -6,11 +6,11 @@ import asyncio
 from collections.abc import Callable
 from typing import NamedTuple
 
-from backends.api import Engine
-from backends.errors import ApiError, BackendError, BadResponse, TimedOut
+from backends.model.api import Engine
 from backends.state.feed.clock import Clock
 from backends.state.feed.engine_status import EngineStatus
 from backends.state.feed.fetcher import Fetcher
+from backends.util.errors import ApiError, BackendError, BadResponse, TimedOut
 
 #: Seconds without data after which an engine is pinged.
 IDLE_BEFORE_PING = 10.0

@@ -35,7 +35,7 @@ from backends.state.fold.inputs import (
 )
 from backends.state.fold.listings import fold_listing, is_leftover
 from backends.state.fold.relays import forget_relays
-from backends.state.wording import duration
+from backends.util.wording import duration
 
 
 class FoldResult(Struct, frozen=True):

@@ -14,14 +14,14 @@ from typing import cast
 from msgspec.structs import replace
 
 from backends.model import Container, Event, EventSource, Key, Kind, Network, Service, Task, Value
-from backends.redaction import HIDDEN, RedactionCache
-from backends.redaction.values import FINGERPRINTS_LABEL
 from backends.state.event_times import leader_of, stamped_by
 from backends.state.fold.draft import TOMBSTONE_TTL, SnapshotDraft
 from backends.state.fold.inputs import LOCAL_KINDS, Dirty, Listing
 from backends.state.fold.relays import set_relays_aside
 from backends.state.secrets import with_safe_error
-from backends.state.wording import exit_text, short_image
+from backends.util.redaction import HIDDEN, RedactionCache
+from backends.util.redaction.values import FINGERPRINTS_LABEL
+from backends.util.wording import exit_text, short_image
 
 #: Seconds for which a removal is still remembered after a full list, since older responses from other nodes may follow.
 _REMOVAL_TTL = 60.0

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Starts dnet-tui in its image. Detects the host resources that `docker run` provides (backends/own_container.py), and
+# Starts dnet-tui in its image. Detects the host resources that `docker run` provides (backends/util/own_container.py), and
 # switches to the owner of the home directory, so that files keep their owner and SSH logs in as that user.
 if [ "$*" = script ]; then exec cat /usr/lib/dnet-tui/in-docker.sh; fi
 

@@ -5,18 +5,18 @@ None of this text may reach a terminal unsanitised.
 
 from __future__ import annotations
 
-from backends.fake.engine_json import swarm_id
-from backends.fake.loglines import LOG_KINDS
-from backends.fake.make.cluster import add_cluster
-from backends.fake.make.container import add_container, task_container
-from backends.fake.make.network import add_builtin_networks, add_local_network, add_network
-from backends.fake.make.node import add_node
-from backends.fake.make.service import add_service, spec
-from backends.fake.make.storage import add_config, add_image, add_secret, add_volume
-from backends.fake.make.task import add_task, endpoint_json
-from backends.fake.profiles import PROFILES, Profile, repository_of
-from backends.fake.scenario import Scene
-from backends.fake.world import World
+from backends.demo.engine_json import swarm_id
+from backends.demo.loglines import LOG_KINDS
+from backends.demo.make.cluster import add_cluster
+from backends.demo.make.container import add_container, task_container
+from backends.demo.make.network import add_builtin_networks, add_local_network, add_network
+from backends.demo.make.node import add_node
+from backends.demo.make.service import add_service, spec
+from backends.demo.make.storage import add_config, add_image, add_secret, add_volume
+from backends.demo.make.task import add_task, endpoint_json
+from backends.demo.profiles import PROFILES, Profile, repository_of
+from backends.demo.scenario import Scene
+from backends.demo.world import World
 from tests.fake.attacks import ATTACKS
 
 LOG_KINDS["hostile"] = (lambda _, n: (1 + n % 2, ATTACKS[n % len(ATTACKS)]), 0.5)

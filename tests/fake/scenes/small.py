@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from backends.fake.engine_json import Obj
-from backends.fake.make.cluster import add_cluster
-from backends.fake.make.container import add_container
-from backends.fake.make.network import add_builtin_networks, add_local_network, add_network
-from backends.fake.make.node import add_node
-from backends.fake.make.storage import add_image, add_volume
-from backends.fake.make.task import endpoint_json
-from backends.fake.scenario import Scene
-from backends.fake.scenes import demo
-from backends.fake.world import FakeHost, World
+from backends.demo.engine_json import Obj
+from backends.demo.make.cluster import add_cluster
+from backends.demo.make.container import add_container
+from backends.demo.make.network import add_builtin_networks, add_local_network, add_network
+from backends.demo.make.node import add_node
+from backends.demo.make.storage import add_image, add_volume
+from backends.demo.make.task import endpoint_json
+from backends.demo.scenario import Scene
+from backends.demo.scenes import demo
+from backends.demo.world import FakeHost, World
 
 
 def scene(world: World, name: str) -> Scene:

@@ -6,18 +6,18 @@ import asyncio
 import copy
 from collections.abc import Callable
 
-from backends.fake import container_ops
-from backends.fake.engine_json import Obj, hex_id, swarm_id
-from backends.fake.make.cluster import add_cluster
-from backends.fake.make.container import add_container
-from backends.fake.make.network import add_builtin_networks, add_network
-from backends.fake.make.node import add_node
-from backends.fake.make.service import spec
-from backends.fake.make.storage import add_image, add_volume
-from backends.fake.make.task import endpoint_json, network_of_task
-from backends.fake.rows import container_row, service_row
-from backends.fake.scenario import Scene
-from backends.fake.world import World
+from backends.demo import container_ops
+from backends.demo.engine_json import Obj, hex_id, swarm_id
+from backends.demo.make.cluster import add_cluster
+from backends.demo.make.container import add_container
+from backends.demo.make.network import add_builtin_networks, add_network
+from backends.demo.make.node import add_node
+from backends.demo.make.service import spec
+from backends.demo.make.storage import add_image, add_volume
+from backends.demo.make.task import endpoint_json, network_of_task
+from backends.demo.rows import container_row, service_row
+from backends.demo.scenario import Scene
+from backends.demo.world import World
 
 #: A single manager: other nodes would trigger SSH connections and distort the measurement.
 _NODES = 1

@@ -7,8 +7,6 @@ from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Any, TypeVar, cast
 
-from backends.api import ExecRequest, RequestStats
-from backends.cluster_api import Cluster
 from backends.model import (
     STACK_LABEL,
     Attachment,
@@ -28,13 +26,15 @@ from backends.model import (
     Task,
     Volume,
 )
+from backends.model.api import ExecRequest, RequestStats
+from backends.nodes.cluster_api import Cluster
 from backends.state.time_input import parse_time
 from tui.actions.exec_targets import ExecTarget
 from tui.actions.spec import ActionContext
 from tui.forms.registry import form
-from tui.locations import Location
-from tui.render import RenderContext
-from tui.tables.spec import Column, TableSpec
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.spec import Column, TableSpec
 
 T = TypeVar("T")
 

@@ -8,7 +8,6 @@ from typing import Any
 
 import pytest
 
-from backends.api import ExecRequest
 from backends.model import (
     ContainerMount,
     EngineInfo,
@@ -23,6 +22,7 @@ from backends.model import (
     Task,
     Volume,
 )
+from backends.model.api import ExecRequest
 from tests.unit.actions.support import DB, MANAGER, WEB, WORKER, FakeUi, by_id, container, on, services_table, swarm
 from tui.actions.changing import removal_lines
 from tui.actions.copying import copy_text
@@ -34,8 +34,8 @@ from tui.actions.registry import ACTIONS, actions_for
 from tui.actions.shell import container_for, parse_exec
 from tui.actions.spec import ActionContext
 from tui.actions.views import LISTS
-from tui.details.objects import find, name_of
-from tui.locations import Location
+from tui.views.details.objects import find, name_of
+from tui.views.locations import Location
 
 KEYMAP = Keymap(actions_for({"services": services_table()}))
 TASK = Key(Kind.TASK, "task-web-1")

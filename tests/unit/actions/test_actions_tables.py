@@ -7,11 +7,11 @@ import pytest
 from tests.unit.actions.support import render_context, swarm
 from tui.actions.keys.keymap import Keymap, clashes
 from tui.actions.keys.presets import PRESETS
-from tui.actions.line.filter import compile_filter, fields
 from tui.actions.registry import actions_for
 from tui.actions.views import INNER, LISTS, TABLE_IDS, VIEWS
-from tui.locations import Location
-from tui.tables.registry import TABLES
+from tui.views.filter import compile_filter, fields
+from tui.views.locations import Location
+from tui.views.tables.registry import TABLES
 
 EVERY = actions_for(TABLES)
 

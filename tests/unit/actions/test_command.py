@@ -22,8 +22,8 @@ from tui.actions.line.complete import complete
 from tui.actions.line.context import LineContext, ParsedCommand
 from tui.actions.line.history import CommandHistory
 from tui.actions.registry import actions_for
-from tui.details.objects import MaybeElsewhere
-from tui.locations import Location
+from tui.views.details.objects import MaybeElsewhere
+from tui.views.locations import Location
 
 TABLES = {"services": services_table()}
 KEYMAP = Keymap(actions_for(TABLES))

@@ -23,9 +23,9 @@ from tui.actions.line.paths import is_local_engine, paths
 from tui.app.command.pane import line_after_accept
 from tui.app.command.rows import CommandLineState, marker_row, pane_rows
 from tui.forms.line_form import form_location_of, has_form
-from tui.locations import Location
 from tui.text.fit import line_width
 from tui.text.span import plain
+from tui.views.locations import Location
 
 
 def at(line: str) -> tuple[Suggestion, ...]:

@@ -12,10 +12,10 @@ from backends.model import Kind
 from tests.unit.actions.support import on, render_context, services_table
 from tui.actions.line.command import parse
 from tui.actions.line.context import LineContext, ParsedCommand
-from tui.actions.line.filter import compile_filter
-from tui.config import keymap_of, load
-from tui.tables.custom_columns import with_columns
-from tui.tables.registry import TABLES
+from tui.config.settings import keymap_of, load
+from tui.views.filter import compile_filter
+from tui.views.tables.custom_columns import with_columns
+from tui.views.tables.registry import TABLES
 
 
 def _config(tmp_path: Path, text: str) -> tuple[object, list[str]]:

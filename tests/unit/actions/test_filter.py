@@ -13,10 +13,10 @@ from backends.model import Container, Node, Service, Snapshot
 from backends.model.load import Load, NodeLoad
 from tests.unit.actions.support import render_context, services_table, swarm
 from tests.unit.tables import tables_world
-from tui.actions.line.filter import available_values, compile_filter, fields
-from tui.locations import Location
-from tui.tables.interest import interest_of
-from tui.tables.registry import TABLES
+from tui.views.filter import available_values, compile_filter, fields
+from tui.views.locations import Location
+from tui.views.tables.interest import interest_of
+from tui.views.tables.registry import TABLES
 
 SNAPSHOT = swarm()
 ROWS = list(SNAPSHOT.services.values())

@@ -144,7 +144,7 @@ def test_help_uses_ascii_symbols_in_ascii_mode() -> None:
 
 def test_keys_doc_is_up_to_date() -> None:
     # `python -m tui.actions.docs` regenerates docs/keys.md.
-    from tui.tables.registry import TABLES
+    from tui.views.tables.registry import TABLES
 
     path = Path(__file__).parents[3] / "docs" / "keys.md"
     assert path.read_text(encoding="utf-8") == docs(TABLES)

@@ -17,8 +17,8 @@ from tui.actions.keys.presets import PRESETS
 from tui.actions.registry import ACTIONS, actions_for
 from tui.actions.spec import ActionSpec
 from tui.actions.views import VIEWS
-from tui.locations import Location
-from tui.tables.registry import TABLES
+from tui.views.locations import Location
+from tui.views.tables.registry import TABLES
 
 EVERY = actions_for({"services": services_table()})
 DEFAULT = Keymap(EVERY)

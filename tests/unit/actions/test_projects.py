@@ -12,11 +12,11 @@ from backends.state.projects import projects
 from tests.unit.actions.support import FakeUi, by_id, on, swarm
 from tui.actions.keys.keymap import Keymap, availability
 from tui.actions.registry import ACTIONS
-from tui.locations import Location
-from tui.render import RenderContext
-from tui.tables.containers import CONTAINERS
-from tui.tables.projects import PROJECTS
 from tui.text.span import plain
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.containers import CONTAINERS
+from tui.views.tables.projects import PROJECTS
 
 BLOG = Key(Kind.PROJECT, "blog")
 

@@ -7,9 +7,9 @@ import struct
 
 import pytest
 
-from backends.capture.decode import describe, parse_headers
-from backends.capture.options import CaptureOptions
-from backends.fake.packets import ACK, FIN, RST, SYN, ip, tcp
+from backends.demo.packets import ACK, FIN, RST, SYN, ip, tcp
+from backends.diagnosis.capture.decode import describe, parse_headers
+from backends.diagnosis.capture.options import CaptureOptions
 from backends.on_node.capturing import build_filter
 from backends.on_node.sniffing import attach
 from tests.unit.capture.wire import question, udp

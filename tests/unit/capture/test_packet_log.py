@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from backends.capture.packet_log import CapturedPacket, DeliveryStatus, Packet, PacketLog
-from backends.fake.packets import ACK, SYN, tcp
+from backends.demo.packets import ACK, SYN, tcp
+from backends.diagnosis.capture.packet_log import CapturedPacket, DeliveryStatus, Packet, PacketLog
 from tests.unit.capture.wire import udp
 
 ADDRESSES = {"10.0.1.5": "web", "10.0.1.6": "db"}

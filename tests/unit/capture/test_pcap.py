@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from backends.capture.pcap import PcapFile
-from backends.errors import BackendError
+from backends.diagnosis.capture.pcap import PcapFile
+from backends.util.errors import BackendError
 
 
 def _records(path: Path) -> list[tuple[int, int, int, bytes]]:

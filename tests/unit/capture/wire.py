@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import struct
 
-from backends.fake.packets import ip
+from backends.demo.packets import ip
 
 
 def udp(source: tuple[str, int], target: tuple[str, int], body: bytes, ident: int = 7) -> bytes:

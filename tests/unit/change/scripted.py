@@ -6,13 +6,13 @@ import copy
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from backends.api import Json
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.line import parse_line
 from backends.change.plan import compile_request
 from backends.change.request import Request
 from backends.change.steps import Compiled
-from backends.errors import BackendError, Conflict
+from backends.model.api import Json
+from backends.util.errors import BackendError, Conflict
 from tests.unit.change.support import StandIn, command_environment, recordings
 
 BEFORE: dict[str, Any] = recordings("cli-recorded")[0]["befores"][0]

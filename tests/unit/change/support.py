@@ -13,14 +13,14 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qs, unquote
 
-from backends.api import Json
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import FlagError
 from backends.change.line import parse_words
 from backends.change.plan import compile_request
 from backends.change.request import Request
 from backends.change.steps import Compiled
-from backends.errors import ApiError, NotFound
+from backends.model.api import Json
+from backends.util.errors import ApiError, NotFound
 
 DATA = Path(__file__).parent / "data"
 DIGEST = "sha256:" + "a1" * 32

@@ -16,7 +16,7 @@ from backends.change.network import subnets
 from backends.change.plan import check
 from backends.change.request import Request
 from backends.model import EngineInfo, Kind, Snapshot, SwarmMembership
-from backends.model.routes import SubnetRoute
+from backends.model.ip_routes import SubnetRoute
 from tests.unit.change.world import by_id, network, world
 
 ROUTES = (

@@ -16,10 +16,10 @@ from backends.change.plan import Plan, plan
 from backends.change.request import render
 from backends.change.run.outcome import OutcomeState
 from backends.change.run.send import send
-from backends.change.spec import nested
 from backends.change.steps import Compiled
 from backends.change.verbs import AnyVerb
-from backends.errors import ApiError
+from backends.model.spec import nested
+from backends.util.errors import ApiError
 from tests.lab.engines import cli_29
 from tests.unit.change.lines import VERBS
 from tests.unit.change.planned import request_of

@@ -10,7 +10,7 @@ from backends.change.container.requests import ContainerRun
 from backends.change.container.run_compile import new_container
 from backends.change.line import parse_line
 from backends.change.request import render
-from backends.change.spec import Spec
+from backends.model.spec import Spec
 
 
 def inspected(line: str) -> Spec:

@@ -11,8 +11,8 @@ from backends.change.plan import ConfirmationLevel
 from backends.change.request import render
 from backends.change.run.outcome import OutcomeState
 from backends.change.run.send import send
-from backends.change.spec import nested
-from backends.errors import ApiError, Disconnected, NotFound
+from backends.model.spec import nested
+from backends.util.errors import ApiError, Disconnected, NotFound
 from tests.unit.change.planned import planned, request_of, undo_line
 from tests.unit.change.scripted import NoWait, Scripted, compiled_line
 from tests.unit.change.support import command_environment

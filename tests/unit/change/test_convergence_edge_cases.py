@@ -8,12 +8,12 @@ from typing import Any
 import msgspec
 import pytest
 
+from backends.change.rollouts.rollout import Phase, rollout
 from backends.change.run.overwritten import overwritten
 from backends.change.service.convergence import ConvergenceState, Watch, evaluate_convergence
 from backends.change.steps import SpecChange
 from backends.model import STOPPED_LABEL, Kind, Mode, RestartPolicy, Snapshot, Task, UpdateStatus
 from backends.model.base import STOPPED_CONSTRAINT
-from backends.rollouts.rollout import Phase, rollout
 from backends.state.service_health import ServiceHealth, service_health
 from tests.unit.change.world import NOW, by_id, task, world
 

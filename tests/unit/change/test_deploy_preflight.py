@@ -12,8 +12,8 @@ from backends.change.deploy.preflight import preflight
 from backends.change.line import parse_line
 from backends.change.predict.inspector import Inspector
 from backends.change.steps import ApiCall, Compiled, SpecChange
-from backends.errors import ApiError, NotFound, Unreachable
 from backends.model import STACK_LABEL, Node
+from backends.util.errors import ApiError, NotFound, Unreachable
 from tests.unit.change.world import world
 
 BIND = {"Mounts": [{"Type": "bind", "Source": "/srv", "Target": "/srv"}]}

@@ -9,8 +9,8 @@ import pytest
 from backends.change.equivalent import read_equivalent
 from backends.change.request import render
 from backends.engine.client import SdkEngine
-from backends.errors import ApiError
 from backends.model import Kind
+from backends.util.errors import ApiError
 from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on
 

@@ -10,8 +10,8 @@ from backends.change.existing import network_differences, volume_differences
 from backends.change.kept_volumes import with_kept_volumes
 from backends.change.predict.inspector import Inspector
 from backends.change.steps import ApiCall, Compiled, SpecChange
-from backends.errors import Unreachable
 from backends.model import STACK_LABEL
+from backends.util.errors import Unreachable
 from tests.unit.change.planned import request_of
 from tests.unit.change.world import world
 

@@ -13,7 +13,6 @@ from typing import Any
 
 import pytest
 
-from backends.api import Json
 from backends.change.line import parse_line
 from backends.change.plan import Plan, plan
 from backends.change.request import Request, redacted_line
@@ -23,9 +22,10 @@ from backends.change.run.journal import ChangeStatus, Journal, JournalEntry, new
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.send import send
 from backends.change.steps import ApiCall
-from backends.errors import ReadOnly
 from backends.model import EngineInfo, Snapshot, SwarmMembership
-from backends.redaction import HIDDEN, redacted
+from backends.model.api import Json
+from backends.util.errors import ReadOnly
+from backends.util.redaction import HIDDEN, redacted
 from tests.unit.change.scripted import NoWait, Scripted
 from tests.unit.change.support import StandIn, command_environment
 from tests.unit.change.world import world

@@ -13,11 +13,11 @@ from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.change.service.changes import changed_values, changes
-from backends.cluster import EngineCluster
-from backends.contexts import EndpointSpec
+from backends.cluster.combined import EngineCluster
 from backends.engine.client import SdkEngine
+from backends.engine.contexts import EndpointSpec
 from backends.model import EMPTY
-from backends.transport.base import transport_for
+from backends.nodes.transport.base import transport_for
 from tests.fake import FakeServer
 
 LINES = (

@@ -10,12 +10,12 @@ from typing import Any, cast
 import pytest
 
 from backends.change.network import subnets
-from backends.cluster_api import Cluster
-from backends.errors import Unreachable
 from backends.model import Link, LinkState
-from backends.model.routes import HostInterface, KnownRoutes, SubnetRoute
-from backends.routes import RouteCache, read_local
-from backends.routes_text import RouteLine, RouteTable, parse_routes, sections
+from backends.model.ip_routes import HostInterface, KnownRoutes, SubnetRoute
+from backends.nodes.cluster_api import Cluster
+from backends.nodes.ip_routes import RouteCache, read_local
+from backends.nodes.ip_routes_text import RouteLine, RouteTable, parse_routes, sections
+from backends.util.errors import Unreachable
 from tests.tui.stage import FakeCluster
 from tests.unit.change.world import by_id, network, node, world
 
@@ -113,7 +113,7 @@ class FakeNodes:
         self.responses, self.queried = responses, list[str]()
 
     async def run(self, node_id: str, command: str, *, limit: float = 30.0) -> Any:
-        from backends.api import Completed
+        from backends.model.api import Completed
 
         self.queried.append(node_id)
         response = self.responses[node_id]

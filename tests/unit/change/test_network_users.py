@@ -13,8 +13,7 @@ from msgspec.structs import replace as changed
 from backends.change.network.paths import describe_lost_peers
 from backends.change.network.prune import describe_freed, plan_pruning
 from backends.change.network.users import UsageKind, lost_connections, name_of, network_users, summarize_users
-from backends.cluster_api import Cluster
-from backends.errors import Unreachable
+from backends.change.network_survey import survey
 from backends.model import (
     Attachment,
     Container,
@@ -29,7 +28,8 @@ from backends.model import (
     TaskAttachment,
     Value,
 )
-from backends.network_survey import survey
+from backends.nodes.cluster_api import Cluster
+from backends.util.errors import Unreachable
 from tests.tui.stage import FakeCluster
 from tests.unit.change.world import NOW, by_id, network, node, task, world
 

@@ -18,12 +18,12 @@ from backends.change.predict.inspector import Inspector
 from backends.change.predict.summary import lost_volumes, warnings
 from backends.change.prediction import predicted
 from backends.change.steps import ApiCall, Compiled
-from backends.errors import NotFound, Unreachable
 from backends.model import Mode, MountSpec, Resources, RolloutConfig, UpdateStatus, Volume
-from backends.state.wording import truncate_at_difference
+from backends.util.errors import NotFound, Unreachable
+from backends.util.wording import truncate_at_difference
 from tests.unit.change.planned import planned, request_of
 from tests.unit.change.world import by_id, task, world
-from tui.details.plan import plan_rows
+from tui.views.details.plan import plan_rows
 
 
 class Manager:

@@ -8,11 +8,11 @@ import pytest
 
 from backends.change.run.progress import Layers, pull
 from backends.change.steps import ApiCall
-from backends.contexts import EndpointSpec
+from backends.demo.handlers import images
 from backends.engine.client import SdkEngine
-from backends.errors import BackendError
-from backends.fake.routes import images
-from backends.transport.base import transport_for
+from backends.engine.contexts import EndpointSpec
+from backends.nodes.transport.base import transport_for
+from backends.util.errors import BackendError
 from tests.fake import FakeServer
 
 

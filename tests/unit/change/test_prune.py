@@ -21,10 +21,10 @@ from backends.change.network.prune import plan_pruning
 from backends.change.plan import Plan, plan, preview
 from backends.change.pruning import default_matcher
 from backends.change.run.identity import Identities
-from backends.errors import ApiError, TimedOut
 from backends.model import Container, ContainerMount, Image, Key, Kind, Network, Service, Snapshot, Volume
 from backends.model.swarm import ClockOffset
-from backends.wire import storage
+from backends.model.wire import storage
+from backends.util.errors import ApiError, TimedOut
 from tests.unit.change.planned import planned, request_of, undo_line
 from tests.unit.change.scripted import Scripted
 from tests.unit.change.support import StandIn

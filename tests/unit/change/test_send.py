@@ -8,16 +8,16 @@ from typing import Any
 
 import pytest
 
-from backends.api import Json
 from backends.change.run.engine_errors import explain_error
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import OverwriteCheck
 from backends.change.run.send import recheck, send
 from backends.change.service.changes import merge
-from backends.change.spec import as_object
 from backends.engine.responses import status_error
-from backends.errors import ApiError, BackendError, Disconnected, NotFound, ReadOnly, TimedOut
 from backends.model import EMPTY, Service
+from backends.model.api import Json
+from backends.model.spec import as_object
+from backends.util.errors import ApiError, BackendError, Disconnected, NotFound, ReadOnly, TimedOut
 from tests.unit.change.scripted import BEFORE, OUT_OF_SEQUENCE, NoWait, Scripted, compiled_line
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from backends.change.run.engine_errors import explain_error
-from backends.errors import ApiError, Unreachable
+from backends.util.errors import ApiError, Unreachable
 
 
 @pytest.mark.parametrize(

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from backends.change.spec import nested
 from backends.change.steps import Compiled
+from backends.model.spec import nested
 from tests.recorder.cases import UPDATE
 from tests.recorder.state import FILES, RICH
 from tests.unit.change.support import StandIn, command_environment, compiled, deep_copy, recordings

@@ -10,11 +10,8 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from backends.api import ExecRequest, ExecSession, Filters, Interest, Json, LogBatch, LogOptions, RequestStats
-from backends.cluster import EngineCluster
-from backends.cluster_api import Cluster
-from backends.contexts import EndpointSpec
-from backends.errors import Disconnected, NotManager, Unreachable
+from backends.cluster.combined import EngineCluster
+from backends.engine.contexts import EndpointSpec
 from backends.model import (
     Container,
     EngineInfo,
@@ -30,7 +27,10 @@ from backends.model import (
     Task,
     Value,
 )
-from backends.transport.base import transport_for
+from backends.model.api import ExecRequest, ExecSession, Filters, Interest, Json, LogBatch, LogOptions, RequestStats
+from backends.nodes.cluster_api import Cluster
+from backends.nodes.transport.base import transport_for
+from backends.util.errors import Disconnected, NotManager, Unreachable
 
 START = 1_700_000_000.0
 NODE = "node-1"

@@ -7,10 +7,7 @@ import asyncio
 import pytest
 from msgspec.structs import replace
 
-from backends.api import Interest
-from backends.cluster import EngineCluster
-from backends.cluster_api import Cluster
-from backends.errors import ApiError, NotFound, Unreachable
+from backends.cluster.combined import EngineCluster
 from backends.model import (
     STACK_LABEL,
     Attachment,
@@ -25,6 +22,9 @@ from backends.model import (
     Service,
     Task,
 )
+from backends.model.api import Interest
+from backends.nodes.cluster_api import Cluster
+from backends.util.errors import ApiError, NotFound, Unreachable
 from tests.unit.cluster.scripted import (
     ALL,
     NODE,

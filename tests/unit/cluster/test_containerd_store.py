@@ -7,10 +7,10 @@ from typing import Any, cast
 
 import pytest
 
-from backends.containerd_root import containerd_root
 from backends.model import Container, EngineInfo, Image, Snapshot
 from backends.model.node_reports import NodeCounters
-from backends.newer_images import compare
+from backends.nodes.containerd_root import containerd_root
+from backends.operations.newer_images import compare
 
 ID, OTHER = f"sha256:{'a' * 64}", f"sha256:{'b' * 64}"
 

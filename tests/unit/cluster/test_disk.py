@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from backends.change.clean_up import CleanUp, plan_clean_up
-from backends.disk_usage import disk_use, query_all
 from backends.model import Kind, Snapshot
+from backends.operations.disk_usage import disk_use, query_all
 from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on
 

@@ -11,24 +11,24 @@ from typing import Any
 
 import pytest
 
-from backends.access.relay_service import RelayStatus
-from backends.access.status import NodeAccessStatus
-from backends.access.target import NodeMapping
-from backends.api import Interest, LinkListener
 from backends.change.line import parse_line
 from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.change.run.outcome import OutcomeState
+from backends.cluster.swarm import SwarmCluster
+from backends.demo.api import NO_LEADER
 from backends.engine.client import SdkEngine
-from backends.errors import BackendError
-from backends.fake.api import NO_LEADER
-from backends.machines import Machines
 from backends.model import Kind, LinkState, Node
-from backends.ssh.config import SshConfig
-from backends.ssh.resolve import TargetResolver
+from backends.model.access.relay_service import RelayStatus
+from backends.model.access.status import NodeAccessStatus
+from backends.model.access.target import NodeMapping
+from backends.model.api import Interest, LinkListener
+from backends.nodes.ssh.config import SshConfig
+from backends.nodes.ssh.resolve import TargetResolver
+from backends.nodes.ssh_provider import Machines
 from backends.state.feed import failover
-from backends.swarm import SwarmCluster
+from backends.util.errors import BackendError
 from tests.contract.test_link_contract import ToyLink, Toys
 from tests.fake import FakeServer
 from tests.unit.ssh.ssh_double import Rules, ssh_host, until

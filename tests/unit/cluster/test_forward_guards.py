@@ -11,16 +11,16 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from backends import forwards as module
-from backends import peers
-from backends.errors import TimedOut, Unreachable
-from backends.forwards import Dialer, Forward, Forwards, PortsSwapped
 from backends.model import EMPTY, Container, Kind
+from backends.nodes import socket_owner
+from backends.operations import port_forwards as module
+from backends.operations.port_forwards import Dialer, Forward, Forwards, PortsSwapped
+from backends.util.errors import TimedOut, Unreachable
 from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on
 from tui.actions.network.forwarding import explicit_ports
 
-linux = pytest.mark.skipif(not peers.SUPPORTED, reason="only Linux reports the user of a socket")
+linux = pytest.mark.skipif(not socket_owner.SUPPORTED, reason="only Linux reports the user of a socket")
 root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as another user")
 NOBODY = 65534
 
@@ -66,7 +66,7 @@ async def test_other_users_are_refused_unless_an_option_admits_them(monkeypatch:
         assert private.access == "root only"
         assert [await get(socket_of(NOBODY), private.local) for _ in range(2)] == [b"", b""]
         assert (forwards.open[private.id].refused, forwards.open[private.id].total, len(problems)) == (2, 0, 1)
-        assert f"from {peers.user_name(NOBODY)} was refused" in problems[0].problem
+        assert f"from {socket_owner.user_name(NOBODY)} was refused" in problems[0].problem
         assert b"simulated page" in await get(socket.socket(), private.local)
 
         shared = await forwards.add(container.key, "toolbox", 80, all_users=True)
@@ -83,7 +83,7 @@ async def test_other_users_are_refused_unless_an_option_admits_them(monkeypatch:
 async def test_a_client_that_is_not_known_to_be_ours_is_refused(
     uid: int | None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(peers, "peer_user", lambda *_: uid)
+    monkeypatch.setattr(socket_owner, "peer_user", lambda *_: uid)
     async with toolbox() as (forwards, container):
         forward = await forwards.add(container.key, "toolbox", 80)
         assert (await get(socket.socket(), forward.local), forwards.open[forward.id].refused) == (b"", 1)
@@ -95,17 +95,17 @@ def test_sudo_uid_counts_only_for_root(
 ) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: own)
     monkeypatch.setenv("SUDO_UID", invoker)
-    assert peers.allowed_users() == allowed
+    assert socket_owner.allowed_users() == allowed
 
 
 async def test_other_platforms_report_access_for_all_users(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(peers, "SUPPORTED", False)
+    monkeypatch.setattr(socket_owner, "SUPPORTED", False)
     async with toolbox() as (forwards, container):
         assert (await forwards.add(container.key, "toolbox", 80)).access == "every user of this machine"
 
 
 @contextlib.contextmanager
-def connection(server: str, client: str) -> Iterator[tuple[socket.socket, peers.Address, peers.Address]]:
+def connection(server: str, client: str) -> Iterator[tuple[socket.socket, socket_owner.Address, socket_owner.Address]]:
     """Yields a client, and both addresses as its server sees them."""
     with contextlib.ExitStack() as stack:
         try:
@@ -125,13 +125,13 @@ def test_the_user_is_known_only_while_the_socket_is_open(
     monkeypatch: pytest.MonkeyPatch, hosts: tuple[str, str], netlink: bool
 ) -> None:
     if not netlink:
-        monkeypatch.setattr(peers, "_from_netlink", lambda *_: None)
+        monkeypatch.setattr(socket_owner, "_from_netlink", lambda *_: None)
     with connection(*hosts) as (client, peer, local):
-        assert peers.peer_user(peer, local) == os.geteuid()
+        assert socket_owner.peer_user(peer, local) == os.geteuid()
         # A listener on the port is not taken for the client.
-        assert peers.peer_user(local, (local[0], 1)) is None
+        assert socket_owner.peer_user(local, (local[0], 1)) is None
         client.close()
-        assert peers.peer_user(peer, local) is None
+        assert socket_owner.peer_user(peer, local) is None
 
 
 async def test_opening_does_not_connect_and_detects_swapped_ports(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -11,9 +11,9 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 from msgspec.structs import replace as changed
 
-from backends.errors import Unreachable
-from backends.forwards import Dialer, Forwards, listeners, successor
 from backends.model import Container, Kind, Snapshot
+from backends.operations.port_forwards import Dialer, Forwards, listeners, successor
+from backends.util.errors import Unreachable
 from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on, until
 from tui.actions.network.forwarding import parse_ports

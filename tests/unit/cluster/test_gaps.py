@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from backends.cluster_api import Cluster
 from backends.model import EventSource, LinkState, Network
+from backends.nodes.cluster_api import Cluster
 from tests.unit.cluster.scripted import NODE, START, ManualClock, ScriptedEngine, populate, running, state
 
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from backends.api import Interest
-from backends.errors import NotFound, TimedOut
 from backends.model import LinkState, Network
+from backends.model.api import Interest
 from backends.state.feed.watchdog import NOT_RESPONDING, SLOW
+from backends.util.errors import NotFound, TimedOut
 from tests.unit.cluster.scripted import ALL, ManualClock, ScriptedEngine, container, populate, running, state
 
 

@@ -9,10 +9,10 @@ from dataclasses import dataclass
 import pytest
 from msgspec.structs import replace
 
-from backends.api import Interest
-from backends.cluster import EngineCluster
-from backends.errors import WrongEngine
+from backends.cluster.combined import EngineCluster
 from backends.model import Container, EventSource, Key, Kind, LinkState, Node, SwarmMembership, Task
+from backends.model.api import Interest
+from backends.util.errors import WrongEngine
 from tests.unit.cluster.scripted import NODE, ManualClock, ScriptedEngine, container, populate
 
 WORKER, OTHER = "node-2", "node-3"

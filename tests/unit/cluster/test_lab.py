@@ -9,12 +9,12 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from backends.api import Interest
-from backends.cluster import EngineCluster
-from backends.contexts import EndpointSpec
+from backends.cluster.combined import EngineCluster
 from backends.engine.client import SdkEngine
+from backends.engine.contexts import EndpointSpec
 from backends.model import EventSource, Kind, LinkState
-from backends.transport.base import transport_for
+from backends.model.api import Interest
+from backends.nodes.transport.base import transport_for
 from tests.lab.lab import Lab
 
 pytestmark = pytest.mark.lab

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from backends.local_machine import why_not_local
 from backends.model import EngineInfo
+from backends.nodes.local_machine import why_not_local
 
 
 @pytest.mark.parametrize(

@@ -5,8 +5,6 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from backends.api import Interest
-from backends.errors import BadAddress, NoQuorum, PermissionRefused, TimedOut, Unreachable
 from backends.model import (
     EventSource,
     Key,
@@ -14,7 +12,9 @@ from backends.model import (
     LinkState,
     Network,
 )
+from backends.model.api import Interest
 from backends.state.feed.engine_status import STOPPING
+from backends.util.errors import BadAddress, NoQuorum, PermissionRefused, TimedOut, Unreachable
 from tests.unit.cluster.scripted import NODE, START, ManualClock, ScriptedEngine, container, populate, running, state
 
 

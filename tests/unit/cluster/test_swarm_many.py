@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import traceback
 
-from backends.api import Interest, NodeLink
-from backends.machines import Machines
+from backends.cluster.swarm import SwarmCluster
 from backends.model import Kind, Node
-from backends.swarm import SwarmCluster
+from backends.model.api import Interest, NodeLink
+from backends.nodes.ssh_provider import Machines
 from tests.unit.cluster.scripted import ManualClock, ScriptedEngine, populate
 
 

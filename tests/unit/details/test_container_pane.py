@@ -9,7 +9,7 @@ from msgspec.structs import replace as changed
 from backends.model import Link, LinkState, PublishedPort
 from backends.model.load import ID_LENGTH, Load, NodeLoad
 from tests.unit.tables.tables_world import render_context, world
-from tui.details.container import container_detail, container_pane
+from tui.views.details.container import container_detail, container_pane
 
 
 def test_a_change_of_another_container_keeps_the_pane() -> None:

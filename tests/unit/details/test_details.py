@@ -22,24 +22,24 @@ from backends.model import (
     UpdateStatus,
 )
 from tests.unit.tables.tables_world import EVENTS, EXTRA, HOSTILE, NOW, Log, bare, hostile, render_context, world
-from tui.details.command import check_line, command_lines
-from tui.details.container import container_state_line
-from tui.details.describe import describe
-from tui.details.events import event_key, event_line, newest
-from tui.details.info import info
-from tui.details.network.model import model_lines
-from tui.details.network.network import network_detail
-from tui.details.storage import content_rows
-from tui.details.task import explain_error
-from tui.details.warnings import unusual_settings
-from tui.details.why import why
-from tui.locations import Location
-from tui.render import Detail
-from tui.tables.interest import interest_of
-from tui.tables.network.drivers import DRIVER_TABLE, driver_detail, driver_rows
-from tui.tables.registry import TABLES, table_of
 from tui.text.fit import line_width
 from tui.text.span import ATTRIBUTES, TOKENS, Line, joined, plain
+from tui.views.details.command import check_line, command_lines
+from tui.views.details.container import container_state_line
+from tui.views.details.describe import describe
+from tui.views.details.events import event_key, event_line, newest
+from tui.views.details.info import info
+from tui.views.details.network.model import model_lines
+from tui.views.details.network.network import network_detail
+from tui.views.details.storage import content_rows
+from tui.views.details.task import explain_error
+from tui.views.details.warnings import unusual_settings
+from tui.views.details.why import why
+from tui.views.locations import Location
+from tui.views.render import Detail
+from tui.views.tables.interest import interest_of
+from tui.views.tables.network.drivers import DRIVER_TABLE, driver_detail, driver_rows
+from tui.views.tables.registry import TABLES, table_of
 
 WIDTHS = (40, 52, 80, 118, 160, 200)
 WORLDS: dict[str, Callable[[], Snapshot]] = {"world": world, "bare": bare, "hostile": hostile, "empty": Snapshot}

@@ -6,11 +6,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from backends.exec_results import ExecResult
-from tui.details.outputs import align_lines, executed_results, output_lines, output_rows
+from backends.operations.exec_results import ExecResult
 from tui.screens.pages.all import split_command
 from tui.text.fit import line_width
 from tui.text.span import joined, plain
+from tui.views.details.outputs import align_lines, executed_results, output_lines, output_rows
 
 LINES = st.lists(st.sampled_from(["a", "b", "c", "d", ""]), max_size=12)
 

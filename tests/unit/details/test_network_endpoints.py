@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from backends.model import Container, Endpoint, Network, Snapshot
-from tui.details.network.endpoint import endpoints_of
+from tui.views.details.network.endpoint import endpoints_of
 
 
 @pytest.mark.parametrize(("state", "rows"), [("running", []), ("exited", ["adminer"])])

@@ -9,11 +9,11 @@ import pytest
 
 from backends.model import EngineInfo, Snapshot, SwarmMembership
 from tests.unit.tables.tables_world import ENGINE, bare, hostile, render_context, world
-from tui.locations import Location
-from tui.overview.overview import overview
-from tui.tables.findings import FINDINGS
 from tui.text.fit import line_width
 from tui.text.span import joined, plain
+from tui.views.locations import Location
+from tui.views.overview.overview import overview
+from tui.views.tables.findings import FINDINGS
 from tui.widgets.rows import lines_needed, place_columns, render, under_lines
 
 LOCATION = Location("overview")

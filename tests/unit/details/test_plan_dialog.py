@@ -12,12 +12,12 @@ from backends.change.run.journal import new_entry
 from backends.model import Key, Snapshot
 from tests.unit.change.planned import planned
 from tests.unit.change.world import managers, world
-from tui.details.plan import plan_rows, request_rows
-from tui.render import RenderContext
 from tui.screens.change.plan_dialog import PlanDialog
 from tui.screens.change.waiting import status_row
 from tui.text.fit import line_width
 from tui.text.span import plain
+from tui.views.details.plan import plan_rows, request_rows
+from tui.views.render import RenderContext
 
 
 class Screen:

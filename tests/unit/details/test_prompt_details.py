@@ -12,10 +12,10 @@ import pytest
 from backends.model import Image, Kind, Mode, Resources, RolloutConfig, Service, Snapshot, UpdateStatus
 from tests.unit.change.world import GIB, NOW, by_id, world
 from tests.unit.tables.test_tables import check_line
-from tui.details.prompts import effect, failure_policy_text, rollout_estimate, scale_rows, tags
-from tui.render import RenderContext
 from tui.text.fit import line_width
 from tui.text.span import joined
+from tui.views.details.prompts import effect, failure_policy_text, rollout_estimate, scale_rows, tags
+from tui.views.render import RenderContext
 
 
 def web(snapshot: Snapshot | None = None, **fields: Any) -> tuple[Service, RenderContext]:

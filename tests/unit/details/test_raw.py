@@ -7,10 +7,10 @@ import json
 import pytest
 import yaml
 
-from backends.api import Json
 from backends.model import EMPTY, Network, Snapshot
-from tui.details.raw import render
+from backends.model.api import Json
 from tui.text.span import plain
+from tui.views.details.raw import render
 
 DOCUMENT: Json = {
     "ID": "w7m2q0x9c4t1",

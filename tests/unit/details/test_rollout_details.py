@@ -10,21 +10,21 @@ from typing import Any
 import msgspec
 import pytest
 
+from backends.change.rollouts.rollout import Rollout, rollout
 from backends.model import Changes, Container, Key, Kind, Mode, RolloutConfig, Snapshot, Task
-from backends.rollouts.rollout import Rollout, rollout
 from tests.unit.change.world import by_id
 from tests.unit.state.rollout_world import NOW, REJECTED, gone, midway, new, old, rolled_back, unread, world
 from tests.unit.tables.tables_world import HOSTILE
 from tests.unit.tables.test_tables import check_line
-from tui.details.rollout.attempt import attempt_detail
-from tui.details.rollout.rollout import compact_lines, failures_line, head_lines, tag
-from tui.details.rollout.timeline import Scale, timeline
-from tui.locations import Location
-from tui.render import Detail, LastLogLines, RenderContext
-from tui.tables.rollout import ROLLOUT, attempts, rollout_table
-from tui.tables.rollouts import ROLLOUTS
 from tui.text.fit import line_width
 from tui.text.span import joined, plain
+from tui.views.details.rollout.attempt import attempt_detail
+from tui.views.details.rollout.rollout import compact_lines, failures_line, head_lines, tag
+from tui.views.details.rollout.timeline import Scale, timeline
+from tui.views.locations import Location
+from tui.views.render import Detail, LastLogLines, RenderContext
+from tui.views.tables.rollout import ROLLOUT, attempts, rollout_table
+from tui.views.tables.rollouts import ROLLOUTS
 
 LOCATION = Location("rollout", (Key(Kind.SERVICE, "s-api"),))
 

@@ -11,20 +11,20 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from backends.history.timeline.incident import Timeline
 from backends.model import EMPTY
-from backends.timeline.incident import Timeline
 from tests.unit.details.timeline_world import DEPLOY, HOUR, LOOP, NIGHT, NOW, REBOOT, WORKER
-from tui.details.timeline.axis import MAX_SPAN, SPANS, TimeWindow, ticks
-from tui.details.timeline.incidents import incident_sheet, lasted, possible_oom_nodes, summary_line
-from tui.details.timeline.lanes import LaneChart, lane_histories, legend
-from tui.frame.layout import layout, overview_areas
-from tui.overview.last_visit import last_visit, save_visit
-from tui.overview.recap import Recap
-from tui.render import RenderContext
 from tui.screens.pages.timeline.reader import with_earlier
-from tui.tables.timeline.gaps import GAPS, gap_rows
 from tui.text.fit import line_width
 from tui.text.span import joined, plain
+from tui.views.details.timeline.axis import MAX_SPAN, SPANS, TimeWindow, ticks
+from tui.views.details.timeline.incidents import incident_sheet, lasted, possible_oom_nodes, summary_line
+from tui.views.details.timeline.lanes import LaneChart, lane_histories, legend
+from tui.views.overview.last_visit import last_visit, save_visit
+from tui.views.overview.recap import Recap
+from tui.views.render import RenderContext
+from tui.views.tables.timeline.gaps import GAPS, gap_rows
+from tui.widgets.frame.layout import layout, overview_areas
 
 
 def chart_of(timeline: Timeline = NIGHT, *, width: int = 80, ascii: bool = False, at: float = NOW) -> LaneChart:

@@ -9,9 +9,9 @@ import pytest
 
 from backends.model import Key, Kind, Network, Service, ServiceNetwork, Snapshot
 from tests.unit.tables.tables_world import bare, hostile, render_context, world
-from tui.details.network.topology import TopologyModel
 from tui.text.fit import line_width
 from tui.text.span import joined, plain
+from tui.views.details.network.topology import TopologyModel
 
 
 def model(snapshot: Snapshot | None = None, service: str = "svc-webapp1") -> TopologyModel:

@@ -2,12 +2,12 @@
 
 import pytest
 
+from backends.diagnosis.trace.report import HopResult, TracedPath, TraceHop, TraceReport
 from backends.model import Snapshot
-from backends.probe.probes import NodeAccess
-from backends.trace.report import HopResult, TracedPath, TraceHop, TraceReport
-from tui.details.trace import trace_lines
-from tui.render import RenderContext
+from backends.nodes.probe.probes import NodeAccess
 from tui.text.span import plain
+from tui.views.details.trace import trace_lines
+from tui.views.render import RenderContext
 
 
 @pytest.mark.parametrize(("result", "above_hops"), [(HopResult.UNKNOWN, True), (HopResult.FAIL, False)])

@@ -9,15 +9,15 @@ import pytest
 from msgspec.structs import replace as changed
 
 from backends.model import Container, Key, Kind, Network, PublishedPort, Service, ServiceNetwork, Snapshot, Task
-from backends.traffic.flow import Flow, FlowEndpoint, ListeningPort, Traffic, Via
-from backends.traffic.unused import unused
+from backends.state.traffic.flow import Flow, FlowEndpoint, ListeningPort, Traffic, Via
+from backends.state.traffic.unused import unused
 from tests.unit.tables.tables_world import hostile
-from tui.details.network.buses import buses, path
-from tui.details.service import service_detail
-from tui.details.traffic import TrafficRow, row_detail, traffic_rows
-from tui.render import RenderContext
 from tui.text.fit import line_width
 from tui.text.span import joined, plain
+from tui.views.details.network.buses import buses, path
+from tui.views.details.service import service_detail
+from tui.views.details.traffic import TrafficRow, row_detail, traffic_rows
+from tui.views.render import RenderContext
 
 NOW = 1_700_000_000.0
 #: Services with their networks and environment.

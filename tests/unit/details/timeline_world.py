@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from backends.history.timeline.incident import HistoryGap, Incident, IncidentKind, Lane, Observation, Timeline
 from backends.model import Key, Kind
-from backends.timeline.incident import HistoryGap, Incident, IncidentKind, Lane, Observation, Timeline
 
 NOW, HOUR = 1_700_000_000.0, 3600.0
 MANAGER, WORKER, UNREACHED = (Key(Kind.NODE, name) for name in ("manager-1", "worker-1", "worker-2"))

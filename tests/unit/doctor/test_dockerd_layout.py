@@ -6,13 +6,13 @@ from dataclasses import replace
 
 import pytest
 
-from backends.faults import rules
-from backends.faults.fix_plan import plan_fix
-from backends.faults.view import NetworkState
+from backends.diagnosis.faults import rules
+from backends.diagnosis.faults.fix_plan import plan_fix
+from backends.diagnosis.faults.view import NetworkState
 from backends.model import EngineInfo, Network, Node, Snapshot
+from backends.nodes.probe import responses
+from backends.nodes.probe.probes import NodeAccess, PrivilegeMethod
 from backends.on_node import dockerd
-from backends.probe import responses
-from backends.probe.probes import NodeAccess, PrivilegeMethod
 
 
 def view(*, ingress: bool = True, **layout) -> NetworkState:

@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 import tests.fake  # noqa: F401  it registers the test scenes
-from backends.doctor.examine import DoctorReport
-from backends.doctor.history import first_seen, load_runs, save_run
-from backends.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.doctor.examine import DoctorReport
+from backends.diagnosis.doctor.history import first_seen, load_runs, save_run
+from backends.diagnosis.faults.fault import FaultCause, NetworkFault
 from backends.model import EngineInfo, Snapshot
-from tui import cli
+from tui.app import cli
 
 
 def _doctor(capfd: pytest.CaptureFixture[str], *argv: str) -> tuple[int, list[dict[str, object]]]:

@@ -8,14 +8,14 @@ from itertools import permutations
 import pytest
 from msgspec import structs
 
-from backends.doctor.connectivity import faults
-from backends.doctor.measure import Measurements
-from backends.faults.between import open_ports, undecrypted
-from backends.faults.fault import FaultCause, FaultLocation, NetworkFault
-from backends.faults.node import faults as node_faults
-from backends.faults.view import NetworkState
+from backends.diagnosis.doctor.connectivity import faults
+from backends.diagnosis.doctor.measure import Measurements
+from backends.diagnosis.faults.between import open_ports, undecrypted
+from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.diagnosis.faults.node import faults as node_faults
+from backends.diagnosis.faults.view import NetworkState
 from backends.model import EngineInfo, Network, Node, Snapshot
-from backends.probe import responses
+from backends.nodes.probe import responses
 
 DATA, GOSSIP = "4789 udp", ("7946 udp", "7946 tcp")
 NODES = ("one", "two", "three")

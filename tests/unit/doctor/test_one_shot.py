@@ -9,20 +9,20 @@ from types import SimpleNamespace
 
 import pytest
 
-from backends import swarm_ports
-from backends.access.relay_service import Route, ViaSwarm
-from backends.doctor import examine as examining
-from backends.doctor import measure as measuring
-from backends.doctor.examine import examine
-from backends.doctor.measure import Measurements
-from backends.errors import BackendError, Unsupported
-from backends.faults.fault import FaultCause
+from backends.diagnosis.doctor import examine as examining
+from backends.diagnosis.doctor import measure as measuring
+from backends.diagnosis.doctor.examine import examine
+from backends.diagnosis.doctor.measure import Measurements
+from backends.diagnosis.faults.fault import FaultCause
+from backends.model.access.relay_service import Route, ViaSwarm
+from backends.nodes import swarm_ports
+from backends.nodes.probe import responses
+from backends.nodes.probe.one_shot import LIFETIME, START_TIMEOUT, OneShotProbes
+from backends.nodes.probe.probes import NodeProbePool, PrivilegeMethod
+from backends.nodes.relay.planning import RelayFailed, RouteFailed
+from backends.nodes.swarm_ports import PortTester, run_checks
 from backends.on_node import probe, sniffing
-from backends.probe import responses
-from backends.probe.one_shot import LIFETIME, START_TIMEOUT, OneShotProbes
-from backends.probe.probes import NodeProbePool, PrivilegeMethod
-from backends.relay.planning import RelayFailed, RouteFailed
-from backends.swarm_ports import PortTester, run_checks
+from backends.util.errors import BackendError, Unsupported
 from tests.unit.relay.test_consent import world
 
 

@@ -11,13 +11,13 @@ import sys
 import pytest
 from rich.cells import cell_len
 
-from tui.emulation import scrollback
-from tui.emulation.emulator import FEED_SLICE, MIN_SIZE, Emulator, EmulatorMissing
-from tui.emulation.modes import Modes, MouseTracking
-from tui.emulation.mouse import NO_BUTTON, WHEEL_UP, encode_mouse
-from tui.emulation.rows import cells, plain
-from tui.emulation.text import END, text_between
-from tui.look.tokens import ColorMode, Depth, palette
+from tui.terminal.emulation import scrollback
+from tui.terminal.emulation.emulator import FEED_SLICE, MIN_SIZE, Emulator, EmulatorMissing
+from tui.terminal.emulation.modes import Modes, MouseTracking
+from tui.terminal.emulation.mouse import NO_BUTTON, WHEEL_UP, encode_mouse
+from tui.terminal.emulation.rows import cells, plain
+from tui.terminal.emulation.text import END, text_between
+from tui.text.look.tokens import ColorMode, Depth, palette
 from tui.widgets.paint import Painter
 from tui.widgets.terminal import draw_row
 
@@ -41,7 +41,7 @@ def state(emulator: Emulator) -> tuple[object, ...]:
 
 
 def test_missing_library_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delitem(sys.modules, "tui.emulation.screen", raising=False)
+    monkeypatch.delitem(sys.modules, "tui.terminal.emulation.screen", raising=False)
     monkeypatch.setitem(sys.modules, "avt", None)
     with pytest.raises(EmulatorMissing, match="pyavt"):
         Emulator(80, 24)
@@ -217,7 +217,7 @@ def test_panic_is_silent_and_returns_to_the_last_good_screen(capfd: pytest.Captu
 
 
 def test_real_panic_is_survived(capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("tui.emulation.emulator.MIN_SIZE", (1, 2))
+    monkeypatch.setattr("tui.terminal.emulation.emulator.MIN_SIZE", (1, 2))
     emulator = fed("中")
     emulator.resize(1, 3)
     emulator.resize(20, 4)

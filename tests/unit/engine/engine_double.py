@@ -1,6 +1,6 @@
 """An engine double that sends raw, scripted responses on a unix socket.
 
-The simulated engine (``backends.fake``) behaves correctly; this one is for testing failures.
+The simulated engine (``backends.demo``) behaves correctly; this one is for testing failures.
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
+from backends.engine.contexts import EndpointSpec
 from backends.engine.limits import Timeouts
 from backends.engine.prefetch import Prefetch
-from backends.transport.base import transport_for
+from backends.nodes.transport.base import transport_for
 
 #: Default responses to ``GET /version`` and ``GET /info``.
 VERSION = {"ApiVersion": "1.45", "MinAPIVersion": "1.24", "Version": "26.1.5"}

@@ -8,11 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
+from backends.engine.contexts import EndpointSpec
 from backends.engine.limits import Timeouts
 from backends.engine.paths import inspection, path_template
-from backends.errors import (
+from backends.model import Container, Key, Kind
+from backends.nodes.transport.base import transport_for
+from backends.util.errors import (
     ApiError,
     BackendError,
     BadResponse,
@@ -23,8 +25,6 @@ from backends.errors import (
     Unreachable,
     Unsupported,
 )
-from backends.model import Container, Key, Kind
-from backends.transport.base import transport_for
 from tests.unit.engine.engine_double import Exchange, engine_double
 
 SHORT = Timeouts(read=0.3, listing=0.3, write=0.3, stream=0.3)

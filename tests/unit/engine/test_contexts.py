@@ -12,10 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from backends import contexts, docker_config
-from backends.contexts import DEFAULT_SOCKET, list_contexts, resolve
-from backends.errors import Unreachable
-from backends.transport.tls import ssl_context
+from backends.engine import contexts, docker_config
+from backends.engine.contexts import DEFAULT_SOCKET, list_contexts, resolve
+from backends.nodes.transport.tls import ssl_context
+from backends.util.errors import Unreachable
 
 
 def make_context(home: Path, name: str, host: str, *, tls: tuple[str, ...] = (), skip: bool = False) -> None:

@@ -11,12 +11,12 @@ import pytest
 from backends.change.run.engine_errors import explain_error
 from backends.engine.prefetch import prefetch
 from backends.engine.request_defaults import HIGHEST_API
-from backends.errors import ApiError, Unsupported
 from backends.model import Kind
-from backends.wire import decode
+from backends.model.wire import decode
+from backends.util.errors import ApiError, Unsupported
 from tests.unit.engine.engine_double import Exchange, engine_double
-from tui.details.task import explain_error as meaning
-from tui.details.warnings import unusual_settings
+from tui.views.details.task import explain_error as meaning
+from tui.views.details.warnings import unusual_settings
 
 
 def recorded(name: str) -> bytes:

@@ -10,11 +10,11 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from backends.api import ExecRequest
 from backends.engine import exec as execs
 from backends.engine.client import SdkEngine
 from backends.engine.exec import ContainerGone, NoShell
-from backends.errors import ApiError, BackendError, Conflict, Disconnected, NotFound, TimedOut
+from backends.model.api import ExecRequest
+from backends.util.errors import ApiError, BackendError, Conflict, Disconnected, NotFound, TimedOut
 from tests.unit.engine.engine_double import EngineDouble, Exchange, engine_double
 
 UPGRADED = b"HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n"

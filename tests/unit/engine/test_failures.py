@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from backends.engine.responses import error_message, status_error
-from backends.errors import ApiError, BackendError, Conflict, NoQuorum, NotFound, NotManager, Unsupported
+from backends.util.errors import ApiError, BackendError, Conflict, NoQuorum, NotFound, NotManager, Unsupported
 
 RPC = "rpc error: code = Unknown desc = "
 

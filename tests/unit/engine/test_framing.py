@@ -6,10 +6,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from backends.api import LogLine
 from backends.engine.chunks import FRAME_LIMIT, Chunked, Frames, LineSplitter
 from backends.engine.loglines import CUT, LINE_LIMIT, LogParser
-from backends.errors import BadResponse
+from backends.model.api import LogLine
+from backends.util.errors import BadResponse
 
 STAMP = b"2026-11-24T10:00:00.500000000Z "
 TIME = 1795514400.5

@@ -14,7 +14,7 @@ from backends.engine.counter import Counter
 from backends.engine.limits import Timeouts
 from backends.engine.pool import CallPool
 from backends.engine.threads import ThreadPool
-from backends.errors import Disconnected, TimedOut
+from backends.util.errors import Disconnected, TimedOut
 from tests.unit.engine.engine_double import Exchange, engine_double
 
 

@@ -16,11 +16,11 @@ TIMEOUT = 60
 
 EXIT_WITH_A_STREAM = """
 import asyncio, sys
-from backends.contexts import EndpointSpec
+from backends.engine.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
 from backends.engine.limits import Timeouts
 from backends.model import Key, Kind
-from backends.transport.base import transport_for
+from backends.nodes.transport.base import transport_for
 
 async def main():
     engine = SdkEngine(transport_for(EndpointSpec("unix://" + sys.argv[1])), timeouts=Timeouts(read=3600, stream=3600))
@@ -88,8 +88,8 @@ def test_pending_requests_do_not_block_interpreter_exit(hanging_engine: str) -> 
         ("backends.engine.client", {"docker", "requests", "urllib3", "asyncssh", "textual", "rich"}),
         ("backends.engine.prefetch", {"docker", "requests", "urllib3", "asyncio", "http.client", "ssl", "msgspec"}),
         ("backends.engine.listings", {"docker", "requests", "asyncio", "msgspec", "ssl"}),
-        ("backends.contexts", {"docker", "asyncio", "ssl", "msgspec"}),
-        ("backends.transport.local", {"docker", "asyncssh"}),
+        ("backends.engine.contexts", {"docker", "asyncio", "ssl", "msgspec"}),
+        ("backends.nodes.transport.local", {"docker", "asyncssh"}),
     ],
 )
 def test_imports_stay_light(imported: str, forbidden: set[str]) -> None:

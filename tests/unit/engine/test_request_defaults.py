@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from backends.api import ExecRequest
-from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
+from backends.engine.contexts import EndpointSpec
 from backends.engine.prefetch import prefetch
-from backends.errors import BadResponse
-from backends.transport.base import transport_for
+from backends.model.api import ExecRequest
+from backends.nodes.transport.base import transport_for
+from backends.util.errors import BadResponse
 from tests.unit.engine.engine_double import INFO, VERSION, EngineDouble, Exchange, engine_double
 
 UPGRADED = b"HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n"

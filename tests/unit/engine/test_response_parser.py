@@ -7,7 +7,7 @@ import contextlib
 import pytest
 
 from backends.engine.chunks import ResponseParser
-from backends.errors import BadResponse
+from backends.util.errors import BadResponse
 
 COMPLETE = [
     b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello",

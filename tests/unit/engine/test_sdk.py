@@ -13,7 +13,7 @@ import pytest
 from backends.engine import sdk
 from backends.engine.limits import Timeouts
 from backends.engine.responses import EngineResponse
-from backends.errors import Disconnected, NotFound, TimedOut
+from backends.util.errors import Disconnected, NotFound, TimedOut
 from tests.unit.engine.engine_double import Exchange, engine_double
 from tests.unit.ssh.ssh_double import until
 

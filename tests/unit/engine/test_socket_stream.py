@@ -8,8 +8,8 @@ import threading
 
 import pytest
 
-from backends.api import StreamUse
-from backends.pipes import SocketStream
+from backends.engine.pipes import SocketStream
+from backends.model.api import StreamUse
 
 
 def pair() -> tuple[SocketStream, socket.socket]:

@@ -9,13 +9,13 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
-from backends.api import LogOptions
 from backends.engine import streams
 from backends.engine.client import SdkEngine
 from backends.engine.limits import Timeouts
 from backends.engine.streams import MAX_BATCH_SIZE, Channel, Overflow
-from backends.errors import BadResponse, Disconnected, NotFound, TimedOut
 from backends.model import Event, EventSource, Key, Kind
+from backends.model.api import LogOptions
+from backends.util.errors import BadResponse, Disconnected, NotFound, TimedOut
 from tests.unit.engine.engine_double import EngineDouble, Exchange, engine_double
 
 LOG = Key(Kind.CONTAINER, "c1")

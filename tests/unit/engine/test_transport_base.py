@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from backends.transport.private import PrivateDirectory, sweep
+from backends.nodes.transport.private import PrivateDirectory, sweep
 
 HOUR_AGO = 1_000_000.0
 

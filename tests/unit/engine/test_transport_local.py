@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from backends.contexts import EndpointSpec
-from backends.errors import PermissionRefused, TimedOut, Unreachable, Unsupported
-from backends.transport import local, private
-from backends.transport.base import transport_for
+from backends.engine.contexts import EndpointSpec
+from backends.nodes.transport import local, private
+from backends.nodes.transport.base import transport_for
+from backends.util.errors import PermissionRefused, TimedOut, Unreachable, Unsupported
 
 
 @pytest.fixture

@@ -19,11 +19,11 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from backends.api import NodeLink
-from backends.contexts import EndpointSpec, TlsMaterial
-from backends.errors import PermissionRefused, TimedOut, Unreachable
-from backends.transport import tls
-from backends.transport.base import local_socket, transport_for
+from backends.engine.contexts import EndpointSpec, TlsMaterial
+from backends.model.api import NodeLink
+from backends.nodes.transport import tls
+from backends.nodes.transport.base import local_socket, transport_for
+from backends.util.errors import PermissionRefused, TimedOut, Unreachable
 
 PONG = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\nOK"
 

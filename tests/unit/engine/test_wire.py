@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from backends.errors import BadResponse
 from backends.model import Attachment, Mode, PublishedPort, Resources, ServiceNetwork, UpdateStatus, VirtualIP
-from backends.wire import decode, rfc3339
-from backends.wire.container import parse
+from backends.model.wire import decode, rfc3339
+from backends.model.wire.container import parse
+from backends.util.errors import BadResponse
 
 NOW = 1_700_000_000.0
 

@@ -10,9 +10,21 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from backends.errors import BadResponse
-from backends.wire import container, decode, detail, engine, event, network, node, service_json, storage, swarm, task
-from backends.wire.lenient import Wire
+from backends.model.wire import (
+    container,
+    decode,
+    detail,
+    engine,
+    event,
+    network,
+    node,
+    service_json,
+    storage,
+    swarm,
+    task,
+)
+from backends.model.wire.lenient import Wire
+from backends.util.errors import BadResponse
 
 
 def _names() -> list[str]:

@@ -4,8 +4,8 @@ import json
 import subprocess
 import sys
 
-from backends.fake.past.recording import DemoRecording
-from backends.fake.scenes.demo_night import REBOOT
+from backends.demo.past.recording import DemoRecording
+from backends.demo.scenes.demo_night import REBOOT
 from tests.fake.clock import FIXED_TIME
 
 

@@ -7,21 +7,21 @@ from collections.abc import Iterator
 
 import pytest
 
-from backends.api import Interest
+from backends.demo.endpoints import endpoint_index, is_up
+from backends.demo.engine_json import Obj, mac
+from backends.demo.launch import DemoCluster, DemoTransport
+from backends.demo.probe import handle_request
+from backends.demo.rows import network_inspect
+from backends.demo.scenario import Scene
+from backends.demo.world import FakeHost, World
+from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.trace.report import TraceReport
+from backends.diagnosis.trace.run import trace
 from backends.engine.client import SdkEngine
-from backends.fake.endpoints import endpoint_index, is_up
-from backends.fake.engine_json import Obj, mac
-from backends.fake.probe import handle_request
-from backends.fake.rows import network_inspect
-from backends.fake.scenario import Scene
-from backends.fake.world import FakeHost, World
-from backends.faults.fault import FaultCause
 from backends.model import Key, Kind
-from backends.trace.report import TraceReport
-from backends.trace.run import trace
+from backends.model.api import Interest
 from tests.fake.changes import lost
 from tests.fake.scenario import open_scene
-from tui.demo import DemoCluster, DemoTransport
 
 
 def healthy() -> Scene:

@@ -14,7 +14,7 @@ from urllib.parse import quote
 
 import pytest
 
-from backends.wire import decode
+from backends.model.wire import decode
 from tests.fake import FakeServer, ThreadedFakeServer
 from tests.fake.clock import FIXED_TIME
 from tests.fake.scenario import SCENARIOS

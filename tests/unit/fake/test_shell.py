@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from backends.fake.profiles import profile_of
-from backends.fake.shell.commands import ShellState
-from backends.fake.shell.files import Files
-from backends.fake.shell.shell import FakeShell
+from backends.demo.profiles import profile_of
+from backends.demo.shell.commands import ShellState
+from backends.demo.shell.files import Files
+from backends.demo.shell.shell import FakeShell
 from tests.fake.clock import FixedClock
 from tests.fake.scenario import open_scene
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections import defaultdict
 
-from backends.fake.scenes.demo import scene
-from backends.fake.sockets import sockets
-from backends.fake.world import World
+from backends.demo.scenes.demo import scene
+from backends.demo.sockets import sockets
+from backends.demo.world import World
 from backends.model.node_reports import SocketChanges
 
 NOW = 1_700_000_000.0

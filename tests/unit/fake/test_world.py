@@ -7,14 +7,14 @@ from typing import Any
 
 import pytest
 
-from backends.fake import container_ops
-from backends.fake.engine_json import equivalent
-from backends.fake.http import HttpError
-from backends.fake.make.service import rollout, spec
-from backends.fake.rows import human, service_row
-from backends.fake.scenario import Scene
-from backends.fake.swarm import cluster
-from backends.fake.swarm.placement import refusal, satisfies
+from backends.demo import container_ops
+from backends.demo.engine_json import equivalent
+from backends.demo.http import HttpError
+from backends.demo.make.service import rollout, spec
+from backends.demo.rows import human, service_row
+from backends.demo.scenario import Scene
+from backends.demo.swarm import cluster
+from backends.demo.swarm.placement import refusal, satisfies
 from tests.fake.changes import scale
 from tests.fake.clock import FixedClock
 from tests.fake.scenario import open_scene

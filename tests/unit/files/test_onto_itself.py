@@ -12,11 +12,11 @@ from unittest.mock import AsyncMock
 import pytest
 
 from backends.engine.client import SdkEngine
-from backends.files.access import ContainerFiles
-from backends.files.copying import copy_in
-from backends.files.editing import read_content
-from backends.files.tree import PART, CopyProgress
-from backends.files.writing import _Upload
+from backends.operations.files.access import ContainerFiles
+from backends.operations.files.copying import copy_in
+from backends.operations.files.editing import read_content
+from backends.operations.files.tree import PART, CopyProgress
+from backends.operations.files.writing import _Upload
 from tests.unit.files.test_tree import unpack
 from tests.unit.headless.test_cp import connected
 

@@ -6,12 +6,12 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from backends.fake.routes.execs import files_of
-from backends.files.copying import copy_out
-from backends.files.editing import FileChanged, read_content, write_content
-from backends.files.tree import CopyProgress
-from backends.files.writing import Declined
+from backends.demo.handlers.execs import files_of
 from backends.model import Kind
+from backends.operations.files.copying import copy_out
+from backends.operations.files.editing import FileChanged, read_content, write_content
+from backends.operations.files.tree import CopyProgress
+from backends.operations.files.writing import Declined
 from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import tarfile
 
-from backends.files.folder import Entry
-from backends.files.permissions import describe_changes
+from backends.operations.files.folder import Entry
+from backends.operations.files.permissions import describe_changes
 
 
 def test_equal_changes_are_grouped_and_the_rest_counted() -> None:

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from backends.errors import BackendError, Conflict
-from backends.files.folder import read_headers, read_rows
-from backends.files.tree import CopyProgress, StagedCopy, destination_for, pack, scan
+from backends.operations.files.folder import read_headers, read_rows
+from backends.operations.files.tree import CopyProgress, StagedCopy, destination_for, pack, scan
+from backends.util.errors import BackendError, Conflict
 
 
 def unpack(stream, target, progress, *, merge=False):

@@ -8,7 +8,7 @@ import sys
 
 
 def firewall(*arguments: str) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-m", "tui.cli", "--demo", "firewall", *arguments]
+    command = [sys.executable, "-m", "tui.app.cli", "--demo", "firewall", *arguments]
     return subprocess.run(command, capture_output=True, text=True, timeout=60)
 
 

@@ -9,12 +9,12 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from backends.firewall.decide import FirewallOutcome, decide
-from backends.firewall.packet import FirewallPacket, Traversal
-from backends.firewall.peers import decide_port
-from backends.firewall.walk import parse
+from backends.diagnosis.firewall.decide import FirewallOutcome, decide
+from backends.diagnosis.firewall.packet import FirewallPacket, Traversal
+from backends.diagnosis.firewall.peers import decide_port
+from backends.diagnosis.firewall.walk import parse
+from backends.nodes.probe.responses import NodeNetState, Rules
 from backends.on_node import firewall as reading
-from backends.probe.responses import NodeNetState, Rules
 
 FIREWALLD = (Path(__file__).parent / "data/firewalld-2.5.nft").read_text()
 VXLAN = FirewallPacket(Traversal.INPUT, "udp", "10.0.0.1", "10.0.0.2", 0, 4789, in_interface="eth0", is_one_way=True)

@@ -12,7 +12,7 @@ from tui.forms.keys import press
 from tui.forms.model import Form
 from tui.forms.registry import form
 from tui.forms.spec import FormSpec
-from tui.render import RenderContext
+from tui.views.render import RenderContext
 
 
 def no_file(path: str) -> bytes:

@@ -15,16 +15,16 @@ from backends.change.line import parse_line
 from backends.change.network import plan
 from backends.change.network.requests import NetworkCreate
 from backends.model import Link, LinkState, Plugin, Snapshot
-from backends.model.routes import HostInterface, KnownRoutes, NodeRoutes, SubnetRoute
+from backends.model.ip_routes import HostInterface, KnownRoutes, NodeRoutes, SubnetRoute
 from backends.state.drivers import DRIVERS as PURPOSES
 from backends.state.drivers import purpose
 from tests.unit.change.world import NOW, by_id, network, node, world
-from tui.details.network.driver_facts import DRIVERS, driver_fact
 from tui.forms.model import Form
 from tui.forms.network.create import SPEC, from_flags, to_flags
 from tui.forms.spec import FormData
-from tui.render import RenderContext
 from tui.text.span import Line
+from tui.views.details.network.driver_facts import DRIVERS, driver_fact
+from tui.views.render import RenderContext
 
 ROUTES = tuple(SubnetRoute("10.20.0.0/16", n, "eth0", n) for n in ("mgr", "w1", "w2"))
 MACHINES = (

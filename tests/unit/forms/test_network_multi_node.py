@@ -6,7 +6,7 @@ import msgspec
 
 from backends.change.request import render
 from backends.model import PublishedPort, Snapshot
-from backends.model.routes import HostInterface, KnownRoutes, NodeRoutes
+from backends.model.ip_routes import HostInterface, KnownRoutes, NodeRoutes
 from tests.unit.change.world import NOW, by_id, network, node, world
 from tests.unit.forms.support import make, messages
 from tui.forms.model import Form

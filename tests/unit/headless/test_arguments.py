@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from tui import options as cli
+from tui.config import options as cli
 from tui.headless import arguments
 from tui.headless.arguments import Arguments
 

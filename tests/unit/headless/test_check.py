@@ -12,7 +12,7 @@ import pytest
 
 from backends.state.alarms import RULES
 from tests.fake.clock import FixedClock
-from tui import cli
+from tui.app import cli
 from tui.headless import arguments, check, program
 
 Run = Callable[..., tuple[int, str]]

@@ -17,8 +17,8 @@ from hypothesis import strategies as st
 
 from tests.fake import ThreadedFakeServer
 from tests.walk.tmux import Tmux
+from tui.config.options import COMMANDS, SHARED
 from tui.headless import arguments, completion, man
-from tui.options import COMMANDS, SHARED
 
 
 @pytest.fixture(scope="module")
@@ -138,7 +138,7 @@ def test_tab_in_a_real_shell(shell: str, tmp_path: Path) -> None:
     (tmp_path / "one.log").touch()
     # A busy machine must not run into the engine's time limit.
     start = (
-        "import sys; from tui import cli; from tui.headless import completion as c; c._TIMEOUT = 60; "
+        "import sys; from tui.app import cli; from tui.headless import completion as c; c._TIMEOUT = 60; "
         "sys.exit(cli.main())"
     )
     (tmp_path / "dnet-tui").write_text(f"#!/bin/sh\nexec {sys.executable} -c '{start}' \"$@\"\n")

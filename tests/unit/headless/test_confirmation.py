@@ -9,9 +9,9 @@ from unittest.mock import AsyncMock
 import pytest
 
 from tests.unit.change.planned import planned
+from tui.config.options import UsageError
 from tui.headless import do, plain
 from tui.headless.arguments import Arguments
-from tui.options import UsageError
 
 HARMLESS, STOPS, LOSES, NO_QUORUM = (
     "network create new",

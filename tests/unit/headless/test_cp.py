@@ -15,25 +15,25 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from backends.change.run.journal import Journal
-from backends.cluster import EngineCluster
+from backends.cluster.combined import EngineCluster
+from backends.demo.shell.commands import ShellState
 from backends.engine.client import SdkEngine
 from backends.engine.exec import HijackedExec
-from backends.errors import ApiError, BackendError, Disconnected, NotFound, ReadOnly
-from backends.fake.shell.commands import ShellState
-from backends.files.access import ContainerFiles
-from backends.files.copying import absolute, copy_in
-from backends.files.editing import read_content, write_content
-from backends.files.folder import list_folder
-from backends.files.tree import CopyProgress
-from backends.files.writing import Declined
 from backends.model import Kind
+from backends.operations.files.access import ContainerFiles
+from backends.operations.files.copying import absolute, copy_in
+from backends.operations.files.editing import read_content, write_content
+from backends.operations.files.folder import list_folder
+from backends.operations.files.tree import CopyProgress
+from backends.operations.files.writing import Declined
+from backends.util.errors import ApiError, BackendError, Disconnected, NotFound, ReadOnly
 from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on
 from tui.actions.copy_line import CopyLine, cp_arguments, parse_copy
+from tui.config.options import UsageError
 from tui.headless import cp
 from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster
-from tui.options import UsageError
 
 
 def test_paths_are_parsed_like_docker_cp() -> None:
@@ -256,7 +256,7 @@ async def test_container_commands_have_size_and_time_limits(
         return "stdout", bytes(1 << 20)
 
     monkeypatch.setattr(HijackedExec, "read_stream", read_stream)
-    monkeypatch.setattr("backends.files.access._RUN_TIMEOUT", 0.05 if pause else 60)
+    monkeypatch.setattr("backends.operations.files.access._RUN_TIMEOUT", 0.05 if pause else 60)
     async with connected() as connection:
         container = next(c for c in connection.cluster.snapshot.containers.values() if c.name == "toolbox")
         with pytest.raises(BackendError, match=error):

@@ -10,16 +10,16 @@ from typing import cast
 
 import pytest
 
-from backends.api import ExecRequest, ExecSession
-from backends.cluster_api import Cluster
 from backends.engine.exec import NoShell
-from backends.errors import ApiError, BackendError, Conflict, Disconnected, Unreachable
 from backends.model import Changes, Container, EngineInfo, Key, Kind, Link, LinkState, Node, Service, Snapshot
 from backends.model import SwarmMembership as Membership
+from backends.model.api import ExecRequest, ExecSession
+from backends.nodes.cluster_api import Cluster
+from backends.util.errors import ApiError, BackendError, Conflict, Disconnected, Unreachable
+from tui.config.options import UsageError
 from tui.headless.arguments import Arguments
 from tui.headless.execute import exec
 from tui.headless.settle import ConnectedCluster
-from tui.options import UsageError
 from tui.terminal.pipes import ThreadedReader, ThreadedWriter
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from backends import exec_results as results
-from backends.exec_results import ExecResult, grouped, worst
+from backends.operations import exec_results as results
+from backends.operations.exec_results import ExecResult, grouped, worst
 from tests.unit.headless.test_exec import StubSession, Swarm
 from tui.headless.arguments import Arguments
 from tui.headless.execute import exec_all

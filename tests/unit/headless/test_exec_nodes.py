@@ -7,17 +7,17 @@ from typing import cast
 
 import pytest
 
-from backends.api import Completed
-from backends.cluster import EngineCluster
-from backends.cluster_api import Cluster
-from backends.errors import Unreachable
+from backends.cluster.combined import EngineCluster
 from backends.model import Kind, Node
+from backends.model.api import Completed
+from backends.nodes.cluster_api import Cluster
+from backends.util.errors import Unreachable
 from tests.unit.cluster.scripted import NODE, ManualClock, ScriptedEngine, populate
+from tui.config.options import UsageError, parse
 from tui.headless import arguments
 from tui.headless.arguments import Arguments
 from tui.headless.execute import exec_nodes
 from tui.headless.settle import ConnectedCluster
-from tui.options import UsageError, parse
 
 
 class Machines:

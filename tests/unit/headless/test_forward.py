@@ -8,9 +8,9 @@ import re
 
 import pytest
 
-from backends.errors import BackendError
-from backends.forwards import Dialer, ForwardRoute
 from backends.model import Kind
+from backends.operations.port_forwards import Dialer, ForwardRoute
+from backends.util.errors import BackendError
 from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on, until
 from tui.headless import forward

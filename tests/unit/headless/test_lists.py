@@ -7,10 +7,10 @@ from typing import Any, cast
 
 import pytest
 
+from tui.config.options import UsageError
 from tui.headless.arguments import Arguments
 from tui.headless.lists import run
 from tui.headless.settle import ConnectedCluster
-from tui.options import UsageError
 
 
 @pytest.mark.parametrize(

@@ -4,8 +4,8 @@ import os
 
 import pytest
 
-from backends import own_container
-from tui import cli
+from backends.util import own_container
+from tui.app import cli
 
 
 @pytest.mark.parametrize(

@@ -7,22 +7,22 @@ from typing import Any
 
 import pytest
 
-from backends.access.relay_service import RelayStatus
-from backends.access.status import NodeAccessStatus, SshObstacle, SshStep
+from backends.cluster.swarm import SwarmCluster
 from backends.engine.client import SdkEngine
-from backends.errors import BackendError, PermissionRefused
 from backends.model import Container, Service, Snapshot, Task
-from backends.relay.planning import RelayFailed
-from backends.relay.provider import RelayProvider
-from backends.swarm import SwarmCluster
-from backends.transport.base import transport_for
+from backends.model.access.relay_service import RelayStatus
+from backends.model.access.status import NodeAccessStatus, SshObstacle, SshStep
+from backends.nodes.relay.planning import RelayFailed
+from backends.nodes.relay.provider import RelayProvider
+from backends.nodes.transport.base import transport_for
+from backends.util.errors import BackendError, PermissionRefused
 from tests.fake import FakeServer
 from tests.unit.relay.test_consent import Link
-from tui.config import Settings
-from tui.details.needed_nodes import node_of_container
+from tui.config.options import StartOptions, parse
+from tui.config.settings import Settings
 from tui.headless import arguments, capture, load, program
 from tui.headless.find_container import Finder
-from tui.options import StartOptions, parse
+from tui.views.details.needed_nodes import node_of_container
 
 #: The nodes that can run a task, except the manager in use.
 ALL = {"manager-2", "manager-3", "worker-1", "worker-2", "worker-3"}

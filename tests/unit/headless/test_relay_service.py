@@ -13,22 +13,22 @@ from typing import Any
 
 import pytest
 
-from backends import folders
-from backends.access.relay_service import RelayPolicy, RelayRecord, RelayStatus
-from backends.access.status import NodeAccessStatus, SshObstacle, SshStep
 from backends.change.run.journal import Journal
-from backends.contexts import resolve
-from backends.errors import BackendError
+from backends.engine.contexts import resolve
 from backends.model import EMPTY, Kind, LinkState, Node
+from backends.model.access.relay_service import RelayPolicy, RelayRecord, RelayStatus
+from backends.model.access.status import NodeAccessStatus, SshObstacle, SshStep
+from backends.util import folders
+from backends.util.errors import BackendError
 from tests.unit.headless.test_settle import NEED, link, loaded
-from tui.config import Settings
-from tui.config_guards import ContextSettings
+from tui.config.guards import ContextSettings
+from tui.config.options import UsageError, parse
+from tui.config.settings import Settings
 from tui.headless import arguments, plain
 from tui.headless.arguments import Arguments
 from tui.headless.plain import SkippedNode
 from tui.headless.relay_service import script_policy
 from tui.headless.settle import settle
-from tui.options import UsageError, parse
 
 PRODUCTION = {"default": ContextSettings(mark="production", label="shop")}
 NO_KEY = SshObstacle(SshStep.KEY, "no SSH key", "Log in with ssh -A.")

@@ -8,8 +8,8 @@ from dataclasses import replace
 
 import pytest
 
-from backends.errors import BackendError, NotManager, TimedOut
 from backends.model import Changes, EngineInfo, Kind, Link, LinkState, Node, Service, Snapshot, SwarmMembership
+from backends.util.errors import BackendError, NotManager, TimedOut
 from tui.headless.settle import RequiredData, settle, settle_progress, skipped_nodes
 
 NEED = RequiredData(frozenset({Kind.NODE, Kind.CONTAINER}), frozenset({Kind.CONTAINER}), everywhere=True)

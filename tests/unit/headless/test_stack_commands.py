@@ -15,11 +15,11 @@ from backends.change.deploy.requests import ComposeDeploy
 from backends.change.plan import Plan
 from backends.change.stack.revisions import Revision, RevisionData, StackState
 from backends.change.stack_change import FileNote, Variable
-from backends.errors import BackendError
+from backends.util.errors import BackendError
 from tests.unit.headless.test_arguments import parse
+from tui.config.options import UsageError
 from tui.headless import plain, revisions
 from tui.headless.plan import file_report, plan_rows
-from tui.options import UsageError
 
 
 def test_c_is_a_file_after_deploy_and_a_context_elsewhere():
@@ -30,7 +30,9 @@ def test_c_is_a_file_after_deploy_and_a_context_elsewhere():
 
 
 def test_other_commands_do_not_import_the_verbs():
-    code = "import sys; from tui import cli; cli.main(['ps', '--json', '-h']); print('backends.change' in sys.modules)"
+    code = (
+        "import sys; from tui.app import cli; cli.main(['ps', '--json', '-h']); print('backends.change' in sys.modules)"
+    )
     assert subprocess.run([sys.executable, "-c", code], capture_output=True, text=True).stdout.endswith("False\n")
 
 

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 import tests.fake  # noqa: F401  it registers the scenes
 from tests.unit.details.timeline_world import GAPS, NIGHT
-from tui import cli
+from tui.app import cli
 from tui.headless import plain
 from tui.headless.timeline.output import print_text
 

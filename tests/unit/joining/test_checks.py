@@ -8,14 +8,14 @@ from typing import Any
 import pytest
 from msgspec.structs import replace as replace_struct
 
-from backends.errors import AuthRefused
-from backends.joining.checks import Check, CheckState, PreflightResults, evaluate, worst
-from backends.joining.interfaces import addresses_of
-from backends.joining.machine import Facts, read_facts
-from backends.joining.ports import PortFix, PortResults, Probe, Reachability
-from backends.joining.preflight import join_address
 from backends.model import EngineInfo, ManagerStatus, SwarmMembership
-from backends.model.routes import HostInterface, NodeRoutes
+from backends.model.ip_routes import HostInterface, NodeRoutes
+from backends.operations.joining.checks import Check, CheckState, PreflightResults, evaluate, worst
+from backends.operations.joining.interfaces import addresses_of
+from backends.operations.joining.machine import Facts, read_facts
+from backends.operations.joining.ports import PortFix, PortResults, Probe, Reachability
+from backends.operations.joining.preflight import join_address
+from backends.util.errors import AuthRefused
 from tests.unit.change.world import managers, node, world
 
 FACTS = Facts(uncertainty=0.01, uplink="10.1.0.9")

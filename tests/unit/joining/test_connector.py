@@ -6,14 +6,14 @@ from typing import cast
 
 import pytest
 
-from backends.access.target import NodeMapping
-from backends.contexts import EndpointSpec
+from backends.cluster.swarm import SwarmCluster
 from backends.engine.client import SdkEngine
-from backends.errors import Unreachable
-from backends.joining.connector import LinkConnector
-from backends.machines import Machines
-from backends.swarm import SwarmCluster
-from backends.transport.base import transport_for
+from backends.engine.contexts import EndpointSpec
+from backends.model.access.target import NodeMapping
+from backends.nodes.ssh_provider import Machines
+from backends.nodes.transport.base import transport_for
+from backends.operations.joining.connector import LinkConnector
+from backends.util.errors import Unreachable
 from tests.fake import FakeServer
 
 

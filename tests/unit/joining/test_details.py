@@ -7,20 +7,28 @@ from typing import Any
 
 import pytest
 
-from backends.errors import Unreachable
-from backends.joining.checks import PreflightResults, evaluate
-from backends.joining.join import STEPS, JoinPhase, JoinProgress
-from backends.joining.join_queue import JoinCandidate
-from backends.joining.ports import PortFix, PortResults
 from backends.model import Swarm
+from backends.operations.joining.checks import PreflightResults, evaluate
+from backends.operations.joining.join import STEPS, JoinPhase, JoinProgress
+from backends.operations.joining.join_queue import JoinCandidate
+from backends.operations.joining.ports import PortFix, PortResults
+from backends.util.errors import Unreachable
 from tests.unit.change.world import NOW, world
 from tests.unit.joining.test_checks import preflight, probes
-from tui.details.machines.join import Candidates, fixes, join_rows
-from tui.details.machines.tokens import MANAGER, UNLOCK, WORKER, RevealedToken, clipboard_text, secret_of, tokens_rows
-from tui.render import RenderContext
 from tui.text.fit import line_width
 from tui.text.line_edit import LineEdit
 from tui.text.span import joined
+from tui.views.details.machines.join import Candidates, fixes, join_rows
+from tui.views.details.machines.tokens import (
+    MANAGER,
+    UNLOCK,
+    WORKER,
+    RevealedToken,
+    clipboard_text,
+    secret_of,
+    tokens_rows,
+)
+from tui.views.render import RenderContext
 
 CTX = RenderContext(world(), NOW)
 TOKEN = f"SWMTKN-1-{'a' * 50}-{'b' * 25}"

@@ -11,15 +11,15 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
-from backends.api import Completed
-from backends.errors import Disconnected, Unsupported
-from backends.fake.joining import FakeMachine, FakeNet, FakePortTest
-from backends.joining.machine import Facts, fetch_facts
-from backends.joining.ports import PortEnd, PortResults, Reachability, check_ports
-from backends.joining.probers import Bash, start_tester, stop
-from backends.node_program import PORT_TEST, NodeProgram
-from backends.probe.responses import ListenResults
-from backends.swarm_ports import PortTester, run_checks
+from backends.demo.joining import FakeMachine, FakeNet, FakePortTest
+from backends.model.api import Completed
+from backends.nodes.node_program import PORT_TEST, NodeProgram
+from backends.nodes.probe.responses import ListenResults
+from backends.nodes.swarm_ports import PortTester, run_checks
+from backends.operations.joining.machine import Facts, fetch_facts
+from backends.operations.joining.ports import PortEnd, PortResults, Reachability, check_ports
+from backends.operations.joining.probers import Bash, start_tester, stop
+from backends.util.errors import Disconnected, Unsupported
 from tests.unit.joining.this_machine import this_machine
 
 HERE = {"one": "127.0.0.1", "two": "127.0.0.1"}

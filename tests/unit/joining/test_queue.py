@@ -11,18 +11,18 @@ from typing import Any
 import pytest
 
 from backends.change.run.journal import Journal
-from backends.errors import BackendError, Unreachable
-from backends.fake.joining import FakeHostConnector
-from backends.joining.checks import CheckState
-from backends.joining.join import STEPS, JoinPhase
-from backends.joining.join_queue import JoinCandidate, JoinQueue
-from backends.joining.sender import RemoteChangeSender
+from backends.demo.joining import FakeHostConnector
 from backends.model import EMPTY, Kind
+from backends.operations.joining.checks import CheckState
+from backends.operations.joining.join import STEPS, JoinPhase
+from backends.operations.joining.join_queue import JoinCandidate, JoinQueue
+from backends.operations.joining.sender import RemoteChangeSender
+from backends.util.errors import BackendError, Unreachable
 from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on, until
-from tui.details.machines.join_progress import joining_rows
-from tui.render import RenderContext
 from tui.text.span import joined
+from tui.views.details.machines.join_progress import joining_rows
+from tui.views.render import RenderContext
 
 
 @dataclass
@@ -184,7 +184,7 @@ async def test_pending_join_that_succeeds_is_detected(tmp_path: Path) -> None:
         s.queue.join(id)
         await s.until(id, "pending")
         # WHEN its engine completes the join in the background
-        from backends.fake.swarm.cluster import make_node
+        from backends.demo.swarm.cluster import make_node
 
         host = next(server.api.host for (name, _), server in s.server.child_servers.items() if name == "slow")
         make_node(s.server.world, host, "worker", "active")
@@ -246,7 +246,7 @@ async def test_removed_machine_can_be_added_again(tmp_path: Path) -> None:
 
 def test_join_command_redacts_the_token() -> None:
     from backends.change.request import redacted_line
-    from backends.joining.join import join_request
+    from backends.operations.joining.join import join_request
 
     request = join_request("10.0.0.1:2377", "SWMTKN-1-secret", "10.0.0.9")
     assert request.options.text("token") == "SWMTKN-1-secret"
@@ -254,7 +254,7 @@ def test_join_command_redacts_the_token() -> None:
 
 
 async def test_swarm_without_tokens_is_an_error() -> None:
-    from backends.joining.join import _token
+    from backends.operations.joining.join import _token
 
     class Engine:
         async def call(self, *_: object, **__: object) -> object:

@@ -1,8 +1,8 @@
 """This machine, as the checks before a join see it."""
 
-from backends.contexts import EndpointSpec
-from backends.joining.connector import LinkMachine
-from backends.transport.local import LocalNodeLink
+from backends.engine.contexts import EndpointSpec
+from backends.nodes.transport.local import LocalNodeLink
+from backends.operations.joining.connector import LinkMachine
 
 
 def this_machine() -> LinkMachine:

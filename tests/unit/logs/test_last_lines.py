@@ -9,13 +9,13 @@ from typing import cast
 import msgspec
 import pytest
 
-from backends.api import Engine, LogBatch, LogLine, LogOptions
-from backends.cluster_api import Cluster
-from backends.errors import NotFound, Unreachable
 from backends.model import Key, Kind, Node, Snapshot, Task
+from backends.model.api import Engine, LogBatch, LogLine, LogOptions
+from backends.nodes.cluster_api import Cluster
+from backends.util.errors import NotFound, Unreachable
 from tests.unit.actions.support import by_id
-from tui.logs.last_lines import fetch_last_lines
-from tui.render import LastLogLines
+from tui.views.logs.last_lines import fetch_last_lines
+from tui.views.render import LastLogLines
 
 TASK = Task(id="t", service_id="s", node_id="w", slot=1, state="failed", container_id="c")
 

@@ -8,17 +8,17 @@ from contextlib import contextmanager
 
 import pytest
 
-from backends.api import Interest, LogOptions
-from backends.cluster import EngineCluster
-from backends.fake.engine_json import Obj
-from backends.fake.loglines import Log
-from backends.fake.make.service import spec
+from backends.cluster.combined import EngineCluster
+from backends.demo.engine_json import Obj
+from backends.demo.loglines import Log
+from backends.demo.make.service import spec
 from backends.model import Key, Kind
+from backends.model.api import Interest, LogOptions
 from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import cluster_on, until
-from tui.logs import feed as feeds
-from tui.logs.buffer import LogBuffer, LogNote
-from tui.logs.feed import LogFeed
+from tui.views.logs import feed as feeds
+from tui.views.logs.buffer import LogBuffer, LogNote
+from tui.views.logs.feed import LogFeed
 
 
 def quick(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -8,12 +8,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from backends.api import LogLine
-from tui.logs.fields import readable
-from tui.logs.render import LogDisplayOptions, rows
-from tui.logs.search import search
+from backends.model.api import LogLine
 from tui.text.fit import width
 from tui.text.span import plain
+from tui.views.logs.fields import readable
+from tui.views.logs.render import LogDisplayOptions, rows
+from tui.views.logs.search import search
 
 ORDER = json.dumps(
     {"time": "2026-11-24T10:00:00Z", "level": "error", "msg": 'order "7" failed', "status": 502, "took": "611ms"}

@@ -14,17 +14,17 @@ from typing import Any
 
 import pytest
 
-from backends.api import LogLine, LogOptions
-from backends.contexts import EndpointSpec
 from backends.engine.client import SdkEngine
+from backends.engine.contexts import EndpointSpec
 from backends.engine.loglines import CUT, LINE_LIMIT
 from backends.engine.streams import CHANNEL_BYTES, Channel
 from backends.model import Key, Kind, Snapshot, Task
-from backends.transport.base import transport_for
+from backends.model.api import LogLine, LogOptions
+from backends.nodes.transport.base import transport_for
 from tests.unit.engine.test_framing import STAMP, chunked, frame
-from tui.logs.buffer import MAX_BYTES, LogBuffer
-from tui.logs.feed import LogFeed
-from tui.logs.last_lines import MAX_LENGTH, fetch_last_lines
+from tui.views.logs.buffer import MAX_BYTES, LogBuffer
+from tui.views.logs.feed import LogFeed
+from tui.views.logs.last_lines import MAX_LENGTH, fetch_last_lines
 
 MIB = 1024 * 1024
 LAST = STAMP + b"the end\n"

@@ -5,14 +5,14 @@ from __future__ import annotations
 from types import SimpleNamespace
 from typing import Any, cast
 
-from backends.api import LogBatch, LogLine
-from backends.cluster_api import Cluster
 from backends.model import Key, Kind, Snapshot
+from backends.model.api import LogBatch, LogLine
+from backends.nodes.cluster_api import Cluster
 from tests.unit.actions.support import WORKER, by_id, swarm, task
-from tui.logs.buffer import LogBuffer, LogNote
-from tui.logs.outages import Outages
-from tui.logs.sources import log_keys, replicas
 from tui.screens.log_sources import LogSourcesDialog
+from tui.views.logs.buffer import LogBuffer, LogNote
+from tui.views.logs.outages import Outages
+from tui.views.logs.sources import log_keys, replicas
 
 WEB = Key(Kind.SERVICE, "svc-web")
 

@@ -11,19 +11,19 @@ from typing import Any, cast
 from hypothesis import given
 from hypothesis import strategies as st
 
-from backends.api import Json, LogBatch, LogLine, LogOptions
-from backends.cluster_api import Cluster
-from backends.errors import Disconnected
 from backends.model import Changes, Key, Kind, Snapshot
-from tui.logs.ansi import spans, strip
-from tui.logs.buffer import LogBuffer, LogNote
-from tui.logs.duplicates import SeenLines
-from tui.logs.feed import LogFeed
-from tui.logs.fields import level
-from tui.logs.render import LogDisplayOptions, format_for_file, rows
-from tui.logs.search import search
+from backends.model.api import Json, LogBatch, LogLine, LogOptions
+from backends.nodes.cluster_api import Cluster
+from backends.util.errors import Disconnected
 from tui.text.fit import width
 from tui.text.span import plain
+from tui.views.logs.ansi import spans, strip
+from tui.views.logs.buffer import LogBuffer, LogNote
+from tui.views.logs.duplicates import SeenLines
+from tui.views.logs.feed import LogFeed
+from tui.views.logs.fields import level
+from tui.views.logs.render import LogDisplayOptions, format_for_file, rows
+from tui.views.logs.search import search
 
 
 def batch(*texts: str, skipped: int = 0, source: str = "a") -> LogBatch:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from backends.faults.fault import FaultCause
-from backends.faults.view import NetworkState
+from backends.diagnosis.dns.compare import Comparer, NameComparison, NameState
+from backends.diagnosis.dns.expected import expected_names
+from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.faults.view import NetworkState
+from backends.diagnosis.trace.ends import end_of
 from backends.model import Network, Service, ServiceNetwork, Snapshot, Task, TaskAttachment, VirtualIP
-from backends.names.compare import Comparer, NameComparison, NameState
-from backends.names.expected import expected_names
-from backends.probe.responses import LookupResult
-from backends.trace.ends import end_of
+from backends.nodes.probe.responses import LookupResult
 
 NOW = 1_700_000_000.0
 _NETWORKS = {"front": "10.0.1.0/24", "back": "10.0.2.0/24"}

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from backends.faults.view import NetworkState
+from backends.diagnosis.dns.expected import ExpectedAddresses
+from backends.diagnosis.dns.targets import CHANGING, OK, UNKNOWN, UNLISTED, BackendSet
+from backends.diagnosis.faults.view import NetworkState
 from backends.model import Network, Snapshot
-from backends.names.expected import ExpectedAddresses
-from backends.names.targets import CHANGING, OK, UNKNOWN, UNLISTED, BackendSet
-from backends.probe.responses import Balancer
+from backends.nodes.probe.responses import Balancer
 
 _LISTED = Balancer(targets={"10.0.1.3": ("10.0.1.31",)}, marked=("10.0.1.3",))
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from backends.probe.helper import equivalent_command
+from backends.nodes.probe.helper import equivalent_command
 
 
 @pytest.mark.parametrize(

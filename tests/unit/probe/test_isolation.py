@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from backends.joining.machine import fetch_facts
-from backends.joining.probers import start_tester, stop
-from backends.node_program import METRICS, PORT_TEST, PROBE, NodeProgram, Part
+from backends.nodes.node_program import METRICS, PORT_TEST, PROBE, NodeProgram, Part
+from backends.operations.joining.machine import fetch_facts
+from backends.operations.joining.probers import start_tester, stop
 from tests.unit.joining.this_machine import this_machine
 
 ROOT = Path(__file__).parents[3]

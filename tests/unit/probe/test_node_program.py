@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from backends.model.node_reports import Hello, read_report
-from backends.node_program import METRICS, PORT_TEST, PROBE, Part
+from backends.nodes.node_program import METRICS, PORT_TEST, PROBE, Part
 from backends.on_node.procfs import socket_rows
 from backends.on_node.tables import ipv4_routes, parse_endpoint
 

@@ -7,16 +7,16 @@ from typing import Any
 
 import pytest
 
+from backends.diagnosis.proxy.matching import chosen_route, ignored_route, no_route
+from backends.diagnosis.proxy.model import ProxyRoute
+from backends.diagnosis.proxy.routes import intended, route_faults, routes_of
+from backends.diagnosis.proxy.rules import RoutedRequest
+from backends.diagnosis.proxy.settings import StaticFiles, proxies
 from backends.model import Network, Service, Snapshot
 from backends.model.service import MountSpec, PublishedPort, ServiceNetwork
-from backends.proxy.matching import chosen_route, ignored_route, no_route
-from backends.proxy.model import ProxyRoute
-from backends.proxy.routes import intended, route_faults, routes_of
-from backends.proxy.rules import RoutedRequest
-from backends.proxy.settings import StaticFiles, proxies
 from backends.state.mentions import hosts
-from tui.locations import Location
-from tui.tables.network.routes import ROUTES
+from tui.views.locations import Location
+from tui.views.tables.network.routes import ROUTES
 
 ROUTER, PORT = "traefik.http.routers.web", "traefik.http.services.web.loadbalancer.server.port"
 LABELS = {"traefik.enable": "true", f"{ROUTER}.rule": "Host(`a.test`)", PORT: "80"}

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from backends.proxy.patterns import search
-from backends.proxy.rules import RoutedRequest, allows, parse_rule, repaired
+from backends.diagnosis.proxy.patterns import search
+from backends.diagnosis.proxy.rules import RoutedRequest, allows, parse_rule, repaired
 
 REQUEST = RoutedRequest("shop.example.com", "/api/42", "page=2")
 

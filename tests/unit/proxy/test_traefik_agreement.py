@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from backends.proxy.matching import chosen_route, no_route
-from backends.proxy.rules import RoutedRequest
+from backends.diagnosis.proxy.matching import chosen_route, no_route
+from backends.diagnosis.proxy.rules import RoutedRequest
 from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.traefik import program
 from tests.unit.proxy.test_routes import routes, service, traefik

@@ -6,16 +6,16 @@ from typing import Any
 
 import pytest
 
+from backends.diagnosis.proxy.routes import routes_of
+from backends.diagnosis.proxy.settings import proxies
+from backends.diagnosis.trace.ends import TraceEnd, TraceEndpoint, end_of
+from backends.diagnosis.trace.report import TraceReport
+from backends.diagnosis.trace.url import TracedUrl
+from backends.diagnosis.trace.url.evaluate import report
+from backends.diagnosis.trace.url.evidence import UrlEvidence
 from backends.model import Network, Service, Snapshot
-from backends.probe.responses import LookupResult, NetInterface, NodeNetState, Rules
-from backends.probe.web import Forwarding, WebResponse
-from backends.proxy.routes import routes_of
-from backends.proxy.settings import proxies
-from backends.trace.ends import TraceEnd, TraceEndpoint, end_of
-from backends.trace.report import TraceReport
-from backends.trace.url import TracedUrl
-from backends.trace.url.evaluate import report
-from backends.trace.url.evidence import UrlEvidence
+from backends.nodes.probe.responses import LookupResult, NetInterface, NodeNetState, Rules
+from backends.nodes.probe.web import Forwarding, WebResponse
 from tests.unit.proxy.test_routes import LABELS, PROXY, ROUTER, service
 
 NODE, BALANCER = "192.0.2.1", "192.0.2.99"

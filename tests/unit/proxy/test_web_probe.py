@@ -12,9 +12,9 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from backends.diagnosis.trace.url import TracedUrl, http, parse_url
+from backends.nodes.probe.web import WebResponse
 from backends.on_node import web
-from backends.probe.web import WebResponse
-from backends.trace.url import TracedUrl, http, parse_url
 from tests.certificates import Authority
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi"

@@ -10,11 +10,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from backends.history.recording.api import RecordedHistory
+from backends.history.recording.reader import open_recording
+from backends.history.recording.redacting import Redactor
 from backends.model import Container, EngineInfo, Event, Kind, Link, LinkState, Node, Service, Snapshot, Swarm, Task
 from backends.model.load import Load, NodeLoad
-from backends.recording.api import RecordedHistory
-from backends.recording.reader import open_recording
-from backends.recording.redacting import Redactor
 
 START = 1_800_000_000.0
 BOX = "c" * 64

@@ -12,13 +12,13 @@ from pathlib import Path
 
 import pytest
 
-from backends import folders
-from backends.recording.api import RecordedHistory
-from backends.recording.errors import RecordingError
+from backends.history.recording.api import RecordedHistory
+from backends.history.recording.errors import RecordingError
+from backends.util import folders
 from tests.fake import FakeServer
 from tests.unit.cluster.test_on_fake import until
 from tests.unit.recording.support import reading
-from tui.config import RecordSettings, load
+from tui.config.settings import RecordSettings, load
 
 
 @pytest.fixture

@@ -13,10 +13,10 @@ from pathlib import Path
 
 import pytest
 
+from backends.history.recording.errors import NewerRecording, RecordingError, RecordingLocked
+from backends.history.recording.limits import RecordingLimits
+from backends.history.recording.writer import RecordingWriter
 from backends.model import Container, Event
-from backends.recording.errors import NewerRecording, RecordingError, RecordingLocked
-from backends.recording.limits import RecordingLimits
-from backends.recording.writer import RecordingWriter
 from tests.unit.recording.support import START, differences, editing, event, reading, state
 
 
@@ -34,7 +34,7 @@ def bulky(at: float, size: int = 20_000) -> list[Event]:
 def test_a_running_recording_is_not_read_over_the_network(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kind: str, host: str, refused: bool
 ) -> None:
-    monkeypatch.setattr("backends.recording.lock.file_system_type", lambda path: kind)
+    monkeypatch.setattr("backends.history.recording.lock.file_system_type", lambda path: kind)
     with RecordingWriter(path := tmp_path / "file", "shop") as writer:
         writer.write(START, state())
         (tmp_path / "file.lock").write_text(f"process 1 on {host}\n")

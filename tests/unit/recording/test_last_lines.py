@@ -8,9 +8,9 @@ from collections.abc import AsyncIterator
 from types import SimpleNamespace
 from typing import Any
 
-from backends.errors import NotFound
+from backends.history.recording.last_lines import LastLinesFetcher
 from backends.model import Key, Service, Task
-from backends.recording.last_lines import LastLinesFetcher
+from backends.util.errors import NotFound
 from tests.unit.recording.support import state
 
 

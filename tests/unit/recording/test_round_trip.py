@@ -9,16 +9,16 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from backends.history.recording import chunks
+from backends.history.recording.errors import RecordingError
+from backends.history.recording.export import export_period
+from backends.history.recording.location import link_managers, recording_path
+from backends.history.recording.values import decode, encode
+from backends.history.recording.writer import RecordingWriter
 from backends.model import EngineInfo, Key, Kind, ManagerStatus, Node, Service, SwarmMembership
 from backends.model.load import Load
-from backends.recording import chunks
-from backends.recording.errors import RecordingError
-from backends.recording.export import export_period
-from backends.recording.location import link_managers, recording_path
-from backends.recording.values import decode, encode
-from backends.recording.writer import RecordingWriter
 from backends.state.alarms import Alarm
-from backends.traffic.flow import Flow, FlowEndpoint, Traffic
+from backends.state.traffic.flow import Flow, FlowEndpoint, Traffic
 from tests.unit.recording.support import BOX, START, differences, editing, event, load, reading, state
 
 #: Written by ``write_sample`` in format 1. Never regenerate it.

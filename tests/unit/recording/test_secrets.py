@@ -6,6 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from backends.history.recording.export import export_period
+from backends.history.recording.redacting import Redactor, redacted_lines
+from backends.history.recording.writer import RecordingWriter
 from backends.model import (
     Config,
     Container,
@@ -26,11 +29,8 @@ from backends.model import (
     Volume,
 )
 from backends.model.load import NodeLoad
-from backends.recording.export import export_period
-from backends.recording.redacting import Redactor, redacted_lines
-from backends.recording.writer import RecordingWriter
 from backends.state.alarms import Alarm
-from backends.traffic.flow import Traffic
+from backends.state.traffic.flow import Traffic
 from tests.unit.recording.support import START, all_bytes, event, reading, state
 
 PASSWORD = "Plant3dPw"

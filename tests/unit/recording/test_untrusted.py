@@ -14,10 +14,10 @@ from typing import Any
 
 import pytest
 
+from backends.history.recording.chunks import MAX_CHUNK
+from backends.history.recording.errors import DamagedRecording, NewerRecording, RecordingError
+from backends.history.recording.values import encode
 from backends.model import Kind
-from backends.recording.chunks import MAX_CHUNK
-from backends.recording.errors import DamagedRecording, NewerRecording, RecordingError
-from backends.recording.values import encode
 from tests.unit.recording.support import BOX, START, editing, reading
 from tests.unit.recording.test_round_trip import SAMPLE, write_sample
 

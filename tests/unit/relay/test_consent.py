@@ -8,19 +8,19 @@ import contextlib
 import pytest
 from msgspec.structs import replace
 
-from backends.access.relay_service import RelayPlan, RelayPolicy, RelayStatus, Route, ViaSwarm
-from backends.access.status import NodeAccessStatus, SshObstacle, SshStep
-from backends.api import Interest
-from backends.contexts import EndpointSpec
+from backends.cluster.swarm import SwarmCluster
 from backends.engine.client import SdkEngine
-from backends.errors import BackendError, PermissionRefused
+from backends.engine.contexts import EndpointSpec
 from backends.model import Kind, LinkState, Node
-from backends.relay.consent import Consent
-from backends.relay.planning import RelayFailed, RouteFailed
-from backends.relay.race import first_route
-from backends.swarm import SwarmCluster
-from backends.transport.base import transport_for
-from backends.transport.local import SocketLink
+from backends.model.access.relay_service import RelayPlan, RelayPolicy, RelayStatus, Route, ViaSwarm
+from backends.model.access.status import NodeAccessStatus, SshObstacle, SshStep
+from backends.model.api import Interest
+from backends.nodes.relay.consent import Consent
+from backends.nodes.relay.planning import RelayFailed, RouteFailed
+from backends.nodes.relay.race import first_route
+from backends.nodes.transport.base import transport_for
+from backends.nodes.transport.local import SocketLink
+from backends.util.errors import BackendError, PermissionRefused
 from tests.fake import FakeServer
 from tests.unit.ssh.ssh_double import until
 

@@ -11,9 +11,9 @@ import pytest
 from msgspec.structs import replace
 
 from backends.model import Node, Task
-from backends.relay import entry, specs
-from backends.relay.leftovers import RelayObject, has_ended
-from backends.relay.planning import RouteFailed, plan, task_failure
+from backends.nodes.relay import entry, specs
+from backends.nodes.relay.leftovers import RelayObject, has_ended
+from backends.nodes.relay.planning import RouteFailed, plan, task_failure
 
 NODE = Node(id="n", hostname="worker", state="ready", os="linux", architecture="x86_64")
 PINNED = "db:1@sha256:" + "0" * 64

@@ -11,11 +11,11 @@ import zlib
 
 import pytest
 
-from backends.errors import BackendError
 from backends.model import Node, SwarmMembership
-from backends.relay import one_shot
-from backends.relay import run as runs
-from backends.relay.run import StartedService
+from backends.nodes.relay import one_shot
+from backends.nodes.relay import run as runs
+from backends.nodes.relay.run import StartedService
+from backends.util.errors import BackendError
 
 
 class RelayRun(runs.RelayRun):

@@ -10,8 +10,8 @@ import pytest
 from backends.model import EngineInfo, Node, Snapshot
 from backends.model.relay import HELPER, HUB_LABEL, NAME_PREFIX, RUN_LABEL
 from backends.model.swarm import SwarmMembership
-from backends.probe import helper
-from backends.relay.leftovers import remove_runs, sweep
+from backends.nodes.probe import helper
+from backends.nodes.relay.leftovers import remove_runs, sweep
 
 NOW, HOUR = 1_800_000_000, 3600
 MANAGERS = Snapshot(nodes={id: Node(id=id) for id in ("here", "there")})

@@ -8,10 +8,10 @@ from typing import Any
 
 from msgspec import structs
 
+from backends.history.recording.reader import open_recording
+from backends.history.recording.writer import RecordingWriter
+from backends.history.replay.differences import ChangedField, NotCompared, compare
 from backends.model import Container, ContainerMount, Kind, Link, LinkState, Node, Service, Snapshot
-from backends.recording.reader import open_recording
-from backends.recording.writer import RecordingWriter
-from backends.replay.differences import ChangedField, NotCompared, compare
 from tests.tui.stage import NOW, live
 
 WEB = Service(id="s1", name="web", image="web:1", env=("DB_PASSWORD=hunter2", "MODE=a"), args=("--password", "hunter2"))

@@ -6,9 +6,9 @@ from datetime import datetime
 
 import pytest
 
+from backends.history.replay.cluster import ReplayedEvents
+from backends.history.replay.periods import nearest_recorded, resolve_time
 from backends.model import Event
-from backends.replay.cluster import ReplayedEvents
-from backends.replay.periods import nearest_recorded, resolve_time
 
 SPANS = ((100.0, 200.0), (1000.0, 1100.0))
 

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
+from backends.history.recording.api import RecordedHistory
+from backends.history.recording.reader import open_recording
+from backends.history.recording.writer import RecordingWriter
+from backends.history.replay.moment import TimeStep, read_moment
 from backends.model import EMPTY, Event, EventSource, Task
-from backends.recording.api import RecordedHistory
-from backends.recording.reader import open_recording
-from backends.recording.writer import RecordingWriter
-from backends.replay.moment import TimeStep, read_moment
 
 START = 1_700_000_000.0
 #: Seconds after ``START``, the state of the task as listed then, and the action of an event about it.

@@ -6,10 +6,11 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from backends.access.questions import Question, QuestionKind
-from backends.access.status import LinkPhase, LinkReport, LoginStep, NodeAccessStatus
-from backends.access.target import SettingSource, SshTarget
-from backends.errors import (
+from backends.model import Key, Kind, Link, LinkState, Node, Snapshot, Task
+from backends.model.access.questions import Question, QuestionKind
+from backends.model.access.status import LinkPhase, LinkReport, LoginStep, NodeAccessStatus
+from backends.model.access.target import SettingSource, SshTarget
+from backends.util.errors import (
     AuthRefused,
     BackendError,
     HostKeyChanged,
@@ -17,9 +18,8 @@ from backends.errors import (
     PermissionRefused,
     TimedOut,
 )
-from backends.model import Key, Kind, Link, LinkState, Node, Snapshot, Task
 from tests.unit.actions.support import MANAGER, by_id, container, swarm
-from tui.render import RenderContext
+from tui.views.render import RenderContext
 
 NOW = 1_700_000_000.0
 OLD = "SHA256:Vh7kT7uVb2eXcA9mZsR1yKdLh5gPjN0fWoI8q3BtE4s"

@@ -12,8 +12,8 @@ from typing import Any
 
 import asyncssh
 
-from backends.access.questions import Question
-from backends.access.target import SshTarget
+from backends.model.access.questions import Question
+from backends.model.access.target import SshTarget
 
 
 @functools.cache

@@ -15,14 +15,14 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from backends.api import NodeLink
-from backends.contexts import EndpointSpec
-from backends.errors import EngineStopped
-from backends.local_machine import run_local
-from backends.machines import Machines
-from backends.relay.link import RelayNodeLink
-from backends.ssh.resolve import Resolution
-from backends.transport import activation, local
+from backends.engine.contexts import EndpointSpec
+from backends.model.api import NodeLink
+from backends.nodes.local_machine import run_local
+from backends.nodes.relay.link import RelayNodeLink
+from backends.nodes.ssh.resolve import Resolution
+from backends.nodes.ssh_provider import Machines
+from backends.nodes.transport import activation, local
+from backends.util.errors import EngineStopped
 from tests.unit.ssh.ssh_double import Rules, ssh_host, until
 from tests.unit.ssh.test_transport import transported
 
@@ -131,7 +131,7 @@ async def test_other_node_is_not_started_by_the_first_attempt(
 
 
 async def test_relay_opens_no_stream_after_the_engine_hung_up(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("backends.relay.link.channel_options", lambda *_: {})
+    monkeypatch.setattr("backends.nodes.relay.link.channel_options", lambda *_: {})
     link = RelayNodeLink(Mock(), Mock(create_unix_connection=lambda *_: asyncio.sleep(0)), Mock(), {})
     stream: Any = await link.dial()
     stream.rest()

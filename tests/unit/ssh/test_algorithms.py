@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from backends.errors import Unreachable
+from backends.util.errors import Unreachable
 from tests.unit.ssh.ssh_double import ssh_host
 from tests.unit.ssh.test_link import open_pool
 from tests.unit.ssh.test_resolve import resolver

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from backends.ssh.blocks import HostBlocks
-from backends.ssh.config import SshConfig
+from backends.nodes.ssh.blocks import HostBlocks
+from backends.nodes.ssh.config import SshConfig
 
 CONFIG = """\
 Host gate

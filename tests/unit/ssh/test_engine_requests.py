@@ -14,8 +14,8 @@ from backends.engine.client import SdkEngine
 from backends.engine.counter import Counter
 from backends.engine.http import HttpClient
 from backends.engine.threads import THREAD_POOL
-from backends.errors import Disconnected, NotFound, TimedOut
 from backends.model import Key, Kind
+from backends.util.errors import Disconnected, NotFound, TimedOut
 from tests.unit.engine.engine_double import EngineDouble, Exchange, engine_double
 from tests.unit.ssh.ssh_double import Rules, ssh_host
 from tests.unit.ssh.test_transport import SOCKET, transported

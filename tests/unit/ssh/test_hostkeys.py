@@ -11,9 +11,9 @@ from pathlib import Path
 import asyncssh
 import pytest
 
-from backends.access.target import SshTarget
-from backends.errors import HostKeyChanged, HostKeyRefused, HostKeyRevoked, HostKeyUnknown, Unreachable
-from backends.ssh.hostkeys import HostKeyEntry, KnownHosts, _File, hash_name, matches, remember
+from backends.model.access.target import SshTarget
+from backends.nodes.ssh.hostkeys import HostKeyEntry, KnownHosts, _File, hash_name, matches, remember
+from backends.util.errors import HostKeyChanged, HostKeyRefused, HostKeyRevoked, HostKeyUnknown, Unreachable
 from tests.unit.ssh.ssh_double import key, rsa_key
 
 MINE = key("mine").convert_to_public()

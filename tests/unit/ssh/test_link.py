@@ -16,10 +16,12 @@ from asyncssh.constants import MSG_GLOBAL_REQUEST
 from asyncssh.logging import SSHLogger
 from asyncssh.packet import Boolean, String
 
-from backends.access.questions import YES, QuestionKind
-from backends.access.status import LinkPhase
-from backends.access.target import SshTarget
-from backends.errors import (
+from backends.model.access.questions import YES, QuestionKind
+from backends.model.access.status import LinkPhase
+from backends.model.access.target import SshTarget
+from backends.nodes.ssh import attempt, dial, library
+from backends.nodes.ssh.pool import SshPool
+from backends.util.errors import (
     AuthRefused,
     BackendError,
     Disconnected,
@@ -30,8 +32,6 @@ from backends.errors import (
     TimedOut,
     Unreachable,
 )
-from backends.ssh import attempt, dial, library
-from backends.ssh.pool import SshPool
 from tests.unit.ssh.ssh_double import Rules, ScriptedUser, key, rsa_key, ssh_host, until
 
 

@@ -9,8 +9,8 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from backends.errors import Disconnected, Unreachable
-from backends.local_machine import LocalShell, open_local_shell
+from backends.nodes.local_machine import LocalShell, open_local_shell
+from backends.util.errors import Disconnected, Unreachable
 
 
 @pytest.fixture
@@ -109,6 +109,6 @@ async def test_command_ignoring_sighup_is_killed() -> None:
 
 
 async def test_shell_start_failure_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("backends.local_machine.login_shell", lambda: "/nowhere/sh")
+    monkeypatch.setattr("backends.nodes.local_machine.login_shell", lambda: "/nowhere/sh")
     with pytest.raises(Unreachable, match="/nowhere/sh cannot be started here: No such file"):
         await open_local_shell("")

@@ -15,14 +15,14 @@ from types import SimpleNamespace
 import asyncssh
 import pytest
 
-from backends.access.questions import QuestionKind
-from backends.access.status import LinkPhase
-from backends.access.target import SshTarget
-from backends.errors import AuthRefused
-from backends.ssh import problems
-from backends.ssh.keys import public_line
-from backends.ssh.offers import LoginRecord
-from backends.ssh.pool import SshPool
+from backends.model.access.questions import QuestionKind
+from backends.model.access.status import LinkPhase
+from backends.model.access.target import SshTarget
+from backends.nodes.ssh import problems
+from backends.nodes.ssh.keys import public_line
+from backends.nodes.ssh.offers import LoginRecord
+from backends.nodes.ssh.pool import SshPool
+from backends.util.errors import AuthRefused
 from tests.unit.ssh import ssh_double
 from tests.unit.ssh.ssh_double import Rules, ScriptedUser, key, rsa_key, ssh_host, until
 

@@ -8,18 +8,18 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from backends.access.target import NodeMapping
+from backends.model.access.target import NodeMapping
 from tests.unit.forms.support import make
 from tests.unit.ssh import reach_world as world
 from tests.unit.test_config import settings_of_sample
-from tui.config import load
-from tui.config_nodes import ConfigWriteError, NodeMappings, save_node
-from tui.details.machines.access import login_rows
+from tui.config.saving import ConfigWriteError, NodeMappings, save_node
+from tui.config.settings import load
 from tui.forms import ssh
 from tui.forms.draw import field_rows
 from tui.forms.model import Form
 from tui.text.fit import line_width
 from tui.text.span import Line, joined
+from tui.views.details.machines.access import login_rows
 
 FIELDS = ssh.SPEC.essentials
 

@@ -6,7 +6,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from backends.access.names import (
+from backends.model.access.names import (
     LoginAddress,
     format_address,
     is_host,
@@ -15,7 +15,7 @@ from backends.access.names import (
     parse_hops,
     reachable_address,
 )
-from backends.access.target import SshTarget
+from backends.model.access.target import SshTarget
 
 
 @pytest.mark.parametrize("text", ["worker-1", "a.example.net", "10.0.0.1", "fd00::1", "fe80::1%eth0", "node_7", "7"])

@@ -11,17 +11,17 @@ from pathlib import Path
 
 import pytest
 
-from backends.access.questions import YES, QuestionKind
-from backends.access.status import LinkPhase, SshStep
-from backends.access.target import NodeMapping, SshTarget
-from backends.errors import BackendError, HostKeyUnknown
-from backends.ssh import obstacles
-from backends.ssh.config import SshConfig, local_user
-from backends.ssh.obstacles import Environment
-from backends.ssh.offers import LoginRecord
-from backends.ssh.pool import SshPool
-from backends.ssh.resolve import Resolution, TargetResolver
-from backends.transport.ssh import SshNodeLink
+from backends.model.access.questions import YES, QuestionKind
+from backends.model.access.status import LinkPhase, SshStep
+from backends.model.access.target import NodeMapping, SshTarget
+from backends.nodes.ssh import obstacles
+from backends.nodes.ssh.config import SshConfig, local_user
+from backends.nodes.ssh.obstacles import Environment
+from backends.nodes.ssh.offers import LoginRecord
+from backends.nodes.ssh.pool import SshPool
+from backends.nodes.ssh.resolve import Resolution, TargetResolver
+from backends.nodes.transport.ssh import SshNodeLink
+from backends.util.errors import BackendError, HostKeyUnknown
 from tests.unit.ssh.ssh_double import Rules, ScriptedUser, key, prints, ssh_host, until
 from tests.unit.ssh.test_login import key_file
 from tests.unit.ssh.test_transport import DENIED, SOCKET, engine, transported

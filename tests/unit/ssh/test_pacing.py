@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from backends.pipes import PlainPipe
-from backends.ssh import pacing
-from backends.ssh.channels import open_tcp
-from backends.ssh.pacing import Pacer, next_window
-from backends.ssh.pool import SshLink, SshPool
+from backends.engine.pipes import PlainPipe
+from backends.nodes.ssh import pacing
+from backends.nodes.ssh.channels import open_tcp
+from backends.nodes.ssh.pacing import Pacer, next_window
+from backends.nodes.ssh.pool import SshLink, SshPool
 from tests.unit.ssh.ssh_double import ssh_host, until
 
 UPLOAD = bytes(range(256)) * 12_000

@@ -7,31 +7,31 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from backends.access.questions import Question, QuestionKind
-from backends.access.status import LinkPhase
 from backends.model import ClockOffset, Key, Kind, LinkState
+from backends.model.access.questions import Question, QuestionKind
+from backends.model.access.status import LinkPhase
 from tests.unit.actions.support import MANAGER, WEB
 from tests.unit.ssh import reach_world as world
 from tui.actions.exec_targets import exec_targets
-from tui.details.machines.access import access_line, access_text, logins_waiting, question_of
-from tui.details.node import node_detail
-from tui.details.ssh_prompts import (
+from tui.screens.picker_rows import equivalent_command_rows, picker_rows
+from tui.text.fit import line_width
+from tui.text.line_edit import LineEdit
+from tui.text.span import joined, plain
+from tui.views.details.machines.access import access_line, access_text, logins_waiting, question_of
+from tui.views.details.node import node_detail
+from tui.views.details.ssh_prompts import (
     changed_key_rows,
     known_key_rows,
     question_title,
     secret_rows,
     unknown_key_rows,
 )
-from tui.frame.header import header
-from tui.frame.session import Session
-from tui.frame.tally import Tally
-from tui.locations import Location
-from tui.screens.picker_rows import equivalent_command_rows, picker_rows
-from tui.tables.registry import TABLES
-from tui.tables.unconnected import MAX_ROWS, coverage_note, unconnected_rows
-from tui.text.fit import line_width
-from tui.text.line_edit import LineEdit
-from tui.text.span import joined, plain
+from tui.views.locations import Location
+from tui.views.tables.registry import TABLES
+from tui.views.tables.unconnected import MAX_ROWS, coverage_note, unconnected_rows
+from tui.widgets.frame.header import header
+from tui.widgets.frame.session import Session
+from tui.widgets.frame.tally import Tally
 
 
 @pytest.mark.parametrize(

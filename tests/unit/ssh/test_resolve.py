@@ -10,14 +10,14 @@ from pathlib import Path
 
 import pytest
 
-from backends.access.target import NodeMapping, SshTarget, mapping_of
-from backends.contexts import EndpointSpec
-from backends.errors import TimedOut, Unreachable
-from backends.ssh import config as ssh_config
-from backends.ssh.config import SshConfig, local_user
-from backends.ssh.pool import SshPool
-from backends.ssh.resolve import TargetResolver
-from backends.transport.ssh import link_of
+from backends.engine.contexts import EndpointSpec
+from backends.model.access.target import NodeMapping, SshTarget, mapping_of
+from backends.nodes.ssh import config as ssh_config
+from backends.nodes.ssh.config import SshConfig, local_user
+from backends.nodes.ssh.pool import SshPool
+from backends.nodes.ssh.resolve import TargetResolver
+from backends.nodes.transport.ssh import link_of
+from backends.util.errors import TimedOut, Unreachable
 from tests.unit.ssh.ssh_double import until
 
 

@@ -11,21 +11,21 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from backends.api import Interest, StreamUse
-from backends.cluster import EngineCluster
+from backends.cluster.combined import EngineCluster
 from backends.engine.client import SdkEngine
 from backends.engine.paths import stream_use
-from backends.errors import Unreachable
 from backends.model import EventSource, Kind, LinkState
-from backends.ssh.pool import SshPool
-from backends.ssh.resolve import Resolution
-from backends.ssh.sessions import Sessions
-from backends.ssh.shell import open_shell
-from backends.ssh.streams import ChannelStream
+from backends.model.api import Interest, StreamUse
+from backends.nodes.ssh.pool import SshPool
+from backends.nodes.ssh.resolve import Resolution
+from backends.nodes.ssh.sessions import Sessions
+from backends.nodes.ssh.shell import open_shell
+from backends.nodes.ssh.streams import ChannelStream
+from backends.nodes.transport.ssh import SshNodeLink
 from backends.state.feed import watchdog
 from backends.state.feed.fetcher import Fetcher
 from backends.state.feed.watchdog import EngineWatchdog
-from backends.transport.ssh import SshNodeLink
+from backends.util.errors import Unreachable
 from tests.fake import FakeServer
 from tests.unit.cluster.scripted import ManualClock, ScriptedEngine
 from tests.unit.ssh.ssh_double import Rules, SshHost, dial_stdio, ssh_host, until

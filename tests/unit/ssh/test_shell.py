@@ -11,11 +11,11 @@ from typing import Any
 import asyncssh
 import pytest
 
-from backends.api import ExecSession
-from backends.errors import Disconnected, Unreachable
-from backends.ssh import dial
-from backends.ssh.pool import SshPool
-from backends.ssh.shell import SshShell, open_shell, run_on
+from backends.model.api import ExecSession
+from backends.nodes.ssh import dial
+from backends.nodes.ssh.pool import SshPool
+from backends.nodes.ssh.shell import SshShell, open_shell, run_on
+from backends.util.errors import Disconnected, Unreachable
 from tests.unit.ssh.ssh_double import Rules, SshHost, prints, ssh_host, until
 
 

@@ -12,12 +12,20 @@ from typing import Any
 
 import pytest
 
-from backends.access.questions import YES
-from backends.access.status import LinkPhase
-from backends.access.target import SshTarget
-from backends.api import StreamUse
-from backends.contexts import EndpointSpec
-from backends.errors import (
+from backends.engine.contexts import EndpointSpec
+from backends.model.access.questions import YES
+from backends.model.access.status import LinkPhase
+from backends.model.access.target import SshTarget
+from backends.model.api import StreamUse
+from backends.nodes.ssh import channels
+from backends.nodes.ssh.engine_access import facts_command
+from backends.nodes.ssh.pool import SshLink, SshPool
+from backends.nodes.ssh.resolve import Resolution
+from backends.nodes.ssh.shell import run
+from backends.nodes.ssh_provider import Machines
+from backends.nodes.transport.base import local_socket
+from backends.nodes.transport.ssh import SshNodeLink
+from backends.util.errors import (
     AuthRefused,
     BackendError,
     HostKeyChanged,
@@ -26,14 +34,6 @@ from backends.errors import (
     TimedOut,
     Unreachable,
 )
-from backends.machines import Machines
-from backends.ssh import channels
-from backends.ssh.engine_access import facts_command
-from backends.ssh.pool import SshLink, SshPool
-from backends.ssh.resolve import Resolution
-from backends.ssh.shell import run
-from backends.transport.base import local_socket
-from backends.transport.ssh import SshNodeLink
 from tests.contract.support import output
 from tests.unit.ssh.ssh_double import Rules, ScriptedUser, SshHost, dial_stdio, key, prints, ssh_host, until
 

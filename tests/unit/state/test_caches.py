@@ -20,9 +20,9 @@ from backends.state.grouping import Memo
 from backends.state.relations import relations
 from backends.state.store import Store
 from tests.unit.tables.tables_world import NOW, render_context, world
-from tui.locations import Location
-from tui.overview.overview import overview
-from tui.tables.registry import TABLES
+from tui.views.locations import Location
+from tui.views.overview.overview import overview
+from tui.views.tables.registry import TABLES
 
 
 def cluster() -> Store:

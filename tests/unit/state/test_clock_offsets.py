@@ -6,10 +6,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from backends.api import Interest
-from backends.cluster import EngineCluster
+from backends.cluster.combined import EngineCluster
 from backends.engine.responses import clock_offset, measure_offset
 from backends.model import EMPTY, ClockOffset, Event, EventSource, Key, Kind, ManagerStatus, Node, Task
+from backends.model.api import Interest
 from backends.state.event_times import choose_offset, stamped_by
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import ClockMeasured, EngineEvents, Gap, Listing

@@ -7,8 +7,8 @@ import json
 import pytest
 
 from backends.engine.streams import EventParser
-from backends.redaction import redacted_text
-from backends.wire import event
+from backends.model.wire import event
+from backends.util.redaction import redacted_text
 
 
 def line(action: str) -> bytes:

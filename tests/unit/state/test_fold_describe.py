@@ -8,7 +8,7 @@ from backends.model import EMPTY, Container, Event, EventSource, Kind, Snapshot
 from backends.state.describe import base_action, describe
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Listing
-from backends.state.wording import duration, exit_text, image_change, listing, plural, times
+from backends.util.wording import duration, exit_text, image_change, listing, plural, times
 
 SNAPSHOT = fold(
     EMPTY,

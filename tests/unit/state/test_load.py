@@ -10,7 +10,7 @@ from backends.state.findings import findings
 from backends.state.fold.inputs import EngineEvents
 from backends.state.load import load_of, replicas
 from backends.state.store import Store
-from tui.details.task import explain_failure
+from tui.views.details.task import explain_failure
 
 SERVICE = "com.docker.swarm.service.id"
 

@@ -8,8 +8,8 @@ from itertools import pairwise
 
 import pytest
 
-from backends.api import Interest
 from backends.model import EMPTY, Container, Key, Kind, Network, Service, Snapshot, Value, Volume
+from backends.model.api import Interest
 from backends.state.feed.queries import COUNTS, MAX_IDS, MAX_IDS_IN_FLOOD, REPAIR, TASKS, EngineQuery, PollRate
 from backends.state.feed.schedule import QuerySchedule
 from backends.state.fold.fold import fold

@@ -11,19 +11,19 @@ import pytest
 from backends.change.image.removal import image_removal
 from backends.change.names import unknown
 from backends.change.network.subnets import free_subnets, used_subnets
+from backends.change.network_survey import _merged
 from backends.change.predict import swarm
 from backends.change.predict.drain import drain
 from backends.model import EMPTY, Changes, Config, Event, Image, Kind, RelayService, Service, Snapshot
 from backends.model.relay import HELPER, HUB_LABEL, NODE_LABEL, RUN_LABEL, USER_LABEL
-from backends.network_survey import _merged
+from backends.model.wire import storage, task
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import EngineEvents, Listing, NetworkInspected, Scope
 from backends.state.store import EventRing
-from backends.wire import storage, task
 from tests.unit.change.world import NOW, by_id, network, world
-from tui.details.events import event_key, event_text
-from tui.locations import Location
-from tui.tables.events import events_table
+from tui.views.details.events import event_key, event_text
+from tui.views.locations import Location
+from tui.views.tables.events import events_table
 
 NAME, DIGEST = "dnet-tui-relay-ab12-1", "sha256:" + "c3" * 32
 LABELS = {RUN_LABEL: "ab12", NODE_LABEL: "w1", HUB_LABEL: "mgr", USER_LABEL: "ops"}

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from backends.api import EventLog
 from backends.model import Changes, Container, Event, EventSource, Key, Kind
+from backends.model.api import EventLog
 from backends.state.fold.inputs import EngineEvents, Listing
 from backends.state.store import EventRing, Store
 

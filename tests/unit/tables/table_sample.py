@@ -9,12 +9,12 @@ from typing import Any
 import msgspec
 
 from backends.model import Changes, Key, Kind, Snapshot
-from tui.locations import Location
-from tui.render import RenderContext
-from tui.tables.spec import Column, TableSpec
 from tui.text.ago import age
 from tui.text.span import Line
 from tui.text.symbols import state
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.spec import Column, TableSpec
 
 NOW = 1_000_000.0
 LOCATION = Location("things")

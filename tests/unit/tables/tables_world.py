@@ -47,7 +47,7 @@ from backends.model import (
     VirtualIP,
     Volume,
 )
-from tui.render import RenderContext
+from tui.views.render import RenderContext
 
 #: 2023-11-24 14:32:07 UTC.
 NOW = 1700836327.0

@@ -6,9 +6,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.unit.tables.table_sample import LOCATION, Thing, World
-from tui.actions.line.filter import compile_filter
-from tui.bridge import merged
-from tui.tables.model import TableModel
+from tui.views.bridge import merged
+from tui.views.filter import compile_filter
+from tui.views.tables.model import TableModel
 
 _TEXTS = st.lists(st.text(alphabet="abAB !=.*", max_size=4), min_size=1, max_size=6)
 _NAMES = st.lists(st.text(alphabet="abAB.", min_size=1, max_size=4), max_size=12)

@@ -11,8 +11,8 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 
 from backends.model import Changes, Key, Kind
 from tests.unit.tables.table_sample import LOCATION, Thing, World, by_group, key, names, touched
-from tui.bridge import merged
-from tui.tables.model import TableModel
+from tui.views.bridge import merged
+from tui.views.tables.model import TableModel
 
 
 def model_of(world: World, **fields: object) -> TableModel[Thing]:

@@ -9,14 +9,14 @@ import pytest
 
 from backends.model import Changes, Container, Key, Kind, Snapshot
 from tests.unit.tables.tables_world import EVENTS, Log, bare, hostile, render_context, world
-from tui.locations import Location
-from tui.render import RenderContext
-from tui.tables.events import events_table
-from tui.tables.model import TableModel
-from tui.tables.registry import TABLES, table_of
-from tui.tables.spec import TableSpec
 from tui.text.fit import line_width
 from tui.text.span import ATTRIBUTES, TOKENS, Line, plain
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.events import events_table
+from tui.views.tables.model import TableModel
+from tui.views.tables.registry import TABLES, table_of
+from tui.views.tables.spec import TableSpec
 from tui.widgets.rows import place_columns, render
 
 SCOPES = {
@@ -342,7 +342,7 @@ def test_faults_only_hides_stateless_objects(view: str) -> None:
 
 def test_journal_detail_wraps_the_command_and_copies_it_whole() -> None:
     from backends.change.run.journal import JournalEntry
-    from tui.tables.journal import JOURNAL
+    from tui.views.tables.journal import JOURNAL
 
     # GIVEN a change whose line is longer than the list and the detail are wide
     command = "docker service update --image registry.example/team/shop/api:2.8.1 --env-add LOG_LEVEL=debug"
@@ -372,7 +372,7 @@ def test_journal_detail_wraps_the_command_and_copies_it_whole() -> None:
 )
 def test_the_journal_names_what_was_changed_in_80_columns(line: str) -> None:
     from backends.change.run.journal import JournalEntry
-    from tui.tables.journal import JOURNAL
+    from tui.views.tables.journal import JOURNAL
 
     # GIVEN a command that is longer than its column, with the name at any position
     entry = JournalEntry(0.0, "prod", line, "done", what="service shop_web")

@@ -8,8 +8,8 @@ import pytest
 from textual._keyboard_protocol import FUNCTIONAL_KEYS, MODIFIER_FUNCTIONAL_KEYS
 from textual._xterm_parser import XTermParser
 
-from tui.emulation.keys import encode_key, encode_paste, encode_raw
-from tui.emulation.modes import Modes
+from tui.terminal.emulation.keys import encode_key, encode_paste, encode_raw
+from tui.terminal.emulation.modes import Modes
 
 APPLICATION, BRACKETED = Modes(application_cursor=True), Modes(bracketed_paste=True)
 

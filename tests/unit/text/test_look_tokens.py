@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 from rich.color import Color, ColorSystem
 
-from tui.look.colors import ANSI, THEMED, rgb_of_index
-from tui.look.detection import wants_ascii
-from tui.look.themes import theme
-from tui.look.tokens import ColorMode, Depth, detect, palette, prepare
+from tui.text.look.colors import ANSI, THEMED, rgb_of_index
+from tui.text.look.detection import wants_ascii
+from tui.text.look.tokens import ColorMode, Depth, detect, palette, prepare
 from tui.text.span import TOKENS
+from tui.widgets.themes import theme
 
 CHOICES = [ColorMode(depth, dark) for depth in Depth for dark in (True, False)]
 

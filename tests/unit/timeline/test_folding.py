@@ -8,6 +8,10 @@ import pytest
 from msgspec.structs import replace
 
 from backends.change.run.journal import JournalEntry
+from backends.history.timeline.folding import fold_timeline
+from backends.history.timeline.host_logs import HostLine, HostLog, HostReport
+from backends.history.timeline.incident import Timeline
+from backends.history.timeline.sources import NodeSources, Recorded, Sources, Unread
 from backends.model import (
     ClockOffset,
     Container,
@@ -28,10 +32,6 @@ from backends.model import (
     UpdateStatus,
 )
 from backends.model.service import RestartPolicy
-from backends.timeline.folding import fold_timeline
-from backends.timeline.host_logs import HostLine, HostLog, HostReport
-from backends.timeline.incident import Timeline
-from backends.timeline.sources import NodeSources, Recorded, Sources, Unread
 
 #: The period is 1000 to 9000, and everything was created at 1.
 NOW = 9000.0

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from backends.errors import BadResponse
-from backends.redaction import redacted_text
-from backends.timeline.host_logs import HostReport, log_command, parse_report
-from backends.timeline.log_messages import Topic, engine_message, kernel_message
-from backends.wire import rfc3339
+from backends.history.timeline.host_logs import HostReport, log_command, parse_report
+from backends.history.timeline.log_messages import Topic, engine_message, kernel_message
+from backends.model.wire import rfc3339
+from backends.util.errors import BadResponse
+from backends.util.redaction import redacted_text
 
 NOW = float(int(time.time()))
 HOST = os.uname().nodename

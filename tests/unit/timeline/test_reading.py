@@ -12,18 +12,18 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from backends.api import Interest
+from backends.demo.launch import DemoCluster, DemoTransport
 from backends.engine.client import SdkEngine
+from backends.history.recording.reader import open_recording
+from backends.history.recording.writer import RecordingWriter
+from backends.history.replay.cluster import ReplayCluster
+from backends.history.replay.moment import read_moment
+from backends.history.timeline import recorded
+from backends.history.timeline.incident import Timeline
+from backends.history.timeline.reading import read_timeline
 from backends.model import EngineInfo, Event, Kind, Node, Service, Snapshot, SwarmMembership, Task
-from backends.recording.reader import open_recording
-from backends.recording.writer import RecordingWriter
-from backends.replay.cluster import ReplayCluster
-from backends.replay.moment import read_moment
+from backends.model.api import Interest
 from backends.state.manager_problems import NO_LEADER, NO_RESPONSE
-from backends.timeline import recorded
-from backends.timeline.incident import Timeline
-from backends.timeline.reading import read_timeline
-from tui.demo import DemoCluster, DemoTransport
 from tui.headless.settle import RequiredData, settle
 
 _KINDS = frozenset({Kind.NODE, Kind.SERVICE})

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from backends.change.request import render
-from backends.faults.fault import FaultCause, NetworkFault
-from backends.faults.fix_plan import DockerFix, IncompleteFix, ShellFix, plan_fix
+from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.fix_plan import DockerFix, IncompleteFix, ShellFix, plan_fix
 from tests.tui.stage import live
 from tests.unit.change.world import by_id, node, world
 

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from backends.firewall.packet import FirewallPacket, Traversal
-from backends.follow.journey import FollowPlan, Journey, PathNamespace
-from backends.follow.routes import choose
-from backends.on_node.reading import ipvs_backends
-from backends.probe.packet_responses import (
+from backends.diagnosis.firewall.packet import FirewallPacket, Traversal
+from backends.diagnosis.follow.ip_routes import choose
+from backends.diagnosis.follow.journey import FollowPlan, Journey, PathNamespace
+from backends.nodes.probe.packet_responses import (
     NamespaceCapture,
     PacketSighting,
     PolicyRule,
@@ -16,6 +15,7 @@ from backends.probe.packet_responses import (
     RoutingState,
     TableRoute,
 )
+from backends.on_node.reading import ipvs_backends
 
 TO = "10.8.0.5"
 PACKET = FirewallPacket(Traversal.FORWARD, "tcp", "172.18.0.3", TO, 61024, 80, in_interface="docker0")

@@ -6,14 +6,14 @@ import contextlib
 
 import pytest
 
-from backends.api import Interest
+from backends.demo import kernel, probe
+from backends.demo.launch import DemoCluster, DemoTransport
+from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.trace.run import trace
 from backends.engine.client import SdkEngine
-from backends.fake import kernel, probe
-from backends.faults.fault import FaultCause
 from backends.model import Kind
-from backends.trace.run import trace
+from backends.model.api import Interest
 from tests.unit.cluster.test_on_fake import until
-from tui.demo import DemoCluster, DemoTransport
 
 KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 

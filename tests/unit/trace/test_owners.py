@@ -6,12 +6,12 @@ from dataclasses import replace
 
 import pytest
 
+from backends.diagnosis.trace.ends import TraceEndpoint
+from backends.diagnosis.trace.owners import named, node_with, owner_of
+from backends.diagnosis.trace.unresolved import nearest_name
 from backends.model import Attachment, Container, Network, Service, ServiceNetwork, Snapshot
-from backends.model.routes import HostInterface, KnownRoutes, NodeRoutes
-from backends.routes_text import parse_routes
-from backends.trace.ends import TraceEndpoint
-from backends.trace.owners import named, node_with, owner_of
-from backends.trace.unresolved import nearest_name
+from backends.model.ip_routes import HostInterface, KnownRoutes, NodeRoutes
+from backends.nodes.ip_routes_text import parse_routes
 
 
 def on_bridge(node: str) -> Container:

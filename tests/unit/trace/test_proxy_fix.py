@@ -8,8 +8,8 @@ from dataclasses import replace
 
 import msgspec
 
+from backends.diagnosis.trace.evaluate import report
 from backends.model import Service
-from backends.trace.evaluate import report
 from tests.unit.trace.test_report import evidence_for
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import pytest
 
-from backends.faults.fault import FaultCause
+from backends.diagnosis.faults.fault import FaultCause
 from tests.evidence import store
 from tests.evidence.replay import Player
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from backends.diagnosis.trace.repairs import repairs
 from backends.model import Node, Service, Snapshot, Task
 from backends.model.service import RestartPolicy, UpdateStatus
-from backends.trace.repairs import repairs
 
 ROLLBACK = "docker service rollback db"
 

@@ -7,8 +7,12 @@ from dataclasses import replace
 import pytest
 from msgspec.structs import replace as changed
 
-from backends.faults.fault import FaultCause
-from backends.faults.view import NetworkState
+from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.faults.view import NetworkState
+from backends.diagnosis.trace.ends import end_of
+from backends.diagnosis.trace.evaluate import report
+from backends.diagnosis.trace.evidence import LOOPBACK, SMALL, Evidence
+from backends.diagnosis.trace.report import TraceReport, TraceVerdict
 from backends.model import (
     Attachment,
     Container,
@@ -23,12 +27,8 @@ from backends.model import (
     TaskAttachment,
 )
 from backends.model.network import Ipam, IpamConfig, Peer
-from backends.probe import responses
-from backends.probe.probes import NodeAccess, PrivilegeMethod
-from backends.trace.ends import end_of
-from backends.trace.evaluate import report
-from backends.trace.evidence import LOOPBACK, SMALL, Evidence
-from backends.trace.report import TraceReport, TraceVerdict
+from backends.nodes.probe import responses
+from backends.nodes.probe.probes import NodeAccess, PrivilegeMethod
 
 NOW = 1_700_000_000.0
 ATTACHED = TaskAttachment(network_id="back", network_name="back", addresses=("10.0.1.5/24",))

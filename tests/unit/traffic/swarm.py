@@ -24,8 +24,8 @@ from backends.model import (
     VirtualIP,
 )
 from backends.model.node_reports import SocketChanges, TrafficReport
-from backends.traffic.connections import ConnectionTable
-from backends.traffic.flow import Flow, Traffic
+from backends.state.traffic.connections import ConnectionTable
+from backends.state.traffic.flow import Flow, Traffic
 
 NOW = 1_700_000_000.0
 #: Name, virtual IP, published port with its mode.

@@ -10,9 +10,9 @@ import pytest
 
 from backends.model import Attachment, Container, Link, LinkState
 from backends.model.node_reports import Hello, SocketChanges, TrafficReport
-from backends.traffic import connections
-from backends.traffic.connections import RECENT, ConnectionTable
-from backends.traffic.names import ReverseDnsCache
+from backends.state.traffic import connections
+from backends.state.traffic.connections import RECENT, ConnectionTable
+from backends.state.traffic.names import ReverseDnsCache
 from tests.unit.traffic.swarm import NOW, flow_lines, network, read, swarm
 
 #: web calls rr, and both ends are open.

@@ -8,8 +8,8 @@ import sys
 from importlib.resources import files
 from pathlib import Path
 
-from backends.model.node_reports import WatcherMessage, WatchRequest, encode_request, read_report
-from backends.node_program import METRICS
+from backends.model.node_reports import CollectorMessage, WatchRequest, encode_request, read_report
+from backends.nodes.node_program import METRICS
 
 INTERPRETERS = {
     "python": [sys.executable, "-SE"],
@@ -86,7 +86,7 @@ class Node:
         self.write(self.proc / str(pid) / "stat", f"{pid} (a (b) c) {' '.join(fields)}\n")
         self.write(self.proc / str(pid) / "net/dev", net)
 
-    def read(self, interpreter: str, request: WatchRequest | None = None) -> list[WatcherMessage]:
+    def read(self, interpreter: str, request: WatchRequest | None = None) -> list[CollectorMessage]:
         """Runs a collector on this node and returns its messages up to the first load report."""
         name = "metrics.py" if interpreter == "python" else "metrics.awk"
         source = METRICS.python() if interpreter == "python" else files("backends.on_node").joinpath(name).read_text()

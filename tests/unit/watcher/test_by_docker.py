@@ -10,8 +10,8 @@ import pytest
 
 from backends.model import Container
 from backends.model.node_reports import LoadReport
-from backends.watcher.by_docker import READ_ALL_LIMIT, reports
-from backends.watcher.meter import Meter
+from backends.nodes.metrics.by_docker import READ_ALL_LIMIT, reports
+from backends.nodes.metrics.meter import Meter
 
 
 class Node:

@@ -6,9 +6,9 @@ import pytest
 
 from backends.model.load import Load
 from backends.model.node_reports import ContainerCounters, LoadReport, NodeCounters
+from backends.nodes.metrics.history import LONG, MAX_PINNED, MAX_TOTAL_STEPS, SHORT, STEP, LoadHistory
+from backends.nodes.metrics.meter import Meter
 from backends.state.load import total
-from backends.watcher.history import LONG, MAX_PINNED, MAX_TOTAL_STEPS, SHORT, STEP, LoadHistory
-from backends.watcher.meter import Meter
 
 NOW = 1_700_000_000.0
 

@@ -16,16 +16,16 @@ from typing import Any
 import pytest
 
 from backends.model.node_reports import (
+    CollectorMessage,
     Hello,
     LoadReport,
     SocketChanges,
-    WatcherMessage,
     WatchRequest,
     encode_request,
     read_report,
 )
-from backends.node_program import METRICS
-from backends.watcher import program
+from backends.nodes.metrics import program
+from backends.nodes.node_program import METRICS
 
 SHELLS = [shell for shell in ("bash", "dash", "busybox", "fish", "tcsh") if shutil.which(shell)]
 #: What the program needs where there is no Python.
@@ -46,7 +46,7 @@ class Running:
         self.input.write(encode_request(WatchRequest(**options)) + b"\n")
         self.input.flush()
 
-    def next(self) -> WatcherMessage:
+    def next(self) -> CollectorMessage:
         """The next line."""
         return read_report(self.output.readline())
 

@@ -1,4 +1,4 @@
-"""Node watchers: started on demand, with their metrics published to the snapshot."""
+"""Node collectors: started on demand, with their metrics published to the snapshot."""
 
 from __future__ import annotations
 
@@ -10,14 +10,21 @@ from typing import Any, cast
 import msgspec
 import pytest
 
-from backends.api import ExecSession, Interest
-from backends.errors import ApiError, Disconnected, Unreachable
 from backends.model import Changes, Container, EngineInfo, Link, LinkState, Snapshot
+from backends.model.api import ExecSession, Interest
 from backends.model.load import NodeLoad
-from backends.model.node_reports import ContainerCounters, Hello, LoadReport, NodeCounters, WatcherMessage, WatchRequest
+from backends.model.node_reports import (
+    CollectorMessage,
+    ContainerCounters,
+    Hello,
+    LoadReport,
+    NodeCounters,
+    WatchRequest,
+)
+from backends.nodes.metrics import collectors
+from backends.nodes.metrics.collectors import Collectors
 from backends.state.store import Store
-from backends.watcher import watchers
-from backends.watcher.watchers import Watchers
+from backends.util.errors import ApiError, Disconnected, Unreachable
 
 
 class Program:
@@ -29,7 +36,7 @@ class Program:
         self.closed = False
 
     def send(self, **report: Any) -> None:
-        self.lines.put_nowait(msgspec.json.encode(WatcherMessage(**report)) + b"\n")
+        self.lines.put_nowait(msgspec.json.encode(CollectorMessage(**report)) + b"\n")
 
     async def read(self) -> bytes:
         return await self.lines.get()
@@ -76,8 +83,8 @@ class Nodes:
             raise Disconnected("It was cut.")
         return {"cpu_stats": {"cpu_usage": {"total_usage": 5}}, "memory_stats": {"usage": 70, "limit": 1000}}
 
-    def watchers(self) -> Watchers:
-        return Watchers(cast(Any, self), self.store, self.start)
+    def collectors(self) -> Collectors:
+        return Collectors(cast(Any, self), self.store, self.start)
 
 
 async def until(met: Callable[[], object]) -> None:
@@ -92,7 +99,7 @@ def load_report(at: float, cpu: int) -> LoadReport:
 
 async def test_nodes_are_sampled_often_while_metrics_are_visible() -> None:
     nodes = Nodes()
-    pool = nodes.watchers()
+    pool = nodes.collectors()
     pool.watch(Interest(load=True))
     await until(lambda: len(nodes.started) == 2)
     # THEN this node and the one whose engine denies access are watched, but not the unreachable one
@@ -107,15 +114,15 @@ async def test_nodes_are_sampled_often_while_metrics_are_visible() -> None:
     # WHEN no metrics are on screen any more, THEN sampling slows down
     pool.watch(Interest())
     await until(lambda: len(program.requests) == 2)
-    assert [one.load for one in program.requests] == [watchers.LOAD, watchers.SLOW]
+    assert [one.load for one in program.requests] == [collectors.LOAD, collectors.SLOW]
     await pool.aclose()
     assert program.closed
 
 
 async def test_newly_connected_node_is_started_after_a_delay(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(watchers, "_WAIT_PER_NODE", 0.1)
+    monkeypatch.setattr(collectors, "_WAIT_PER_NODE", 0.1)
     nodes = Nodes()
-    pool = nodes.watchers()
+    pool = nodes.collectors()
     pool.watch(Interest(load=True))
     await until(lambda: len(nodes.started) == 2)
     links = {"late": Link(endpoint="", state=LinkState.LIVE)}
@@ -129,10 +136,10 @@ async def test_newly_connected_node_is_started_after_a_delay(monkeypatch: pytest
 
 
 async def test_key_presses_delay_metrics_up_to_a_limit(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(watchers, "_KEY_DELAY", 60.0)
-    monkeypatch.setattr(watchers, "_MAX_DELAY", 0.3)
+    monkeypatch.setattr(collectors, "_KEY_DELAY", 60.0)
+    monkeypatch.setattr(collectors, "_MAX_DELAY", 0.3)
     nodes = Nodes()
-    pool = nodes.watchers()
+    pool = nodes.collectors()
     pool.watch(Interest(load=True))
     await until(lambda: len(nodes.started) == 2)
     started_at = asyncio.get_running_loop().time()
@@ -148,7 +155,7 @@ async def test_key_presses_delay_metrics_up_to_a_limit(monkeypatch: pytest.Monke
 
 async def test_invalid_output_of_one_node_does_not_stop_others() -> None:
     nodes = Nodes()
-    pool = nodes.watchers()
+    pool = nodes.collectors()
     pool.watch(Interest(load=True))
     await until(lambda: len(nodes.started) == 2)
     nodes.started["far"].lines.put_nowait(b'{"load": 7}\n')
@@ -161,7 +168,7 @@ async def test_invalid_output_of_one_node_does_not_stop_others() -> None:
 
 async def test_metrics_of_a_removed_node_are_dropped() -> None:
     nodes = Nodes()
-    pool = nodes.watchers()
+    pool = nodes.collectors()
     pool.watch(Interest(load=True))
     await until(lambda: len(nodes.started) == 2)
     program = nodes.started["far"]
@@ -179,10 +186,10 @@ async def test_metrics_of_a_removed_node_are_dropped() -> None:
 
 
 async def test_docker_stats_are_the_fallback_without_a_shell(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(watchers, "_FALLBACK_PERIOD", 0.0)
+    monkeypatch.setattr(collectors, "_FALLBACK_PERIOD", 0.0)
     nodes = Nodes()
     nodes.refuses = True
-    pool = nodes.watchers()
+    pool = nodes.collectors()
     pool.watch(Interest(load=True))
     await until(lambda: nodes.store.snapshot.load.get("", NodeLoad()).containers)
     assert nodes.store.snapshot.load[""].collector == "docker"
@@ -204,7 +211,7 @@ async def test_docker_stats_are_the_fallback_without_a_shell(monkeypatch: pytest
 
 async def test_docker_stats_are_the_fallback_for_a_nologin_shell() -> None:
     nodes = Nodes()
-    pool = nodes.watchers()
+    pool = nodes.collectors()
     pool.watch(Interest(load=True))
     await until(lambda: "" in nodes.started)
     nodes.started[""].lines.put_nowait(b"This account is currently not available.\n")
@@ -216,7 +223,7 @@ async def test_docker_stats_are_the_fallback_for_a_nologin_shell() -> None:
 
 async def test_invalid_metric_does_not_affect_other_nodes() -> None:
     nodes = Nodes()
-    pool = nodes.watchers()
+    pool = nodes.collectors()
     pool.watch(Interest(load=True))
     await until(lambda: len(nodes.started) == 2)
     for number, program in enumerate(nodes.started.values()):
@@ -232,9 +239,9 @@ async def test_invalid_metric_does_not_affect_other_nodes() -> None:
 
 
 async def test_watcher_restarts_as_soon_as_the_node_reconnects(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(watchers, "_RETRY_DELAY", 1000.0)
+    monkeypatch.setattr(collectors, "_RETRY_DELAY", 1000.0)
     nodes = Nodes()
-    pool = nodes.watchers()
+    pool = nodes.collectors()
     pool.watch(Interest(load=True))
     await until(lambda: len(nodes.started) == 2)
     first = nodes.started["far"]
@@ -255,11 +262,11 @@ async def test_watcher_restarts_as_soon_as_the_node_reconnects(monkeypatch: pyte
 
 
 async def test_hanging_program_is_restarted_and_its_metrics_dropped(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(watchers, "_TIMEOUT", 0.3)
-    monkeypatch.setattr(watchers, "_RETRY_DELAY", 0.01)
-    monkeypatch.setattr(watchers, "LOAD", 0.01)
+    monkeypatch.setattr(collectors, "_TIMEOUT", 0.3)
+    monkeypatch.setattr(collectors, "_RETRY_DELAY", 0.01)
+    monkeypatch.setattr(collectors, "LOAD", 0.01)
     nodes = Nodes()
-    pool = nodes.watchers()
+    pool = nodes.collectors()
     pool.watch(Interest(load=True))
     await until(lambda: "" in nodes.started)
     first = nodes.started[""]

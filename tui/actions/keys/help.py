@@ -8,9 +8,9 @@ from backends.model import Kind
 from tui.actions.keys.help_rows import HelpGroup, HelpRow, help_groups
 from tui.actions.keys.keymap import Keymap
 from tui.actions.spec import ActionContext
-from tui.tabs import title
 from tui.text.fit import line_width, wrap_line
 from tui.text.span import BLANK, Line
+from tui.views.tabs import title
 
 #: Minimum column width. As many columns as fit are shown, at most four.
 _COLUMN = 34

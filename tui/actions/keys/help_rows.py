@@ -10,8 +10,8 @@ from tui.actions.keys.keymap import Keymap, availability
 from tui.actions.keys.modes import GLOBAL_ACTIONS, INPUT_ONLY_VIEWS, MODES, is_typed
 from tui.actions.keys.names import display, normalize_key
 from tui.actions.spec import ActionContext, ActionSpec, Applies
-from tui.tabs import title
 from tui.text.symbols import SYMBOLS
+from tui.views.tabs import title
 
 #: Status symbols with their colour and meaning.
 LEGEND: tuple[tuple[str, str, str], ...] = (
@@ -27,7 +27,7 @@ LEGEND: tuple[tuple[str, str, str], ...] = (
     ("marked", "accent", "marked"),
 )
 
-#: Examples of the filters that ``tui.actions.line.filter`` compiles, with their meaning.
+#: Examples of the filters that ``tui.views.filter`` compiles, with their meaning.
 FILTER_EXAMPLES: tuple[tuple[str, str], ...] = (
     ("web", "contains “web”"),
     ("web api", "contains both"),

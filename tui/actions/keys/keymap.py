@@ -9,16 +9,16 @@ from itertools import combinations
 from msgspec import Struct
 
 from backends.model import Kind
-from backends.state.wording import listing
+from backends.util.wording import listing
 from tui.actions.keys.modes import GLOBAL_ACTIONS, MODES, PREFIX, ModeKeys, is_typed, modes_overlap
 from tui.actions.keys.names import control_character, display, normalize_key, parse_key
 from tui.actions.keys.presets import PRESETS
 from tui.actions.replay.refusals import replay_refusal
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS, VIEWS
-from tui.details.objects import name_of
-from tui.tabs import title
 from tui.text.spelling import nearest
+from tui.views.details.objects import name_of
+from tui.views.tabs import title
 
 #: Action ID suffixes that name the kind of object rather than the operation.
 _NOUNS = frozenset(map(str, Kind))

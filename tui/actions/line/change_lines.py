@@ -14,7 +14,7 @@ from tui.actions.line.context import LineContext, ParsedCommand, kinds_of, refus
 from tui.actions.line.docker_lines import NOUNS, separate
 from tui.actions.line.own_lines import OWN_LINE, spelled_out, without_script_flags
 from tui.actions.spec import ActionSpec, ChangeLines
-from tui.details.objects import MaybeElsewhere, find, message_of
+from tui.views.details.objects import MaybeElsewhere, find, message_of
 
 #: Start of a line that may be a docker command; others are not parsed as one.
 _DOCKER = re.compile(rf"(?:[$#]\s+)?(?:sudo\b|docker\b|(?:{'|'.join(NOUNS)})\s+[a-z])")

@@ -6,9 +6,9 @@ import re
 import shlex
 from collections.abc import Sequence
 
-from backends import quoting
 from backends.model import Key, Kind
-from backends.state.wording import listing
+from backends.util import quoting
+from backends.util.wording import listing
 from tui.actions.exec_targets import exec_targets
 from tui.actions.keys.keymap import Keymap, availability
 from tui.actions.line import docker_lines
@@ -26,9 +26,9 @@ from tui.actions.line.context import (
 from tui.actions.shell import LOOKUP_ORDER, connects_on_demand, copy_target, parse_all, parse_exec, replicas_pending
 from tui.actions.spec import ActionSpec
 from tui.actions.views import VIEWS
-from tui.details.objects import find, format_kinds, message_of, name_of, names
-from tui.tabs import title
 from tui.text.spelling import nearest
+from tui.views.details.objects import find, format_kinds, message_of, name_of, names
+from tui.views.tabs import title
 
 SINCE = re.compile(r"\d+(s|m|h|d)|all")
 

@@ -7,17 +7,17 @@ from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
 from backends.model import Key, Kind
-from backends.quoting import quote
+from backends.util.quoting import quote
 from tui.actions.exec_targets import EXEC_KINDS
 from tui.actions.keys.names import display
 from tui.actions.line import docker_lines
 from tui.actions.line.command import applicable_action, takes_name
 from tui.actions.line.context import NAMED, LineContext, Suggestion, kinds_of, verbs
-from tui.actions.line.filter import fields
 from tui.actions.network.forwarding import exposed
 from tui.actions.shell import LOOKUP_ORDER
 from tui.actions.spec import ActionSpec
-from tui.details.objects import find, name_of, names
+from tui.views.details.objects import find, name_of, names
+from tui.views.filter import fields
 
 if TYPE_CHECKING:
     from tui.actions.line.complete_change import ChangeWords

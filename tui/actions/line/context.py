@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any
 from backends.model import Key, Kind, Snapshot
 from tui.actions.keys.keymap import Keymap, availability
 from tui.actions.spec import ActionContext, ActionSpec, Ui
-from tui.details.objects import vanished
-from tui.locations import Location
-from tui.tables.spec import TableSpec
+from tui.views.details.objects import vanished
+from tui.views.locations import Location
+from tui.views.tables.spec import TableSpec
 
 if TYPE_CHECKING:
     from backends.change.candidates import PathLister

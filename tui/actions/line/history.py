@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterable
 from pathlib import Path
 
-from backends import folders
 from backends.model import Service
-from backends.redaction import redacted_text, secrets_of
+from backends.util import folders
+from backends.util.redaction import redacted_text, secrets_of
 from tui.text.line_edit import is_printable
 
 #: Maximum number of lines, in memory and in the file.

@@ -6,7 +6,7 @@ import os
 import re
 from hashlib import sha256
 
-from backends import folders, quoting
+from backends.util import folders, quoting
 
 _COMPOSE = re.compile(r"^services:\s*(?:#.*)?$", re.MULTILINE)
 

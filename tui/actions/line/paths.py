@@ -8,9 +8,9 @@ import socket
 from itertools import islice
 from typing import TYPE_CHECKING
 
-from backends import folders, own_container
-from backends.local_machine import why_not_local
 from backends.model import Snapshot
+from backends.nodes.local_machine import why_not_local
+from backends.util import folders, own_container
 
 if TYPE_CHECKING:
     from backends.change.cli.file_types import YamlFileType

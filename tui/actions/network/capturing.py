@@ -7,8 +7,8 @@ from tui.actions.handlers import page_key, with_arguments
 from tui.actions.opening import scope_with
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import LIST_IDS
-from tui.details.objects import find, name_of
-from tui.locations import Location
+from tui.views.details.objects import find, name_of
+from tui.views.locations import Location
 
 #: Kinds that can be captured, in name lookup order.
 CAPTURE_KINDS = (Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NETWORK)
@@ -24,7 +24,7 @@ def _parse_arguments(context: ActionContext) -> tuple[tuple[Key, ...], str]:
 
     If the arguments name no objects, the selected rows are used. Raises ``ValueError`` on bad input.
     """
-    from backends.capture.options import CaptureOptions
+    from backends.diagnosis.capture.options import CaptureOptions
 
     names, options = CaptureOptions.parse(context.arguments)
     keys = list[Key]()

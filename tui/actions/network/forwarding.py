@@ -16,8 +16,8 @@ from tui.actions.handlers import OpenHandler, page_key, program_command, with_ar
 from tui.actions.shell import LOOKUP_ORDER, can_exec, connects_on_demand
 from tui.actions.spec import ActionContext, ActionSpec, Ui
 from tui.actions.views import LIST_IDS
-from tui.details.container import container_name
-from tui.details.objects import find
+from tui.views.details.container import container_name
+from tui.views.details.objects import find
 
 _VIEW = frozenset({"forwards"})
 _NEEDS = "forwarding needs"

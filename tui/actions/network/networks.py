@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from functools import partial
 
-from backends import quoting
 from backends.model import Container, Key, Kind, Network
 from backends.state.relations import relations
+from backends.util import quoting
 from tui.actions.changing import name_in_line, removal_lines
 from tui.actions.forms import opens_form
 from tui.actions.handlers import OpensForm, Prompts, needs_manager, program_command, selected

@@ -8,8 +8,8 @@ from tui.actions.network.trace_endpoints import KINDS, is_url, problem_with, sho
 from tui.actions.opening import scope_with
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import LIST_IDS
-from tui.details.objects import find, name_of
-from tui.locations import Location
+from tui.views.details.objects import find, name_of
+from tui.views.locations import Location
 
 
 def _parse_endpoints(context: ActionContext) -> tuple[Key | None, str]:

@@ -6,14 +6,14 @@ import re
 from collections.abc import Awaitable, Callable, Iterable
 from typing import TYPE_CHECKING
 
-from backends.access.names import is_address
 from backends.model import Key, Kind, Snapshot
+from backends.model.access.names import is_address
 from backends.state.relations import relations
-from tui.details.objects import find, matches
+from tui.views.details.objects import find, matches
 
 if TYPE_CHECKING:
-    from backends.cluster_api import Cluster
-    from backends.trace.report import TraceReport
+    from backends.diagnosis.trace.report import TraceReport
+    from backends.nodes.cluster_api import Cluster
 
 #: The types of object that can be the source or destination of a trace, in name lookup order.
 KINDS = (Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NODE)
@@ -53,7 +53,7 @@ def problem_with(text: str) -> str:
     Returns an error message, or ``""`` if the destination is valid.
     """
     if is_url(text):
-        from backends.trace.url import parse_url
+        from backends.diagnosis.trace.url import parse_url
 
         parsed: object = parse_url(text)
     else:
@@ -68,7 +68,7 @@ def shown(text: str) -> str:
     """
     if not is_url(text):
         return re.sub(r"\?.*", "?…", text.rpartition("@")[2])
-    from backends.trace.url import parse_url
+    from backends.diagnosis.trace.url import parse_url
 
     return "a URL" if isinstance(url := parse_url(text), str) else str(url)
 
@@ -87,11 +87,11 @@ async def run_trace(
     ``source`` may be ``None`` only for a URL. ``prepare`` is awaited with the IDs of nodes before they are first
     needed, so that the caller can connect to them. Raises ``LookupError`` with a message for the user.
     """
-    from backends.trace.run import trace
+    from backends.diagnosis.trace.run import trace
 
     snapshot = cluster.snapshot
     if is_url(text):
-        from backends.trace.url import parse_url, trace_url, url_nodes
+        from backends.diagnosis.trace.url import parse_url, trace_url, url_nodes
 
         if isinstance(url := parse_url(text), str):
             raise LookupError(url)

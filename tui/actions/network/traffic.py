@@ -9,8 +9,8 @@ from tui.actions.handlers import GoToFound, program_command
 from tui.actions.opening import in_its_list, scope_with
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS
-from tui.details.objects import get, name_of
-from tui.locations import Location
+from tui.views.details.objects import get, name_of
+from tui.views.locations import Location
 
 _SIDES = frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NODE})
 

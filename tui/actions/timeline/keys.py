@@ -6,7 +6,7 @@ import time
 
 from tui.actions.handlers import page_key, with_arguments
 from tui.actions.spec import ActionContext, ActionSpec, Applies
-from tui.locations import Location
+from tui.views.locations import Location
 
 _HELP = "Shows past incidents on a time axis, with a row for each node and service."
 

@@ -11,17 +11,17 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from textual import events
 
-from backends.errors import BackendError
 from backends.model import Key, Kind, Snapshot
+from backends.util.errors import BackendError
 from tui.actions.line.paths import is_local_engine, paths
 from tui.app.command.rows import MAX_COMPLETIONS, CommandLineState, first_shown, pane_rows, typed_row
-from tui.details.objects import NODE_LOCAL, MaybeElsewhere, is_connected, unreached_nodes
 from tui.screens.footer_popup import FooterPopup
-from tui.tables.registry import TABLES
 from tui.text.bar import BarItem
 from tui.text.fit import wrap
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line
+from tui.views.details.objects import NODE_LOCAL, MaybeElsewhere, is_connected, unreached_nodes
+from tui.views.tables.registry import TABLES
 from tui.widgets.bar import Bar
 
 if TYPE_CHECKING:
@@ -29,10 +29,10 @@ if TYPE_CHECKING:
     from tui.actions.line.context import LineContext, ParsedCommand, Suggestion
     from tui.actions.line.history import CommandHistory
     from tui.actions.spec import ActionContext, ActionSpec, Ui
-    from tui.frame.session import SessionFactory
     from tui.screens.dialog import OverlayUi
     from tui.screens.form.create_and_return import ReturnUi
     from tui.screens.page import Page
+    from tui.widgets.frame.session import SessionFactory
 
     class CommandUi(Ui, OverlayUi, ReturnUi, Protocol):
         """The parts of ``Workspace`` that the ``:`` command line uses."""

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 from backends.change.equivalent import read_equivalent
-from backends.cluster_api import Cluster
 from backends.model import Key
-from backends.state.wording import listing
+from backends.nodes.cluster_api import Cluster
+from backends.util.wording import listing
 from tui.forms.container import run
 from tui.forms.spec import FormData
 from tui.forms.values import values_of

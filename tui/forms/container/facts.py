@@ -15,7 +15,7 @@ from backends.change.service.check import next_free_port
 from backends.model import Network, Node
 from backends.state.health import skip_reason
 from backends.state.relations import relations
-from backends.state.wording import listing
+from backends.util.wording import listing
 from tui.forms.lines import caution, good, heading, pair, quiet, wrapped
 from tui.forms.network.connect import network_candidate
 from tui.forms.service.facts import image_on

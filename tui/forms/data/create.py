@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from backends.api import Json
 from backends.change.cli import value_types as types
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flags import Flag, Section
 from backends.change.data.verbs import ConfigCreate, DataCreate, SecretCreate, content_of
 from backends.change.diagnostic import Diagnostic, error
 from backends.change.request import Request
-from backends.change.spec import DATA_LIMITS, nested
 from backends.change.verbs import verb_for
-from backends.cluster_api import Cluster
 from backends.model import Key
-from backends.redaction import HIDDEN
-from backends.wire.decode import config_content
+from backends.model.api import Json
+from backends.model.spec import DATA_LIMITS, nested
+from backends.model.wire.decode import config_content
+from backends.nodes.cluster_api import Cluster
+from backends.util.redaction import HIDDEN
 from tui.forms.lines import free_hint, heading, quiet, wrapped
 from tui.forms.spec import ExtraFields, FieldSpec, FormData, FormSpec, FormView, Values
 from tui.text.ago import size

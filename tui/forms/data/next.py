@@ -18,19 +18,19 @@ from backends.change.data.verbs import ConfigRemove, SecretRemove
 from backends.change.data.versions import next_name, references, rotation_update
 from backends.change.request import Request, RequestSequence
 from backends.change.run.outcome import Outcome
-from backends.change.spec import nested
 from backends.change.steps import query, segment
-from backends.cluster_api import Cluster
 from backends.model import Key, Kind
+from backends.model.spec import nested
+from backends.nodes.cluster_api import Cluster
 from backends.state.relations import relations
 from tui.forms.data import create
 from tui.forms.data.create import noun_of, values_of_stored
 from tui.forms.lines import and_more, caution, heading, quiet, restarts, wrapped
 from tui.forms.spec import EditCallbacks, FieldSpec, FormData, FormSpec, FormView, Original
-from tui.locations import Location
 from tui.text.ago import plural
 from tui.text.fit import cut_line
 from tui.text.span import BLANK, Line, line
+from tui.views.locations import Location
 
 #: Maximum number of changed lines in the side panel's diff.
 _MAX_DIFF_LINES = 8

@@ -13,18 +13,18 @@ from backends.change.network.addresses import address_problem, choices, describe
 from backends.change.network.paths import gateway_network
 from backends.change.network.requests import NetworkConnect
 from backends.change.network.users import seen_from
+from backends.change.network_survey import Survey, survey
 from backends.change.run.outcome import Outcome
 from backends.change.verbs import verb_for
-from backends.cluster_api import Cluster
 from backends.model import Container, Key, Kind, Network, Snapshot
-from backends.network_survey import Survey, survey
+from backends.nodes.cluster_api import Cluster
 from backends.state.relations import relations
-from backends.state.wording import plural
-from tui.details.network.connect import effect_rows, shares_network
+from backends.util.wording import plural
 from tui.forms.lines import good, quiet, wrapped
 from tui.forms.spec import FieldOffer, FieldSpec, FormData, FormSpec, FormView, TargetEngine
-from tui.locations import Location
 from tui.text.span import Line
+from tui.views.details.network.connect import effect_rows, shares_network
+from tui.views.locations import Location
 
 
 def network_of(view: FormView) -> Network | None:

@@ -11,8 +11,8 @@ from backends.change.network.compile import new_network
 from backends.change.network.driver_options import ENCRYPTED, MTU, PARENT
 from backends.change.network.requests import NetworkCreate
 from backends.change.verbs import verb_for
-from backends.cluster_api import Cluster
 from backends.model import Key
+from backends.nodes.cluster_api import Cluster
 from tui.forms.lines import free_hint
 from tui.forms.network import facts
 from tui.forms.spec import ExtraFields, FieldSpec, FormData, FormSpec, FormView, TargetEngine, Values

@@ -14,17 +14,17 @@ from backends.change.network.driver_options import BUILT_IN, SINGLE, options_of
 from backends.change.network.requests import NetworkCreate
 from backends.change.network.subnets import Subnet, UsedSubnet
 from backends.model import LinkState, Snapshot
+from backends.model.ip_routes import HostInterface, KnownRoutes, NodeRoutes
 from backends.model.network import LAN_DRIVERS
-from backends.model.routes import HostInterface, KnownRoutes, NodeRoutes
 from backends.state.drivers import purpose
-from backends.state.wording import listing, plural
-from tui.details.network.driver_facts import DRIVERS
+from backends.util.wording import listing, plural
 from tui.forms.lines import good, heading, quiet, wrapped
 from tui.forms.spec import FieldOffer, FormView, cached
 from tui.text.ago import number
 from tui.text.fit import cut_line, wrap_line
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import gauge, sym
+from tui.views.details.network.driver_facts import DRIVERS
 
 #: Maximum number of subnets shown.
 _MAX_SUBNETS = 13

@@ -8,9 +8,9 @@ from backends.change.network.mesh import ingress_of, publishers, replace_ingress
 from backends.change.network.plan import after_remove
 from backends.change.network.requests import NetworkCreate, NetworkRemove, recreate_request
 from backends.change.network.subnets import read
-from backends.cluster_api import Cluster
 from backends.model import Key, Snapshot
-from backends.state.wording import listing
+from backends.nodes.cluster_api import Cluster
+from backends.util.wording import listing
 from tui.forms.network import create
 from tui.forms.spec import FormData, FormView, TargetEngine, Values
 from tui.forms.values import values_of

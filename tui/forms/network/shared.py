@@ -29,9 +29,9 @@ from backends.change.network.subnets import Subnet
 from backends.change.plan_summary import AtomicSequence
 from backends.change.request import Request
 from backends.model import Snapshot
+from backends.model.ip_routes import NodeRoutes
 from backends.model.network import LAN_DRIVERS
-from backends.model.routes import NodeRoutes
-from backends.state.wording import listing, plural
+from backends.util.wording import listing, plural
 from tui.forms.lines import caution, good, heading, quiet, wrapped
 from tui.forms.network import create, facts
 from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, FormView, TargetEngine, Values, cached

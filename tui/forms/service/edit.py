@@ -19,13 +19,12 @@ from backends.change.service.edit import FIXED, SENDING, as_create, network_name
 from backends.change.service.flags import UPDATE
 from backends.change.service.plan import task_count
 from backends.change.service.requests import ServiceCreate, ServiceUpdate
-from backends.change.spec import Spec, as_object, nested
 from backends.change.steps import query, segment
-from backends.cluster_api import Cluster
-from backends.errors import BackendError, BadResponse
 from backends.model import Key, Service, Snapshot
-from backends.state.wording import listing, plural
-from tui.details.spec_text import format_update_config
+from backends.model.spec import Spec, as_object, nested
+from backends.nodes.cluster_api import Cluster
+from backends.util.errors import BackendError, BadResponse
+from backends.util.wording import listing, plural
 from tui.forms.lines import alert, and_more, heading, pair, quiet, restarts, wrapped
 from tui.forms.service import create, facts
 from tui.forms.spec import EditCallbacks, ExtraFields, FieldSpec, FormData, FormView, Original, cached
@@ -33,6 +32,7 @@ from tui.forms.values import values_of
 from tui.text.ago import cpu, duration, size
 from tui.text.fit import fit_image
 from tui.text.span import Line, line
+from tui.views.details.spec_text import format_update_config
 
 #: Maximum width of an image reference in the side panel's list of changes.
 _IMAGE = 28

@@ -18,7 +18,7 @@ from backends.model import Kind, Network, Service
 from backends.state.constraints import parse_constraint, satisfies
 from backends.state.placement import Placement, placement
 from backends.state.relations import relations
-from backends.state.wording import listing, plural
+from backends.util.wording import listing, plural
 from tui.forms.lines import alert, and_more, good, heading, pair, quiet
 from tui.forms.spec import FieldOffer, FormView, cached
 from tui.text.ago import number, size

@@ -6,12 +6,12 @@ from collections.abc import Sequence
 
 from backends.change.swarm.requests import SwarmCa
 from backends.change.verbs import verb_for
-from backends.state.wording import plural
+from backends.util.wording import plural
 from tui.forms.lines import caution, heading, quiet, wrapped
 from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, FormView, Values
-from tui.locations import Location
 from tui.text.ago import duration
 from tui.text.span import BLANK, Line
+from tui.views.locations import Location
 
 _EFFECTS = (
     "All nodes get new certificates, one at a time. Tasks keep running.",

@@ -11,9 +11,9 @@ from dataclasses import dataclass, field
 from backends.change.candidates import Candidate
 from backends.change.diagnostic import Diagnostic, warning
 from backends.change.network import subnets
-from backends.joining.interfaces import Address
-from backends.joining.machine import MODULES, Facts
-from backends.state.wording import listing
+from backends.operations.joining.interfaces import Address
+from backends.operations.joining.machine import MODULES, Facts
+from backends.util.wording import listing
 from tui.forms.lines import and_more, bad, caution, good, heading, quiet, wrapped
 from tui.forms.spec import FieldOffer, FormView, cached
 from tui.text.ago import number

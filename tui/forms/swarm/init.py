@@ -8,11 +8,11 @@ from __future__ import annotations
 from backends.change.cli.flags import Section
 from backends.change.swarm.requests import SwarmInit
 from backends.change.verbs import verb_for
-from backends.cluster_api import Cluster
-from backends.errors import BackendError
-from backends.joining.interfaces import addresses_of
-from backends.joining.machine import Facts, fetch_facts
 from backends.model import Key
+from backends.nodes.cluster_api import Cluster
+from backends.operations.joining.interfaces import addresses_of
+from backends.operations.joining.machine import Facts, fetch_facts
+from backends.util.errors import BackendError
 from tui.forms.spec import FieldSpec, FormData, FormSpec
 from tui.forms.swarm import facts
 

@@ -17,10 +17,10 @@ from backends.change.predict.drain import drain
 from backends.change.predict.quorum import demoting, promoting
 from backends.change.request import Request
 from backends.change.verbs import verb_for
-from backends.cluster_api import Cluster
 from backends.model import Key, Node, Snapshot
+from backends.nodes.cluster_api import Cluster
 from backends.state.constraints import parse_constraint, satisfies
-from backends.state.wording import listing, plural
+from backends.util.wording import listing, plural
 from tui.forms.lines import caution, good, heading, quiet, wrapped
 from tui.forms.spec import EditCallbacks, ExtraFields, FieldSpec, FormData, FormSpec, FormView, Original, Values
 from tui.text.fit import cut_line, fit

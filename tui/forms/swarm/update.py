@@ -13,19 +13,19 @@ from backends.change.cli.flag_error import BadValue, FlagError
 from backends.change.cli.flags import OptionSet, Section
 from backends.change.cli.numbers import show_duration
 from backends.change.request import Request
-from backends.change.spec import as_object, nested
 from backends.change.swarm.requests import SwarmUpdate
 from backends.change.verbs import verb_for
-from backends.cluster_api import Cluster
 from backends.model import Key
-from backends.state.wording import listing, plural
+from backends.model.spec import as_object, nested
+from backends.nodes.cluster_api import Cluster
+from backends.util.wording import listing, plural
 from tui.forms.lines import caution, heading, quiet, wrapped
 from tui.forms.spec import EditCallbacks, FormData, FormSpec, FormView, Original
 from tui.forms.swarm.init import SETTINGS
-from tui.locations import Location
 from tui.text.ago import duration
 from tui.text.fit import cut_line
 from tui.text.span import BLANK, Line
+from tui.views.locations import Location
 
 _SECOND = 10**9
 

@@ -10,15 +10,15 @@ import stat
 import termios
 from dataclasses import replace
 
-from backends.api import ExecRequest, ExecSession
-from backends.errors import BackendError, Disconnected, TimedOut, Unreachable
-from backends.exec_results import exit_code_for, next_bytes
 from backends.model import Container
+from backends.model.api import ExecRequest, ExecSession
+from backends.operations.exec_results import exit_code_for, next_bytes
+from backends.util.errors import BackendError, Disconnected, TimedOut, Unreachable
+from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.find_container import Finder
 from tui.headless.settle import ConnectedCluster
-from tui.options import UsageError
 from tui.terminal.handover import hand_over, window
 from tui.terminal.pipes import ThreadedReader, ThreadedWriter
 
@@ -97,7 +97,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     name = _title(finder, container)
     try:
         if args.tools:
-            from backends.debug_tools import has_image
+            from backends.nodes.debug_tools import has_image
             from tui.headless.probes import start_probes
 
             image_present = tools_image and await has_image(cluster, container.node_id, tools_image)

@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import TypeVar
 
-from backends.api import Json
-from backends.exec_results import (
+from backends.model.api import Json
+from backends.operations.exec_results import (
     AT_ONCE,
     ExecResult,
     ResultGroup,

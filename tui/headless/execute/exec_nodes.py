@@ -7,17 +7,17 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import replace
 
-from backends.cluster_api import Nodes
-from backends.errors import BackendError
-from backends.exec_results import AT_ONCE, ExecResult
 from backends.model import Kind, Node, Snapshot
+from backends.nodes.cluster_api import Nodes
+from backends.operations.exec_results import AT_ONCE, ExecResult
+from backends.util.errors import BackendError
+from tui.config.options import UsageError
 from tui.headless.arguments import Arguments
 from tui.headless.execute import exec_all
 from tui.headless.execute.exec import warn_of_unread_input
 from tui.headless.find_container import node_id
 from tui.headless.plain import SkippedNode
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
-from tui.options import UsageError
 
 _NEED = RequiredData(frozenset({Kind.NODE}), frozenset({Kind.NODE}))
 #: Command timeout in seconds; effectively unlimited, as with ssh.

@@ -7,9 +7,9 @@ import contextlib
 from backends.change.run.changer import Changer
 from backends.change.run.journal import ChangeStatus
 from backends.change.run.one_off import OneOff, plan_one_off
-from backends.errors import BackendError
-from backends.exec_results import exit_code_for
 from backends.model import Kind
+from backends.operations.exec_results import exit_code_for
+from backends.util.errors import BackendError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.do import confirm, journal_of

@@ -9,16 +9,16 @@ import asyncio
 import contextlib
 from pathlib import Path
 
-from backends import folders
-from backends.cluster_api import Cluster
-from backends.errors import PermissionRefused
+from backends.history.recording.limits import RecordingLimits
+from backends.history.recording.recorder import RECORDED, ClusterRecorder
 from backends.model import Kind, LinkState
-from backends.recording.limits import RecordingLimits
-from backends.recording.recorder import RECORDED, ClusterRecorder
+from backends.nodes.cluster_api import Cluster
+from backends.util import folders
+from backends.util.errors import PermissionRefused
+from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster, RequiredData, skipped_nodes
-from tui.options import UsageError
 from tui.text.ago import plural
 
 #: Seconds between checks of the connections to the engine and the nodes.

@@ -13,22 +13,22 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from backends import folders
+from backends.history.recording.errors import RecordingError
+from backends.history.recording.export import export_period
+from backends.history.recording.location import recording_path
+from backends.history.recording.recorder import RECORDED
+from backends.history.recording.writer import RecordingWriter
 from backends.model import EMPTY
-from backends.quoting import command_line
-from backends.recording.errors import RecordingError
-from backends.recording.export import export_period
-from backends.recording.location import recording_path
-from backends.recording.recorder import RECORDED
-from backends.recording.writer import RecordingWriter
 from backends.state.alarms import Alarms, advance
+from backends.util import folders
+from backends.util.quoting import command_line
+from tui.config.options import UsageError
 from tui.headless import arguments, plain
 from tui.headless.arguments import Arguments
 from tui.headless.events import wait_for_replay
 from tui.headless.load import wait_for_metrics
 from tui.headless.plain import SkippedNode
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
-from tui.options import UsageError
 from tui.text.ago import moment, plural, size
 
 #: The user is told that the export is partial if more than this many seconds are missing at its start or end.

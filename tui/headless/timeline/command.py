@@ -9,18 +9,18 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from backends import folders
-from backends.errors import BackendError
+from backends.history.recording.api import RecordedHistory
+from backends.history.recording.reader import open_recording_of
+from backends.history.timeline.incident import Timeline
+from backends.history.timeline.reading import read_timeline
 from backends.model import Key, Kind, Snapshot
-from backends.recording.api import RecordedHistory
-from backends.recording.reader import open_recording_of
-from backends.timeline.incident import Timeline
-from backends.timeline.reading import read_timeline
+from backends.util import folders
+from backends.util.errors import BackendError
+from tui.config.options import UsageError
 from tui.headless import arguments, plain
 from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
 from tui.headless.timeline.output import print_json, print_text
-from tui.options import UsageError
 
 _NEED = RequiredData(frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER}), frozenset({Kind.CONTAINER}), everywhere=True)
 _DEFAULT_SINCE = "12h"
@@ -75,7 +75,7 @@ def _period(args: Arguments, now: float) -> tuple[float, float | None]:
 
 def _open_recording(connection: ConnectedCluster) -> RecordedHistory | None:
     if connection.demo:
-        from tui.demo import DemoTransport
+        from backends.demo.launch import DemoTransport
 
         link = connection.cluster.engine.link
         return link.open_recording() if isinstance(link, DemoTransport) else None

@@ -7,12 +7,12 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 
-from backends.api import Json
+from backends.history.timeline.incident import HistoryGap, Incident, Timeline
 from backends.model import Key
-from backends.state.wording import listing
-from backends.timeline.incident import HistoryGap, Incident, Timeline
-from tui.details.timeline.incidents import possible_oom_nodes
+from backends.model.api import Json
+from backends.util.wording import listing
 from tui.headless import plain
+from tui.views.details.timeline.incidents import possible_oom_nodes
 
 
 def print_json(timeline: Timeline, names: Mapping[Key, str]) -> None:

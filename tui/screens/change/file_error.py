@@ -6,21 +6,21 @@ import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from backends import folders
 from backends.change.cli.flag_error import FilePosition, FlagError
 from backends.change.deploy.requests import ComposeDeploy
 from backends.change.line import parse_line
 from backends.change.request import Request
-from backends.redaction import redacted_text
-from tui.details.plan import section
-from tui.details.sheet import hanging_rows
-from tui.render import RenderContext
+from backends.util import folders
+from backends.util.redaction import redacted_text
 from tui.screens.custom_command import TerminalUi
 from tui.screens.dialog import Button, Dialog
 from tui.terminal.editor import EditorError, edit_file
 from tui.text.fit import cut_line
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
+from tui.views.details.plan import section
+from tui.views.details.sheet import hanging_rows
+from tui.views.render import RenderContext
 
 #: Lines of context before and after a single error. Several errors get none, so that more of them fit.
 _CONTEXT_LINES = 4

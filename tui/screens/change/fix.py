@@ -11,18 +11,14 @@ from functools import partial
 from backends.change.request import Request
 from backends.change.run.bound import Prepared
 from backends.change.run.journal import ChangeStatus
-from backends.errors import BackendError
-from backends.faults.fault import NetworkFault
-from backends.faults.fix_plan import DockerFix, IncompleteFix, ShellFix, plan_fix
-from backends.faults.fix_run import FixResult, engine_is_back, entry_for, reloaded, run_fix
-from backends.probe.helper import CAPABILITIES
-from backends.probe.probes import PrivilegeMethod
-from backends.redaction import redacted_text
-from backends.state.wording import listing, plural
-from tui.details.fix import result_lines
-from tui.details.plan import plan_rows
-from tui.details.sheet import Sheet
-from tui.render import RenderContext
+from backends.diagnosis.faults.fault import NetworkFault
+from backends.diagnosis.faults.fix_plan import DockerFix, IncompleteFix, ShellFix, plan_fix
+from backends.diagnosis.faults.fix_run import FixResult, engine_is_back, entry_for, reloaded, run_fix
+from backends.nodes.probe.helper import CAPABILITIES
+from backends.nodes.probe.probes import PrivilegeMethod
+from backends.util.errors import BackendError
+from backends.util.redaction import redacted_text
+from backends.util.wording import listing, plural
 from tui.screens.change.flow import ChangeCallbacks
 from tui.screens.change.plan_dialog import PlanDialog
 from tui.screens.change.protocol import ChangeUi
@@ -31,6 +27,10 @@ from tui.screens.dialog import Button, Dialog
 from tui.screens.helper_consent import prepare_node_access
 from tui.text.span import BLANK, Line
 from tui.text.symbols import sym
+from tui.views.details.fix import result_lines
+from tui.views.details.plan import plan_rows
+from tui.views.details.sheet import Sheet
+from tui.views.render import RenderContext
 
 #: Age in seconds after which the confirmation dialog warns that the diagnosis may be out of date.
 _OLD = 120.0

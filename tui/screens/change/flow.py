@@ -12,7 +12,6 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Protocol
 
-from backends.api import Interest, Json
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.words import separate_commands
 from backends.change.deploy.requests import ComposeDeploy
@@ -33,11 +32,11 @@ from backends.change.stack.requests import StackDeploy
 from backends.change.steps import Compiled
 from backends.change.usage import help_target
 from backends.change.verbs import verb_of
-from backends.errors import ApiError, BackendError, ReadOnly
 from backends.model import Key
-from backends.state.wording import listing
+from backends.model.api import Interest, Json
+from backends.util.errors import ApiError, BackendError, ReadOnly
+from backends.util.wording import listing
 from tui.actions.changing import format_error, may_be_elsewhere, request_of
-from tui.details.objects import is_connected, unreached_nodes
 from tui.screens.change.active import ActiveChanges, SentChange
 from tui.screens.change.file_error import FileErrorDialog, offered_deploy
 from tui.screens.change.plan_dialog import DryRunDialog, PlanDialog
@@ -48,6 +47,7 @@ from tui.screens.custom_command import TerminalUi
 from tui.screens.dialog import Dialog
 from tui.screens.page import Page
 from tui.screens.yes_no import YesNo
+from tui.views.details.objects import is_connected, unreached_nodes
 
 #: Plan lines that fit in an inline prompt; longer plans get a dialog.
 _MAX_INLINE_LINES = 3

@@ -11,22 +11,22 @@ from msgspec.structs import replace as changed
 from backends.change.line import parse_line
 from backends.change.network.requests import NetworkConnect, NetworkDisconnect
 from backends.change.network.users import name_of, seen_from
+from backends.change.network_survey import Survey, survey
 from backends.change.request import Request
-from backends.errors import BackendError
 from backends.model import Endpoint, Key, Kind, Snapshot
-from backends.network_survey import Survey, survey
-from backends.quoting import command_line
-from tui.details.command import command_lines
+from backends.util.errors import BackendError
+from backends.util.quoting import command_line
 from tui.forms.draw import field_rows
 from tui.forms.keys import modes, press
 from tui.forms.model import Form, new_form
 from tui.forms.network.connect import container_of, container_text, network_of, spec_for
-from tui.render import RenderContext
 from tui.screens.change.flow import ChangeCallbacks
 from tui.screens.change.protocol import ChangeDialogUi
 from tui.screens.dialog import Button, Dialog
 from tui.text.fit import fit, line_width, wrap
 from tui.text.span import BLANK, Line, line
+from tui.views.details.command import command_lines
+from tui.views.render import RenderContext
 
 #: Minimum width for showing the preview beside the fields.
 _SIDE_BY_SIDE_WIDTH = 96

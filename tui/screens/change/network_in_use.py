@@ -17,19 +17,19 @@ from backends.change.network.users import (
     network_users,
     summarize_users,
 )
-from backends.errors import BackendError
+from backends.change.network_survey import Survey, survey
 from backends.model import Key, Network, Snapshot
-from backends.network_survey import Survey, survey
-from backends.quoting import command_line
-from backends.state.wording import plural
+from backends.util.errors import BackendError
+from backends.util.quoting import command_line
+from backends.util.wording import plural
 from tui.actions.changing import request_of
-from tui.details.network.blockers import blocker_rows
-from tui.locations import Location
-from tui.render import RenderContext
 from tui.screens.change.flow import ChangeCallbacks
 from tui.screens.change.protocol import ChangeDialogUi
 from tui.screens.dialog import Button, Dialog
 from tui.text.span import Line
+from tui.views.details.network.blockers import blocker_rows
+from tui.views.locations import Location
+from tui.views.render import RenderContext
 
 
 async def remove(ui: ChangeDialogUi, key: Key) -> None:

@@ -13,18 +13,18 @@ from backends.change.cli.flag_error import BadCommand
 from backends.change.network.prune import UnusedNetwork, plan_pruning
 from backends.change.network.requests import NetworkRemove
 from backends.change.network.users import name_of
+from backends.change.network_survey import Survey, survey
 from backends.change.pruning import default_matcher
 from backends.change.run.outcome import OutcomeState
-from backends.errors import BackendError, ReadOnly
 from backends.model import Snapshot
-from backends.network_survey import Survey, survey
-from backends.state.wording import listing, plural
-from tui.details.network.prune import prune_rows, summary_rows
-from tui.render import RenderContext
+from backends.util.errors import BackendError, ReadOnly
+from backends.util.wording import listing, plural
 from tui.screens.change.protocol import ChangeUi
 from tui.screens.confirm import ConfirmDialog
 from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, line
+from tui.views.details.network.prune import prune_rows, summary_rows
+from tui.views.render import RenderContext
 
 #: Minimum ages that ``t`` cycles through, in seconds: any, an hour, a day, a week, thirty days.
 AGES = (0.0, 3600.0, 86400.0, 7 * 86400.0, 30 * 86400.0)

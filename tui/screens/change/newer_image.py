@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from backends.model import Container, Image, Key, Kind, Service
-from backends.newer_images import compare
-from backends.state.wording import listing, plural
-from tui.details.objects import get
+from backends.operations.newer_images import compare
+from backends.util.wording import listing, plural
 from tui.screens.protocol import PageUi
+from tui.views.details.objects import get
 
 
 async def report_newer_images(ui: PageUi, keys: Sequence[Key]) -> None:

@@ -5,22 +5,22 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from backends import quoting
 from backends.change.predict.quorum import is_manager
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.swarm.requests import SwarmLeave
 from backends.model import Key, Node
-from backends.quoting import command_line
 from backends.state.waiting import wait_until
-from backends.state.wording import listing
+from backends.util import quoting
+from backends.util.quoting import command_line
+from backends.util.wording import listing
 from tui.actions.changing import LinePreview, name_in_line, preview_line, removal_lines
-from tui.details.objects import name_of
-from tui.render import RenderContext
 from tui.screens.change.flow import ChangeCallbacks
 from tui.screens.change.protocol import ChangeDialogUi
 from tui.screens.dialog import Button, Dialog
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line, line
+from tui.views.details.objects import name_of
+from tui.views.render import RenderContext
 
 #: Seconds to wait for the managers to notice that a node has left.
 LEAVE_TIMEOUT = 60.0

@@ -5,13 +5,13 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable
 
-from backends.api import ExecRequest
 from backends.change.run.journal import ChangeStatus
 from backends.change.run.one_off import OneOff, plan_one_off
 from backends.model import Key
-from tui.details.objects import is_connected
+from backends.model.api import ExecRequest
 from tui.screens.change.plan_dialog import PlanDialog
 from tui.screens.change.protocol import ChangeUi
+from tui.views.details.objects import is_connected
 
 
 async def start_one_off(

@@ -9,12 +9,12 @@ from backends.change.plan import ConfirmationLevel, Plan
 from backends.change.request import render
 from backends.change.run.bound import Prepared
 from backends.change.verbs import verb_of
-from tui.details.plan import plan_rows, request_rows
-from tui.render import RenderContext
 from tui.screens.confirm import ConfirmDialog
 from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import PageUi
 from tui.text.span import Line
+from tui.views.details.plan import plan_rows, request_rows
+from tui.views.render import RenderContext
 
 
 class PlanDialog(ConfirmDialog):

@@ -8,19 +8,14 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import Protocol
 
-from backends import quoting
 from backends.change.plan import Plan
-from backends.errors import BackendError
-from backends.fresh_tasks import fetch_tasks
 from backends.model import Image, Key, Kind, Service, Task
-from backends.state.wording import listing, short_image
+from backends.state.fresh_tasks import fetch_tasks
+from backends.util import quoting
+from backends.util.errors import BackendError
+from backends.util.wording import listing, short_image
 from tui.actions.changing import LinePreview, name_in_line, preview_line
 from tui.actions.spec import Ui
-from tui.details.objects import name_of, vanished
-from tui.details.prompts import Tag, effect, failure_policy_text, labelled, rollout_estimate, scale_rows, tags
-from tui.details.sheet import hanging_rows
-from tui.frame.input_guard import IDLE_TIME
-from tui.render import RenderContext
 from tui.screens.prompt import Prompt, PromptPane
 from tui.screens.protocol import PageUi
 from tui.screens.yes_no import YesNo
@@ -28,6 +23,11 @@ from tui.text.fit import cut_line, width, wrap
 from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
+from tui.views.details.objects import name_of, vanished
+from tui.views.details.prompts import Tag, effect, failure_policy_text, labelled, rollout_estimate, scale_rows, tags
+from tui.views.details.sheet import hanging_rows
+from tui.views.render import RenderContext
+from tui.widgets.frame.input_guard import IDLE_TIME
 
 #: Maximum number of image tags suggested at once.
 MAX_CANDIDATES = 3

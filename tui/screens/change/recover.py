@@ -8,17 +8,17 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 
-from backends import folders
 from backends.change.run.recovery import Unfinished, discard, find_unfinished
 from backends.change.run.unfinished import InUse
 from backends.model import LinkState
-from backends.state.wording import duration
-from tui.render import RenderContext
+from backends.util import folders
+from backends.util.wording import duration
 from tui.screens.change.protocol import ChangeDialogUi
 from tui.screens.prompt import Prompt
 from tui.screens.yes_no import YesNo
 from tui.text.fit import wrap
 from tui.text.span import Line
+from tui.views.render import RenderContext
 
 #: Seconds between checks for whether the engine has responded.
 _POLL_INTERVAL = 0.5

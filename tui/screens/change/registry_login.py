@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import shutil
 
-from backends.errors import BackendError
-from backends.transport.base import local_socket
+from backends.nodes.transport.base import local_socket
+from backends.util.errors import BackendError
 from tui.screens.custom_command import RUN_AND_WAIT, TerminalUi
 from tui.terminal.editor import EditorError, run_in_terminal
 

@@ -7,7 +7,6 @@ import shlex
 from collections.abc import Sequence
 from pathlib import Path
 
-from backends import folders
 from backends.change.cli.flags import OptionSet
 from backends.change.deploy.requests import ComposeDeploy
 from backends.change.line import parse_words
@@ -18,7 +17,8 @@ from backends.change.stack.last_deploy import load_deploy
 from backends.change.stack.requests import StackDeploy
 from backends.change.stack.revisions import Revision, read_revisions
 from backends.change.steps import Recorder
-from backends.errors import BackendError
+from backends.util import folders
+from backends.util.errors import BackendError
 from tui.forms.registry import form_location
 from tui.screens.change.protocol import ChangeUi
 

@@ -7,11 +7,11 @@ from collections.abc import Sequence
 from backends.change.request import OWN_PROGRAM
 from backends.change.usage import usage_lines
 from backends.change.verbs import AnyVerb
-from tui.details.sheet import hanging_rows
-from tui.render import RenderContext
 from tui.screens.dialog import Button, Dialog
 from tui.screens.protocol import PageUi
 from tui.text.span import BLANK, Line
+from tui.views.details.sheet import hanging_rows
+from tui.views.render import RenderContext
 
 _PLAN_OPTION = "--plan  Show the plan and its API requests, and send nothing"
 

@@ -8,14 +8,14 @@ from typing import Any, Protocol, TypeVar
 
 from backends.change.request import Request, redacted_line
 from backends.change.verbs import verb_of
-from backends.state.wording import listing
-from tui.render import RenderContext
+from backends.util.wording import listing
 from tui.screens.change.active import ActiveChanges, SentChange
 from tui.screens.dialog import OverlayUi
 from tui.screens.prompt import Prompt, PromptPane
 from tui.screens.protocol import PageUi
 from tui.text.fit import cut_line, cut_text, width
 from tui.text.span import Line, line
+from tui.views.render import RenderContext
 
 T = TypeVar("T")
 

@@ -8,17 +8,17 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 
 from backends.change.run.outcome import Outcome
-from backends.state.wording import plural
-from tui.details.command import command_lines
+from backends.util.wording import plural
 from tui.forms.fields import all_fields
 from tui.forms.merging import EditMerge, MergeRow, Side, merge
 from tui.forms.model import Form
-from tui.render import RenderContext
 from tui.screens.dialog import Button, Dialog
 from tui.screens.own_keys import OwnKeysUi
 from tui.text.fit import cut_line, fit
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
+from tui.views.details.command import command_lines
+from tui.views.render import RenderContext
 
 #: Maximum number of times that a form is resubmitted automatically after someone else changed the same object.
 _MAX_REBASES = 3

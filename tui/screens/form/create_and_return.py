@@ -7,13 +7,13 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from backends import quoting
 from backends.change.run.outcome import Outcome
+from backends.util import quoting
 from tui.forms.model import Form
 from tui.forms.registry import form_location
 from tui.forms.spec import Values
-from tui.locations import Location
 from tui.screens.protocol import PageUi
+from tui.views.locations import Location
 
 
 class ReturnUi(PageUi, Protocol):

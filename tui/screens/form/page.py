@@ -16,15 +16,12 @@ from textual.app import ComposeResult
 from textual.geometry import Region
 from textual.timer import Timer
 
-from backends.api import Interest
 from backends.change.cli.words import separate_commands
 from backends.change.diagnostic import format_diagnostic
 from backends.change.request import Request, render
 from backends.change.run.outcome import Outcome
 from backends.model import Key, Kind
-from tui import tabs
-from tui.bridge import Frame
-from tui.details.objects import name_of
+from backends.model.api import Interest
 from tui.forms.drafts import DraftKey, Drafts, StoredDraft, draft_of
 from tui.forms.draw import (
     RenderedFields,
@@ -43,18 +40,21 @@ from tui.forms.model import Form, new_form
 from tui.forms.registry import BY_SUBCOMMAND, form, form_location, split_argument
 from tui.forms.spec import FormSpec, FormView
 from tui.forms.values import pasted_line
-from tui.frame.layout import Layout
-from tui.locations import Location
-from tui.render import RenderContext
 from tui.screens.change.protocol import ChangeUi
 from tui.screens.form.create_and_return import ReturnUi, create_network
 from tui.screens.own_keys import OwnKeysPage, OwnKeysUi
-from tui.tables.interest import ALWAYS
-from tui.tables.registry import TABLES
 from tui.terminal.editor import EditorError, Suspendable, edit_text
 from tui.text import hints
 from tui.text.ago import clock
 from tui.text.span import BLANK, Line, line
+from tui.views import tabs
+from tui.views.bridge import Frame
+from tui.views.details.objects import name_of
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.interest import ALWAYS
+from tui.views.tables.registry import TABLES
+from tui.widgets.frame.layout import Layout
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule, VLine
 

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from backends.joining.checks import CheckState
-from backends.joining.join_queue import JoinCandidate
-from tui.details.sheet import hanging_rows
-from tui.render import RenderContext
+from backends.operations.joining.checks import CheckState
+from backends.operations.joining.join_queue import JoinCandidate
 from tui.screens.confirm import ConfirmDialog
 from tui.screens.protocol import PageUi
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line
 from tui.text.symbols import sym
+from tui.views.details.sheet import hanging_rows
+from tui.views.render import RenderContext
 
 
 class JoinAnyway(ConfirmDialog):

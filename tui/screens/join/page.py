@@ -1,4 +1,4 @@
-"""Page for adding machines to the swarm over SSH. ``backends.joining.join_queue`` checks and joins them."""
+"""Page for adding machines to the swarm over SSH. ``backends.operations.joining.join_queue`` checks and joins them."""
 
 from __future__ import annotations
 
@@ -7,17 +7,13 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
-from backends.errors import BackendError, ReadOnly, Unreachable
-from backends.joining.join_queue import JoinCandidate, JoinQueue
-from backends.joining.sender import RemoteChangeSender
 from backends.model import Kind
-from backends.quoting import command_line
+from backends.operations.joining.join_queue import JoinCandidate, JoinQueue
+from backends.operations.joining.sender import RemoteChangeSender
+from backends.util.errors import BackendError, ReadOnly, Unreachable
+from backends.util.quoting import command_line
 from tui.actions.line.docker_lines import is_docker_text
 from tui.actions.spec import ActionSpec
-from tui.details.machines.join import Candidates, fixes, join_rows
-from tui.frame import states
-from tui.locations import Location
-from tui.render import RenderContext
 from tui.screens.change.protocol import ChangeUi
 from tui.screens.join.force_dialog import JoinAnyway
 from tui.screens.own_keys import OwnKeysPage, OwnKeysUi
@@ -25,10 +21,14 @@ from tui.screens.pages.facts import FactsPage
 from tui.text.ago import plural
 from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, line
+from tui.views.details.machines.join import Candidates, fixes, join_rows
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.widgets.frame import states
 from tui.widgets.lines import LinesView
 
 if TYPE_CHECKING:
-    from backends.access.questions import Question
+    from backends.model.access.questions import Question
 
 
 class JoinUi(OwnKeysUi, ChangeUi, Protocol):

@@ -8,11 +8,14 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from functools import partial
 
-from backends.errors import BackendError
 from backends.model import Kind
-from backends.quoting import command_line
+from backends.util.errors import BackendError
+from backends.util.quoting import command_line
 from tui.actions.swarm import leave_line
-from tui.details.machines.tokens import (
+from tui.screens.own_keys import OwnKeysPage
+from tui.screens.pages.facts import FactsPage
+from tui.text.span import Line
+from tui.views.details.machines.tokens import (
     MANAGER,
     SHOWN_FOR,
     UNLOCK,
@@ -22,11 +25,8 @@ from tui.details.machines.tokens import (
     secret_of,
     tokens_rows,
 )
-from tui.locations import Location
-from tui.render import RenderContext
-from tui.screens.own_keys import OwnKeysPage
-from tui.screens.pages.facts import FactsPage
-from tui.text.span import Line
+from tui.views.locations import Location
+from tui.views.render import RenderContext
 
 _ROTATES = {
     "rotate-worker": "docker swarm join-token --rotate worker",

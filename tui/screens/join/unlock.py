@@ -7,11 +7,8 @@ from typing import Protocol
 
 from backends.change.run.outcome import OutcomeState
 from backends.change.swarm.requests import SwarmUnlock
-from backends.errors import BackendError, ReadOnly
-from backends.joining.sender import RemoteChangeSender
-from tui.frame import states
-from tui.locations import Location
-from tui.render import RenderContext
+from backends.operations.joining.sender import RemoteChangeSender
+from backends.util.errors import BackendError, ReadOnly
 from tui.screens.change.protocol import ChangeUi
 from tui.screens.own_keys import OwnKeysPage, OwnKeysUi
 from tui.screens.pages.facts import FactsPage
@@ -19,6 +16,9 @@ from tui.text.fit import wrap
 from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.widgets.frame import states
 
 
 class UnlockUi(OwnKeysUi, ChangeUi, Protocol): ...

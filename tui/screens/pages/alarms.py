@@ -8,18 +8,18 @@ from typing import Protocol
 from textual.app import ComposeResult
 from textual.geometry import Region
 
-from backends import folders
 from backends.state.alarms import Alarm, Alarms, mute
-from backends.state.wording import plural
-from tui.bridge import Frame
-from tui.config_nodes import ConfigWriteError
-from tui.locations import Location
-from tui.render import RenderContext
+from backends.util import folders
+from backends.util.wording import plural
+from tui.config.saving import ConfigWriteError
 from tui.screens.pages.list import ListPage
 from tui.screens.prompt import Prompt
 from tui.screens.protocol import PageUi
-from tui.tables.alarms import alarms_table, rules_lines
 from tui.text.span import Line, line
+from tui.views.bridge import Frame
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.alarms import alarms_table, rules_lines
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule
 

@@ -7,21 +7,21 @@ import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from backends import quoting
-from backends.api import ExecRequest
-from backends.cluster_api import Cluster, Nodes
-from backends.errors import BackendError
-from backends.exec_results import AT_ONCE, MAX_OUTPUT, ExecResult, grouped, run_one
 from backends.model import Kind, Node
-from backends.quoting import command_line
+from backends.model.api import ExecRequest
+from backends.nodes.cluster_api import Cluster, Nodes
+from backends.operations.exec_results import AT_ONCE, MAX_OUTPUT, ExecResult, grouped, run_one
 from backends.state.waiting import wait_until
+from backends.util import quoting
+from backends.util.errors import BackendError
+from backends.util.quoting import command_line
 from tui.actions.exec_targets import ExecTarget, exec_targets, skipped_replicas
-from tui.details.objects import name_of
-from tui.details.outputs import executed_results, output_rows
-from tui.locations import Location
-from tui.render import RenderContext
 from tui.screens.pages.facts import FactsPage
 from tui.text.span import BLANK, Line, line
+from tui.views.details.objects import name_of
+from tui.views.details.outputs import executed_results, output_rows
+from tui.views.locations import Location
+from tui.views.render import RenderContext
 
 #: Characters that need a shell.
 _SHELL = frozenset("|&;<>$`*?(){}[]~#\\'\"\n")

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from backends.model import Key, Kind
-from tui.frame.session import ContextRow
-from tui.render import RenderContext
-from tui.tables.spec import Column, TableSpec
 from tui.text.span import Line
+from tui.views.render import RenderContext
+from tui.views.tables.spec import Column, TableSpec
+from tui.widgets.frame.session import ContextRow
 
 
 def contexts_table(contexts: Callable[[], list[ContextRow]]) -> TableSpec[ContextRow]:

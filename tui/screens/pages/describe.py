@@ -5,21 +5,21 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from backends.api import Interest
 from backends.model import ContainerDetail, Key, Kind, LinkState
+from backends.model.api import Interest
+from backends.model.wire.decode import config_content, container_detail
 from backends.state.load import history_key
 from backends.state.relations import node_of
-from backends.wire.decode import config_content, container_detail
-from tui.details.describe import describe
-from tui.details.machines.access import is_blocked, missing_line
-from tui.details.objects import name_of
-from tui.details.storage import content_rows
-from tui.frame.states import connecting, not_recorded
-from tui.locations import Location
-from tui.render import RenderContext
 from tui.screens.pages.equivalent import CommandReader, copy_command
 from tui.screens.pages.facts import ABSENT, GONE, InspectPage
 from tui.text.span import BLANK, Line
+from tui.views.details.describe import describe
+from tui.views.details.machines.access import is_blocked, missing_line
+from tui.views.details.objects import name_of
+from tui.views.details.storage import content_rows
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.widgets.frame.states import connecting, not_recorded
 
 #: Object types that are fetched from the engine only while something on screen needs them.
 _LISTED = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.CONFIG, Kind.SECRET})

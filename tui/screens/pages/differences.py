@@ -6,13 +6,9 @@ import asyncio
 from collections.abc import Callable, Sequence
 from typing import Protocol
 
-from backends.errors import BackendError
+from backends.history.replay.differences import StateComparison, compare
 from backends.model import Snapshot
-from backends.replay.differences import StateComparison, compare
-from tui.bridge import Frame
-from tui.frame.differences import count_changes, difference_lines
-from tui.locations import Location
-from tui.render import RenderContext
+from backends.util.errors import BackendError
 from tui.screens.pages.facts import FactsPage
 from tui.screens.protocol import PageUi
 from tui.screens.tasks import TaskSlot
@@ -20,6 +16,10 @@ from tui.text.ago import clock
 from tui.text.fit import wrapped
 from tui.text.span import Line
 from tui.text.symbols import sym
+from tui.views.bridge import Frame
+from tui.views.details.differences import count_changes, difference_lines
+from tui.views.locations import Location
+from tui.views.render import RenderContext
 
 #: Minimum seconds between two comparisons while the live cluster keeps changing.
 _INTERVAL = 1.0

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from backends.disk_usage import DiskUse, query_all
-from tui.locations import Location
-from tui.render import RenderContext
+from backends.operations.disk_usage import DiskUse, query_all
 from tui.screens.pages.list import ListPage
-from tui.tables.disk import disk_table
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.disk import disk_table
 
 
 class DiskPage(ListPage):

@@ -9,12 +9,12 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from backends.errors import BackendError
 from backends.model import Container, Key, Network, Service, Snapshot, Volume
-from backends.state.wording import listing
-from tui.details.objects import get
-from tui.render import RenderContext
+from backends.util.errors import BackendError
+from backends.util.wording import listing
 from tui.screens.tasks import TaskSlot
+from tui.views.details.objects import get
+from tui.views.render import RenderContext
 
 if TYPE_CHECKING:
     from textual.widget import Widget
@@ -27,7 +27,7 @@ def _has_equivalent_command(snapshot: Snapshot, key: Key) -> bool:
 
     True for services, volumes, standalone containers and user-defined networks.
     """
-    from tui.details.network.network import BUILT_IN
+    from tui.views.details.network.network import BUILT_IN
 
     target = get(snapshot, key)
     if isinstance(target, Network):

@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from backends.api import Interest
-from backends.errors import BackendError
 from backends.model import Key, Kind, LinkState
-from tui.bridge import Frame
-from tui.frame import states, titles
-from tui.locations import Location
-from tui.render import RenderContext
+from backends.model.api import Interest
+from backends.util.errors import BackendError
 from tui.screens.pages.text import TextPage
 from tui.screens.tasks import TaskSlot
-from tui.tables.interest import ALWAYS
 from tui.text.span import BLANK, Line, Span, joined
 from tui.text.symbols import sym
+from tui.views.bridge import Frame
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.interest import ALWAYS
+from tui.widgets.frame import states, titles
 from tui.widgets.lines import LinesView
 
 #: Shown in place of an object that no longer exists.

@@ -11,9 +11,9 @@ from pathlib import Path
 from stat import S_IFDIR
 from typing import Protocol
 
-from backends.api import Interest
-from backends.errors import BackendError
-from backends.files.editing import (
+from backends.model import Container, Key, Kind
+from backends.model.api import Interest
+from backends.operations.files.editing import (
     FileChanged,
     FileContent,
     read_content,
@@ -21,27 +21,27 @@ from backends.files.editing import (
     read_unless_secret,
     write_content,
 )
-from backends.files.folder import Entry, Folder, list_folder
-from backends.files.journaling import copy_line, journaled
-from backends.files.writing import Declined
-from backends.forwards import container_at
-from backends.model import Container, Key, Kind
+from backends.operations.files.folder import Entry, Folder, list_folder
+from backends.operations.files.journaling import copy_line, journaled
+from backends.operations.files.writing import Declined
+from backends.operations.port_forwards import container_at
 from backends.state.relations import node_of
+from backends.util.errors import BackendError
 from tui.actions.copy_line import CopyLine
-from tui.details.objects import short_name
-from tui.locations import Location
-from tui.render import RenderContext
 from tui.screens.change.protocol import ChangeUi
 from tui.screens.copies import Copies
 from tui.screens.overwrite import confirm_on
 from tui.screens.pages.list import ListPage
 from tui.screens.tasks import TaskSlot
 from tui.screens.yes_no import YesNo
-from tui.tables.files import entry_path, file_key, files_table
 from tui.terminal.editor import EditorError, Suspendable, edit_text
 from tui.text.fit import cut_line, wrap
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
+from tui.views.details.objects import short_name
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.files import entry_path, file_key, files_table
 
 #: Bytes of a file to read for the preview, and when it is opened.
 PREVIEW_BYTES, OPEN_BYTES = 64 * 1024, 1024 * 1024

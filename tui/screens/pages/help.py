@@ -9,12 +9,12 @@ from backends.model import Key
 from tui.actions.keys.footer import only_kind
 from tui.actions.keys.help import help_page
 from tui.actions.spec import ActionContext, Ui
-from tui.locations import Location
-from tui.render import RenderContext
 from tui.screens.pages.facts import FactsPage
 from tui.screens.protocol import PageUi
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line
+from tui.views.locations import Location
+from tui.views.render import RenderContext
 
 
 class HelpUi(PageUi, Ui, Protocol):

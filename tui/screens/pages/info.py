@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from backends.model import Kind
-from tui.details.info import info, info_title
-from tui.render import RenderContext
 from tui.screens.pages.facts import FactsPage
 from tui.text.span import Line
+from tui.views.details.info import info, info_title
+from tui.views.render import RenderContext
 
 
 class InfoPage(FactsPage):

@@ -8,20 +8,20 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, Protocol
 
-from backends import folders
 from backends.change.cli.secrets import has_no_redactions
 from backends.change.request import Request
 from backends.change.run.journal import Journal, JournalEntry, cluster_ids
 from backends.model import Key, Snapshot
+from backends.util import folders
 from tui.actions.changing import request_of
 from tui.actions.copy_line import cp_arguments
-from tui.frame.session import SessionFactory
-from tui.locations import Location
-from tui.render import RenderContext
 from tui.screens.change.protocol import ChangeUi
 from tui.screens.pages.list import ListPage
 from tui.screens.yes_no import YesNo
-from tui.tables.journal import journal_table
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.journal import journal_table
+from tui.widgets.frame.session import SessionFactory
 
 
 class JournalUi(ChangeUi, Protocol):

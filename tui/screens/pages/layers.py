@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from backends.change.spec import as_object
 from backends.change.steps import segment
 from backends.model import Key
-from tui.details.sheet import Sheet
-from tui.render import RenderContext
+from backends.model.spec import as_object
 from tui.screens.pages.facts import GONE, InspectPage
 from tui.text.ago import ago, plural, size
 from tui.text.span import Line
+from tui.views.details.sheet import Sheet
+from tui.views.render import RenderContext
 
 
 class LayersPage(InspectPage):

@@ -9,26 +9,26 @@ from typing import Any
 from textual.app import ComposeResult
 from textual.geometry import Region
 
-from backends.api import Interest
 from backends.model import Key, Kind, LinkState
-from tui.actions.line.filter import Filter, available_values, compile_filter
-from tui.bridge import Frame
-from tui.details.events import event_action, event_line, newest
-from tui.frame import states, titles
-from tui.frame.dock import News
-from tui.frame.layout import Layout, junctions, list_areas
-from tui.locations import Location
-from tui.render import Detail, RenderContext
+from backends.model.api import Interest
 from tui.screens.page import Page
 from tui.screens.pages.equivalent import CommandReader, copy_command
 from tui.screens.panes import regions_of
-from tui.tables.interest import ADDRESS_COUNT_VIEWS, interest_of, services_without_tasks_read
-from tui.tables.spec import TableSpec
-from tui.tables.unconnected import coverage_gaps, coverage_note
 from tui.text import hints
 from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line
+from tui.views.bridge import Frame
+from tui.views.details.events import event_action, event_line, newest
+from tui.views.filter import Filter, available_values, compile_filter
+from tui.views.locations import Location
+from tui.views.render import Detail, RenderContext
+from tui.views.tables.interest import ADDRESS_COUNT_VIEWS, interest_of, services_without_tasks_read
+from tui.views.tables.spec import TableSpec
+from tui.views.tables.unconnected import coverage_gaps, coverage_note
 from tui.widgets.events import EventStrip
+from tui.widgets.frame import states, titles
+from tui.widgets.frame.dock import News
+from tui.widgets.frame.layout import Layout, junctions, list_areas
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule, VLine
 from tui.widgets.scrolling import MOVES

@@ -10,29 +10,29 @@ from functools import partial
 from textual.app import ComposeResult
 from textual.timer import Timer
 
-from backends.api import Interest, LogLine, LogOptions
 from backends.model import Key, Kind
-from backends.state.wording import listing
-from tui.bridge import Frame
-from tui.details.machines.access import is_stale
-from tui.details.objects import name_of
-from tui.frame.dock import News
-from tui.locations import Location
-from tui.logs.ansi import strip
-from tui.logs.buffer import LogBuffer
-from tui.logs.feed import LogFeed
-from tui.logs.fields import level
-from tui.logs.outages import Outages
-from tui.logs.render import LogDisplayOptions, column, format_for_file, labels, stamp
-from tui.logs.sources import log_keys, replica, replicas, services_of
-from tui.render import RenderContext
+from backends.model.api import Interest, LogLine, LogOptions
+from backends.util.wording import listing
 from tui.screens.pages.text import TextPage
 from tui.text.ago import number, plural
 from tui.text.bar import BarItem
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line
 from tui.text.symbols import sym
+from tui.views.bridge import Frame
+from tui.views.details.machines.access import is_stale
+from tui.views.details.objects import name_of
+from tui.views.locations import Location
+from tui.views.logs.ansi import strip
+from tui.views.logs.buffer import LogBuffer
+from tui.views.logs.feed import LogFeed
+from tui.views.logs.fields import level
+from tui.views.logs.outages import Outages
+from tui.views.logs.render import LogDisplayOptions, column, format_for_file, labels, stamp
+from tui.views.logs.sources import log_keys, replica, replicas, services_of
+from tui.views.render import RenderContext
 from tui.widgets.bar import Bar
+from tui.widgets.frame.dock import News
 from tui.widgets.log import LogView
 
 #: Seconds between repaints of a busy log.

@@ -12,23 +12,23 @@ from textual.geometry import Region
 from backends.model import LinkState
 from backends.state.evaluation import services_health
 from backends.state.findings import findings
-from tui.bridge import Frame
-from tui.frame import states, titles
-from tui.frame.layout import overview_areas
-from tui.locations import Location
-from tui.overview.overview import overview
-from tui.render import RenderContext
 from tui.screens.pages.list import ListPage
 from tui.screens.panes import regions_of
-from tui.tables.findings import FINDINGS
 from tui.text.span import Line
+from tui.views.bridge import Frame
+from tui.views.locations import Location
+from tui.views.overview.overview import overview
+from tui.views.render import RenderContext
+from tui.views.tables.findings import FINDINGS
+from tui.widgets.frame import states, titles
+from tui.widgets.frame.layout import overview_areas
 from tui.widgets.lines import LinesView
 from tui.widgets.rows import lines_needed
 from tui.widgets.rule import TitleRule
 
 if TYPE_CHECKING:
-    from tui.overview.recap import Recap
     from tui.screens.pages.timeline.visit import VisitUi
+    from tui.views.overview.recap import Recap
 
 #: Seconds after which displayed network faults are checked again.
 _RECHECK_INTERVAL = 60.0
@@ -129,7 +129,7 @@ class OverviewPage(ListPage):
 
     async def _recheck(self) -> None:
         """Runs the swarm network checks (``:doctor``) again, to see whether the reported problems still exist."""
-        from backends.doctor.examine import examine
+        from backends.diagnosis.doctor.examine import examine
 
         await examine(self.ui.cluster)
 

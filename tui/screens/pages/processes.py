@@ -7,22 +7,22 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
-from backends.api import Interest, Json
-from backends.change.spec import as_object
-from backends.errors import BackendError
 from backends.model import Container, Key, Kind
-from backends.redaction import redacted_text
+from backends.model.api import Interest, Json
+from backends.model.spec import as_object
 from backends.state.relations import node_of
 from backends.state.secrets import service_secrets
-from backends.state.wording import plural
-from tui.details.load import load_block, percent
-from tui.details.sheet import Sheet
-from tui.locations import Location
-from tui.render import RenderContext
+from backends.util.errors import BackendError
+from backends.util.redaction import redacted_text
+from backends.util.wording import plural
 from tui.screens.pages.facts import GONE, InspectPage
 from tui.text.ago import size
 from tui.text.span import Line, line
 from tui.text.symbols import sym
+from tui.views.details.load import load_block, percent
+from tui.views.details.sheet import Sheet
+from tui.views.locations import Location
+from tui.views.render import RenderContext
 
 #: Seconds between polls of the processes.
 _POLL_INTERVAL = 3.0

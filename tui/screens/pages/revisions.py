@@ -8,18 +8,18 @@ from typing import TYPE_CHECKING
 from textual.geometry import Region
 
 from backends.model import Kind
-from backends.quoting import command_line
-from tui.bridge import Frame
-from tui.details.sheet import spaced
-from tui.frame.layout import Layout, list_areas
-from tui.locations import Location
-from tui.render import RenderContext
+from backends.util.quoting import command_line
 from tui.screens.pages.list import ListPage
 from tui.screens.panes import regions_of
-from tui.tables.stack.revisions import RevisionRow, revisions_table
 from tui.text import hints
 from tui.text.fit import wrapped
 from tui.text.span import BLANK, Line
+from tui.views.bridge import Frame
+from tui.views.details.sheet import spaced
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.stack.revisions import RevisionRow, revisions_table
+from tui.widgets.frame.layout import Layout, list_areas
 from tui.widgets.table import ResourceTable
 
 if TYPE_CHECKING:

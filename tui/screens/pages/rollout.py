@@ -7,25 +7,25 @@ from dataclasses import replace
 from textual.app import ComposeResult
 from textual.geometry import Region
 
-from backends.api import Interest
-from backends.errors import BackendError
+from backends.change.rollouts.recent import rollback_start
+from backends.change.rollouts.rollout import Phase, ReplicaStep, Rollout, rollout
 from backends.model import Key, Snapshot
-from backends.rollouts.recent import rollback_start
-from backends.rollouts.rollout import Phase, ReplicaStep, Rollout, rollout
-from tui.bridge import Frame
-from tui.details.events import event_line, newest_of
-from tui.details.rollout.rollout import compact_lines, head_lines
-from tui.details.rollout.timeline import timeline
-from tui.frame import titles
-from tui.frame.dock import News
-from tui.frame.layout import list_areas
-from tui.locations import Location
-from tui.render import RenderContext
+from backends.model.api import Interest
+from backends.util.errors import BackendError
 from tui.screens.pages.list import ListPage
 from tui.screens.panes import regions_of
-from tui.tables.rollout import AttemptRow, rollout_table
 from tui.text import hints
 from tui.text.span import Line
+from tui.views.bridge import Frame
+from tui.views.details.events import event_line, newest_of
+from tui.views.details.rollout.rollout import compact_lines, head_lines
+from tui.views.details.rollout.timeline import timeline
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.rollout import AttemptRow, rollout_table
+from tui.widgets.frame import titles
+from tui.widgets.frame.dock import News
+from tui.widgets.frame.layout import list_areas
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule
 from tui.widgets.table import ResourceTable

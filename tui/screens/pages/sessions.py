@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Protocol
 
-from tui.emulation.shell import Shell
-from tui.locations import Location
-from tui.render import RenderContext
 from tui.screens.pages.list import ListPage
 from tui.screens.protocol import PageUi
-from tui.tables.sessions import sessions_table
+from tui.terminal.emulation.shell import Shell
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.sessions import sessions_table
 
 
 class SessionsUi(PageUi, Protocol):

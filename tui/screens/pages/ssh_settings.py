@@ -8,29 +8,29 @@ from dataclasses import replace
 from textual.app import ComposeResult
 from textual.geometry import Region
 
-from backends.access.status import NodeAccessStatus
-from backends.access.target import NodeMapping
-from backends.api import Interest
-from backends.cluster_api import Nodes
-from backends.folders import abbreviate as short_path
 from backends.model import Key, Kind, Node
-from tui.bridge import Frame
-from tui.config_nodes import ConfigWriteError
-from tui.details.machines.access import login_rows, target_of
+from backends.model.access.status import NodeAccessStatus
+from backends.model.access.target import NodeMapping
+from backends.model.api import Interest
+from backends.nodes.cluster_api import Nodes
+from backends.util.folders import abbreviate as short_path
+from tui.config.saving import ConfigWriteError
 from tui.forms import ssh
 from tui.forms.draw import RenderedFields, field_rows
 from tui.forms.fields import InputType
 from tui.forms.keys import type_key
 from tui.forms.model import Form, new_form
-from tui.frame import titles
-from tui.frame.layout import Layout
-from tui.locations import Location
-from tui.render import RenderContext
 from tui.screens.own_keys import OwnKeysPage
 from tui.screens.tasks import TaskSlot
-from tui.tables.interest import ALWAYS
 from tui.text import hints
 from tui.text.span import Line, line
+from tui.views.bridge import Frame
+from tui.views.details.machines.access import login_rows, target_of
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.interest import ALWAYS
+from tui.widgets.frame import titles
+from tui.widgets.frame.layout import Layout
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule, VLine
 from tui.widgets.scrolling import MOVES

@@ -5,11 +5,11 @@ from __future__ import annotations
 from textual import events
 from textual.app import ComposeResult
 
-from tui.frame.states import FullPageError
-from tui.locations import Location
 from tui.screens.page import Page
 from tui.text.hints import keys
 from tui.text.span import Line, line
+from tui.views.locations import Location
+from tui.widgets.frame.states import FullPageError
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule
 

@@ -14,22 +14,22 @@ from textual import events
 from textual.app import ComposeResult
 from textual.geometry import Region
 
-from backends.api import Interest
 from backends.model import Kind, LinkState, Snapshot
-from tui.bridge import Frame
-from tui.emulation.emulator import Emulator
-from tui.emulation.keys import encode_key, encode_paste, encode_raw
-from tui.emulation.shell import Shell, ShellTarget
-from tui.frame.dock import News
-from tui.locations import Location
-from tui.render import RenderContext
+from backends.model.api import Interest
 from tui.screens.pages.text import TextPage
+from tui.terminal.emulation.emulator import Emulator
+from tui.terminal.emulation.keys import encode_key, encode_paste, encode_raw
+from tui.terminal.emulation.shell import Shell, ShellTarget
+from tui.terminal.textual_internals.painting import paint_now
+from tui.terminal.textual_internals.raw_keys import RawKeys
 from tui.text.ago import plural
 from tui.text.fit import wrap
 from tui.text.span import Line
 from tui.text.symbols import sym
-from tui.textual_internals.painting import paint_now
-from tui.textual_internals.raw_keys import RawKeys
+from tui.views.bridge import Frame
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.widgets.frame.dock import News
 from tui.widgets.lines import LinesView
 from tui.widgets.terminal import TerminalView
 

@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING
 from textual.app import ComposeResult
 
 from backends.model import Key
-from tui.frame import titles
-from tui.locations import Location
-from tui.render import RenderContext
 from tui.screens.page import Page
 from tui.screens.saving import save_text
 from tui.text.ago import number, plural
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.widgets.frame import titles
 from tui.widgets.lines import LinesView
 from tui.widgets.log import LogView
 from tui.widgets.rule import TitleRule

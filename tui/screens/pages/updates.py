@@ -5,13 +5,13 @@ from __future__ import annotations
 import asyncio
 
 from backends.model import Service
-from backends.newer_images import ImageComparison, compare
-from backends.quoting import command_line
-from tui.bridge import Frame
-from tui.locations import Location
-from tui.render import RenderContext
+from backends.operations.newer_images import ImageComparison, compare
+from backends.util.quoting import command_line
 from tui.screens.pages.list import ListPage
-from tui.tables.stack.updates import services_of, updates_table
+from tui.views.bridge import Frame
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.stack.updates import services_of, updates_table
 
 #: Number of concurrent registry requests.
 _CONCURRENCY = 6

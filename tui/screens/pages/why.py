@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from tui.details.why import why
-from tui.render import RenderContext
 from tui.screens.pages.facts import ABSENT, GONE, FactsPage
 from tui.text.span import Line
+from tui.views.details.why import why
+from tui.views.render import RenderContext
 
 
 class WhyPage(FactsPage):

@@ -8,19 +8,19 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from backends.api import Json
 from backends.model import Key
-from backends.redaction import redacted
+from backends.model.api import Json
 from backends.state.secrets import service_secrets
-from tui.details.objects import get, name_of
-from tui.details.raw import RawDocument, as_json, as_yaml, render
-from tui.frame import titles
-from tui.locations import Location
-from tui.render import RenderContext
+from backends.util.redaction import redacted
 from tui.screens.pages.facts import InspectPage
 from tui.text.ago import ago, number
 from tui.text.span import Line
 from tui.text.symbols import sym
+from tui.views.details.objects import get, name_of
+from tui.views.details.raw import RawDocument, as_json, as_yaml, render
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.widgets.frame import titles
 
 
 class YamlPage(InspectPage):

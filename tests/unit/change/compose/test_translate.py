@@ -16,7 +16,7 @@ from backends.change.compose.no_effect import _ADVICE, explanation
 from backends.change.compose.program import compose_program
 from backends.change.compose.translate import translate
 from backends.change.stack.intercept import run_docker
-from backends.errors import NotFound
+from backends.util.errors import NotFound
 from tests.bench.compose_corpus import differences
 
 ENGINES = Path(os.environ.get("DNET_LAB_ENGINES") or "/var/cache/dnet-tui-lab")

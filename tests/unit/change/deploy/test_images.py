@@ -12,9 +12,9 @@ import pytest
 from backends.change.cli.credentials import ANONYMOUS
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.line import parse_line
-from backends.change.spec import image_of
-from backends.errors import ApiError, NotFound, TimedOut
-from backends.newer_images import compare
+from backends.model.spec import image_of
+from backends.operations.newer_images import compare
+from backends.util.errors import ApiError, NotFound, TimedOut
 from tests.needs import needs_compose
 
 DEPLOY, ROLLBACK = "dnet-tui deploy", "dnet-tui rollback s"

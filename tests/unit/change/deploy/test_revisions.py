@@ -14,7 +14,7 @@ from backends.change.run.unfinished import abandoned, folder_of
 from backends.change.stack import history, lock
 from backends.change.stack.lock import LockUnavailable, StackLock
 from backends.change.stack.revisions import object_name, revision_of
-from backends.errors import ApiError
+from backends.util.errors import ApiError
 from tests.contract.test_recover import Interruption
 from tests.needs import needs_compose
 from tests.unit.change.deploy.support import DEPLOY

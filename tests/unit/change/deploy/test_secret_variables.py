@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from backends.api import Interest
+from backends.history.recording.redacting import Redactor
 from backends.model import Kind
-from backends.recording.redacting import Redactor
+from backends.model.api import Interest
 from tests.needs import needs_compose
 from tests.unit.headless.test_arguments import parse
 from tests.unit.test_planted_secrets import MARK, assert_clean
-from tui.details.describe import describe
 from tui.headless import lists
 from tui.headless.plan import plan_rows
 from tui.headless.settle import ConnectedCluster
-from tui.render import RenderContext
+from tui.views.details.describe import describe
+from tui.views.render import RenderContext
 
 pytestmark = needs_compose
 

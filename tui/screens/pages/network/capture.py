@@ -7,29 +7,29 @@ import time
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import replace
 
-from backends.api import Interest
-from backends.capture.capture import DEFAULT_FILE_MIB, Capture, interest, running
-from backends.capture.options import CaptureOptions
-from backends.capture.packet_log import Packet
-from backends.capture.pcap import PcapFile
-from backends.errors import BackendError
-from backends.folders import expand
+from backends.diagnosis.capture.capture import DEFAULT_FILE_MIB, Capture, interest, running
+from backends.diagnosis.capture.options import CaptureOptions
+from backends.diagnosis.capture.packet_log import Packet
+from backends.diagnosis.capture.pcap import PcapFile
 from backends.model import Key
-from backends.state.wording import listing
-from tui.bridge import Frame
-from tui.details.objects import short_name
-from tui.frame.dock import News
-from tui.locations import Location
-from tui.render import RenderContext
+from backends.model.api import Interest
+from backends.util.errors import BackendError
+from backends.util.folders import expand
+from backends.util.wording import listing
 from tui.screens.helper_consent import prepare_node_access
 from tui.screens.pages.list import ListPage
 from tui.screens.saving import new_path
-from tui.tables.network.capture import capture_table
 from tui.text import hints
 from tui.text.ago import duration, plural
 from tui.text.fit import wrap
 from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, line
+from tui.views.bridge import Frame
+from tui.views.details.objects import short_name
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.network.capture import capture_table
+from tui.widgets.frame.dock import News
 
 #: Minimum seconds between redraws, and the maximum share of time spent drawing, so that keys stay responsive.
 _REDRAW_INTERVAL, _MAX_DRAW_SHARE = 0.2, 0.1

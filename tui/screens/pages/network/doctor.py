@@ -9,31 +9,31 @@ from typing import TYPE_CHECKING
 from textual.app import ComposeResult
 from textual.geometry import Region
 
-from backends import folders
-from backends.api import Interest
 from backends.model import Key, Kind, Snapshot
+from backends.model.api import Interest
 from backends.state.relations import relations
-from backends.state.wording import plural
+from backends.util import folders
+from backends.util.wording import plural
 from tui.actions.network.trace_endpoints import KINDS
-from tui.bridge import Frame
-from tui.details.objects import find
-from tui.locations import Location
-from tui.render import RenderContext
 from tui.screens.helper_consent import prepare_node_access
 from tui.screens.pages.list import ListPage
 from tui.screens.saving import save_text
 from tui.screens.tasks import TaskSlot
-from tui.tables.network.doctor import DoctorResult, doctor_table, summary
 from tui.text.span import Line, joined
 from tui.text.symbols import sym
+from tui.views.bridge import Frame
+from tui.views.details.objects import find
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.network.doctor import DoctorResult, doctor_table, summary
 from tui.widgets.lines import LinesView
 from tui.widgets.rows import lines_needed
 from tui.widgets.rule import TitleRule
 
 if TYPE_CHECKING:
-    from backends.faults.fault import NetworkFault
+    from backends.diagnosis.faults.fault import NetworkFault
     from tui.screens.change.protocol import ChangeUi
-    from tui.tables.network.doctor import DoctorRow
+    from tui.views.tables.network.doctor import DoctorRow
 
 _NEEDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 #: Seconds after which opening the page runs the checks again.
@@ -112,8 +112,8 @@ class DoctorPage(ListPage):
         self.show_rules()
 
     async def _run(self) -> None:
-        from backends.doctor.examine import examine
-        from backends.doctor.history import load_runs, save_run, summarize
+        from backends.diagnosis.doctor.examine import examine
+        from backends.diagnosis.doctor.history import load_runs, save_run, summarize
 
         cluster, journal = self.ui.cluster, self.ui.session.journal
         path = journal.parent / "doctor.json" if journal is not None else None

@@ -5,11 +5,11 @@ from __future__ import annotations
 from textual.app import ComposeResult
 from textual.geometry import Region
 
-from tui.bridge import Frame
-from tui.details.network.model import model_lines
-from tui.locations import Location
 from tui.screens.pages.list import ListPage
-from tui.tables.network.drivers import DRIVER_TABLE, DriverRow
+from tui.views.bridge import Frame
+from tui.views.details.network.model import model_lines
+from tui.views.locations import Location
+from tui.views.tables.network.drivers import DRIVER_TABLE, DriverRow
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule
 

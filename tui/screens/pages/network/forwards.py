@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from backends.forwards import Forward
-from tui.locations import Location
-from tui.render import RenderContext
+from backends.operations.port_forwards import Forward
 from tui.screens.forwarding import ForwardsUi
 from tui.screens.pages.list import ListPage
-from tui.tables.network.forwards import forwards_table
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.network.forwards import forwards_table
 
 
 class ForwardsPage(ListPage):

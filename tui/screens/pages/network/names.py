@@ -12,21 +12,21 @@ from typing import TYPE_CHECKING
 from textual.app import ComposeResult
 from textual.geometry import Region
 
-from backends.api import Interest
 from backends.model import Kind
-from backends.state.wording import plural
-from tui.bridge import Frame
-from tui.locations import Location
-from tui.render import RenderContext
+from backends.model.api import Interest
+from backends.util.wording import plural
 from tui.screens.helper_consent import prepare_node_access
 from tui.screens.pages.list import ListPage
-from tui.tables.network.names import names_table
 from tui.text.span import BLANK, Line
+from tui.views.bridge import Frame
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.network.names import names_table
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule
 
 if TYPE_CHECKING:
-    from backends.names.lookup import DnsReport
+    from backends.diagnosis.dns.lookup import DnsReport
 
 #: Seconds the cursor must rest on a name before its targets are probed.
 _PROBE_DELAY = 0.3
@@ -133,8 +133,8 @@ class NamesPage(ListPage):
         self._lookup_task = self.ui.start_task(self._lookup(self._lookup_number), "names")
 
     async def _lookup(self, number: int) -> None:
-        from backends.names.compare import NameState
-        from backends.names.lookup import nodes_of, resolve_all
+        from backends.diagnosis.dns.compare import NameState
+        from backends.diagnosis.dns.lookup import nodes_of, resolve_all
 
         key, cluster = self.location.scope[-1], self.ui.cluster
         if not await prepare_node_access(self.ui, nodes_of(cluster.snapshot, key)):
@@ -149,7 +149,7 @@ class NamesPage(ListPage):
 
     async def _probe(self, name: str) -> None:
         """Pings the tasks behind the DNS name ``name``, if its row is still selected. Each name is pinged once."""
-        from backends.names.targets import backend_sets, ping_backends
+        from backends.diagnosis.dns.targets import backend_sets, ping_backends
 
         row, names = self.table.cursor_row, self._names
         if row is None or names is None or row.entry.name != name or name in self._tried:
@@ -193,8 +193,8 @@ class NamesPage(ListPage):
         if row is None or names is None or ctx is None:
             self.targets_view.show(())
             return
-        from backends.names.targets import backend_sets
-        from tui.details.names import sibling_rows, targets
+        from backends.diagnosis.dns.targets import backend_sets
+        from tui.views.details.names import sibling_rows, targets
 
         name, beside = row.entry.name, bool(self.targets_view.size.height)
         if name not in self._tried:

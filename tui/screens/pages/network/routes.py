@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from backends.api import Interest
+from backends.diagnosis.proxy.reading import read_static_files
+from backends.diagnosis.proxy.settings import StaticFiles, proxies
 from backends.model import Snapshot
-from backends.proxy.reading import read_static_files
-from backends.proxy.settings import StaticFiles, proxies
-from tui.bridge import Frame
-from tui.locations import Location
-from tui.render import RenderContext
+from backends.model.api import Interest
 from tui.screens.pages.list import ListPage
-from tui.tables.network.routes import RouteRow, routes_table
+from tui.views.bridge import Frame
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.network.routes import RouteRow, routes_table
 
 
 class RoutesPage(ListPage):

@@ -8,21 +8,21 @@ from dataclasses import replace
 from textual.app import ComposeResult
 from textual.geometry import Region
 
-from backends.api import Interest
 from backends.model import Key, Kind, LinkState
-from tui.bridge import Frame
-from tui.details.network.topology import HEAD, TopologyModel
-from tui.frame import states, titles
-from tui.frame.layout import Layout, list_areas
-from tui.locations import Location
-from tui.render import Detail, RenderContext
+from backends.model.api import Interest
 from tui.screens.page import Page
 from tui.screens.panes import regions_of
-from tui.tables.interest import ALWAYS
 from tui.text import hints
 from tui.text.ago import plural
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line
+from tui.views.bridge import Frame
+from tui.views.details.network.topology import HEAD, TopologyModel
+from tui.views.locations import Location
+from tui.views.render import Detail, RenderContext
+from tui.views.tables.interest import ALWAYS
+from tui.widgets.frame import states, titles
+from tui.widgets.frame.layout import Layout, list_areas
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule, VLine
 from tui.widgets.scrolling import MOVES

@@ -8,18 +8,12 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Protocol
 
-from backends.api import ExecRequest, Interest
-from backends.faults.fault import FaultCause
+from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.trace.report import TraceReport
 from backends.model import Key, Kind, LinkState, Snapshot, Task
+from backends.model.api import ExecRequest, Interest
 from backends.state.relations import relations
-from backends.trace.report import TraceReport
 from tui.actions.network.trace_endpoints import KINDS, parse_endpoint, run_trace, shown
-from tui.bridge import Frame
-from tui.details.fix import result_lines
-from tui.details.objects import find, name_of
-from tui.details.trace import fixable, trace_lines
-from tui.locations import Location
-from tui.render import RenderContext
 from tui.screens.change.protocol import ChangeUi
 from tui.screens.helper_consent import prepare_node_access
 from tui.screens.pages.facts import FactsPage
@@ -27,9 +21,15 @@ from tui.screens.picker import ShellUi
 from tui.screens.tasks import TaskSlot
 from tui.text.span import BLANK, Line
 from tui.text.symbols import sym
+from tui.views.bridge import Frame
+from tui.views.details.fix import result_lines
+from tui.views.details.objects import find, name_of
+from tui.views.details.trace import fixable, trace_lines
+from tui.views.locations import Location
+from tui.views.render import RenderContext
 
 if TYPE_CHECKING:
-    from backends.faults.fix_run import FixResult
+    from backends.diagnosis.faults.fix_run import FixResult
 
 _NEEDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 

@@ -14,20 +14,20 @@ from typing import Protocol
 from textual.app import ComposeResult
 from textual.geometry import Region
 
-from backends.api import Interest
 from backends.model import Changes, Kind, Snapshot
-from backends.traffic.flow import Traffic
-from tui.bridge import Frame
-from tui.details.network.buses import buses, path
-from tui.details.traffic import TrafficRow, traffic_rows
-from tui.locations import Location
-from tui.render import RenderContext
+from backends.model.api import Interest
+from backends.state.traffic.flow import Traffic
 from tui.screens.pages.list import ListPage
 from tui.screens.protocol import PageUi
-from tui.tables.network.traffic import traffic_table
-from tui.tables.spec import TableSpec
 from tui.text import hints
 from tui.text.span import Line
+from tui.views.bridge import Frame
+from tui.views.details.network.buses import buses, path
+from tui.views.details.traffic import TrafficRow, traffic_rows
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.network.traffic import traffic_table
+from tui.views.tables.spec import TableSpec
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule
 

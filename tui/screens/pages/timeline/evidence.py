@@ -6,19 +6,25 @@ from collections.abc import Sequence
 
 from textual.geometry import Region
 
-from tui.frame import titles
-from tui.frame.layout import Layout
-from tui.locations import Location
-from tui.render import RenderContext
 from tui.screens.pages.list import ListPage
 from tui.screens.pages.timeline.reader import TimelineUi
 from tui.screens.saving import save_text
-from tui.tables.timeline.incidents import EvidenceRow, IncidentRow, describe_incident, evidence_table, incident_rows
 from tui.text import hints
 from tui.text.ago import plural, stamp
 from tui.text.clean import clean
 from tui.text.span import Line, joined
 from tui.text.symbols import sym
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.timeline.incidents import (
+    EvidenceRow,
+    IncidentRow,
+    describe_incident,
+    evidence_table,
+    incident_rows,
+)
+from tui.widgets.frame import titles
+from tui.widgets.frame.layout import Layout
 
 
 class IncidentPage(ListPage):

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from tui.locations import Location
-from tui.render import RenderContext
 from tui.screens.pages.list import ListPage
 from tui.screens.pages.timeline.reader import TimelineUi
-from tui.tables.timeline.gaps import gaps_table
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.timeline.gaps import gaps_table
 
 
 class GapsPage(ListPage):

@@ -13,31 +13,31 @@ from textual.app import ComposeResult
 from textual.geometry import Region
 from textual.widget import Widget
 
-from backends.api import Interest
+from backends.history.timeline.incident import Incident, IncidentKind, Lane, Timeline
 from backends.model import Key, Kind
+from backends.model.api import Interest
 from backends.state.time_input import parse_time
-from backends.state.wording import listing
-from backends.timeline.incident import Incident, IncidentKind, Lane, Timeline
-from tui.bridge import Frame
-from tui.details.machines.access import blocked_nodes
-from tui.details.sheet import spaced
-from tui.details.timeline.axis import DEFAULT_SPAN, MAX_SPAN, SPANS, TimeWindow
-from tui.details.timeline.lanes import CLUSTER, LaneChart, LaneHistory, lane_histories, legend, longest_name
-from tui.frame import titles
-from tui.frame.layout import Layout, junctions, list_areas
-from tui.locations import Location
-from tui.render import RenderContext
+from backends.util.wording import listing
 from tui.screens.pages.list import ListPage
 from tui.screens.pages.timeline.reader import TimelineUi
 from tui.screens.panes import regions_of
-from tui.tables.interest import ALWAYS
-from tui.tables.timeline.incidents import IncidentRow, incident_rows, incidents_table
 from tui.text import hints
 from tui.text.ago import duration, moment, plural
 from tui.text.fit import cut_line, line_width, wrapped
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line
 from tui.text.symbols import bullet
+from tui.views.bridge import Frame
+from tui.views.details.machines.access import blocked_nodes
+from tui.views.details.sheet import spaced
+from tui.views.details.timeline.axis import DEFAULT_SPAN, MAX_SPAN, SPANS, TimeWindow
+from tui.views.details.timeline.lanes import CLUSTER, LaneChart, LaneHistory, lane_histories, legend, longest_name
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.interest import ALWAYS
+from tui.views.tables.timeline.incidents import IncidentRow, incident_rows, incidents_table
+from tui.widgets.frame import titles
+from tui.widgets.frame.layout import Layout, junctions, list_areas
 from tui.widgets.lanes import LaneView
 from tui.widgets.rule import TitleRule
 from tui.widgets.scrolling import MOVES, lines_for_step

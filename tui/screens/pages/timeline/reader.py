@@ -10,14 +10,14 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from backends.errors import BackendError
+from backends.history.timeline.incident import Timeline
 from backends.model import Key, Kind, LinkState
 from backends.state.waiting import wait_until
-from backends.timeline.incident import Timeline
-from tui.details.events import newest
-from tui.frame import states
+from backends.util.errors import BackendError
 from tui.screens.protocol import PageUi
 from tui.screens.tasks import TaskSlot
+from tui.views.details.events import newest
+from tui.widgets.frame import states
 
 #: Seconds between refreshes while the cluster is changing, and while it is idle. A refresh runs commands on the nodes.
 MIN_INTERVAL, MAX_INTERVAL = 5.0, 60.0
@@ -51,7 +51,7 @@ async def readings(
     If the history saved by ``dnet-tui record`` cannot be opened, passes the error message to ``on_problem`` and
     continues with the other sources.
     """
-    from backends.timeline.reading import read_timeline
+    from backends.history.timeline.reading import read_timeline
 
     recording = None
     try:

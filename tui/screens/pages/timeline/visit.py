@@ -7,12 +7,12 @@ import logging
 from collections.abc import Callable
 from typing import Protocol
 
-from backends.errors import BackendError
-from tui.details.timeline.axis import DEFAULT_SPAN, MAX_SPAN
-from tui.frame.input_guard import InputGuard
-from tui.overview.last_visit import last_visit, save_visit, visit_paths
-from tui.overview.recap import Recap
+from backends.util.errors import BackendError
 from tui.screens.pages.timeline.reader import TimelineUi, readings, until_loaded
+from tui.views.details.timeline.axis import DEFAULT_SPAN, MAX_SPAN
+from tui.views.overview.last_visit import last_visit, save_visit, visit_paths
+from tui.views.overview.recap import Recap
+from tui.widgets.frame.input_guard import InputGuard
 
 _log = logging.getLogger(__name__)
 

@@ -1,0 +1,1 @@
+"""Combines the engines of all nodes into one ``Cluster``."""

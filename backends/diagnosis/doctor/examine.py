@@ -1,0 +1,281 @@
+"""Runs the swarm network check (``doctor``), which diagnoses network problems on all nodes.
+
+It collects the network state, tests connectivity, and checks each problem again before reporting it. The most severe
+problems come first.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+
+from backends.diagnosis.doctor import connectivity, names
+from backends.diagnosis.doctor.measure import Measurements, confirmed, measure
+from backends.diagnosis.faults import rules
+from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.view import SETTLE_TIME, NetworkState, read
+from backends.diagnosis.proxy.model import ProxyRoute
+from backends.diagnosis.proxy.reading import read_listeners, read_static_files
+from backends.diagnosis.proxy.routes import intended, route_faults, routes_of
+from backends.diagnosis.proxy.settings import proxies
+from backends.model import NetworkCheckFault
+from backends.nodes.cluster_api import Cluster
+from backends.nodes.probe.one_shot import OneShotProbes
+from backends.nodes.probe.probes import NodeAccess, PrivilegeMethod
+from backends.nodes.swarm_ports import ESP, PortCheck
+from backends.util.wording import listing
+
+#: Causes of broken routes of reverse proxies.
+_ROUTE_CAUSES = (
+    FaultCause.NO_ROUTER,
+    FaultCause.MISPLACED_LABELS,
+    FaultCause.INVALID_LABELS,
+    FaultCause.PORT_LABEL,
+    FaultCause.PROXY_NETWORK,
+)
+#: Causes that affect only some traffic.
+_MINOR = {
+    *_ROUTE_CAUSES,
+    FaultCause.NO_COMMON_NETWORK,
+    FaultCause.AMBIGUOUS_NAME,
+    FaultCause.STALE_PORT_RULE,
+    FaultCause.PORT_CLASH,
+    FaultCause.SUBNET_OVERLAP,
+    FaultCause.KERNEL_MODULE,
+}
+#: Seconds before the recheck.
+_RECHECK_DELAY = 1.5
+#: Causes that the Overview shows without a doctor run.
+_SHOWN_IN_OVERVIEW = frozenset({FaultCause.NODE_DOWN, FaultCause.NO_ADDRESSES})
+#: Causes that cannot be transient, and so need no recheck.
+_PERSISTENT = {FaultCause.KERNEL_MODULE, FaultCause.NODE_DOWN, FaultCause.NO_COMMON_NETWORK, FaultCause.SUBNET_OVERLAP}
+#: Causes that also break service discovery on the affected nodes.
+_BREAKS_DISCOVERY = {
+    FaultCause.GOSSIP_BLOCKED,
+    FaultCause.FIREWALL,
+    FaultCause.NODE_ADDRESS,
+    FaultCause.ENGINE_HUNG,
+    FaultCause.NODE_DOWN,
+}
+#: Causes that are side effects of a node's engine being down.
+_SIDE_EFFECTS = {
+    FaultCause.STALE_FORWARDING,
+    FaultCause.STALE_NEIGHBOUR,
+    FaultCause.STALE_ENDPOINT,
+    FaultCause.VIP_WITHOUT_TASKS,
+    FaultCause.INTERFACE_TAKEN_OVER,
+    FaultCause.VXLAN_BLOCKED,
+    FaultCause.GOSSIP_BLOCKED,
+}
+#: For each check, the data that it needs and its causes; it passes if none of them was found.
+_CHECKS: dict[str, tuple[str, *tuple[FaultCause, ...]]] = {
+    "gossip and manager ports": ("ports", FaultCause.FIREWALL, FaultCause.GOSSIP_BLOCKED, FaultCause.NODE_ADDRESS),
+    "VXLAN between nodes": ("pings", FaultCause.VXLAN_BLOCKED),
+    "MTU between nodes": ("pings", FaultCause.MTU),
+    "encrypted networks": ("encrypted", FaultCause.ENCRYPTION),
+    "gossip peer lists": ("peers", FaultCause.GOSSIP_BLOCKED),
+    "ARP and MAC tables": ("overlays", FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR),
+    "kernel modules": ("nodes", FaultCause.KERNEL_MODULE),
+    "IP forwarding": ("nodes", FaultCause.FORWARDING_OFF),
+    "Docker's firewall rules": ("nodes", FaultCause.DOCKER_RULES_LOST, FaultCause.STALE_PORT_RULE),
+    "container interfaces": ("nodes", FaultCause.INTERFACE_TAKEN_OVER),
+    "published ports": ("nodes", FaultCause.PORT_CLASH),
+    "engines respond": ("nodes", FaultCause.ENGINE_HUNG, FaultCause.NODE_DOWN),
+    "no duplicate IPs": ("nodes", FaultCause.DUPLICATE_ADDRESS),
+    "load balancers": ("balancers", FaultCause.VIP_FORWARDING, FaultCause.VIP_WITHOUT_TASKS, FaultCause.STALE_ENDPOINT),
+    "service DNS records": (
+        "names",
+        FaultCause.NAME_NOT_FOUND,
+        FaultCause.DNS_BROKEN,
+        FaultCause.AMBIGUOUS_NAME,
+        FaultCause.FOREIGN_NAME,
+    ),
+    "no subnets overlap": ("services", FaultCause.SUBNET_OVERLAP),
+    "free addresses": ("services", FaultCause.NO_ADDRESSES),
+    "dependencies share a network": ("services", FaultCause.NO_COMMON_NETWORK),
+    "proxy routes": ("routes", *_ROUTE_CAUSES),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class DoctorReport:
+    """Result of one run of the doctor, the swarm-wide network check."""
+
+    faults: tuple[NetworkFault, ...] = ()
+    """The network problems that were found, most severe first."""
+    passed: tuple[str, ...] = ()
+    nodes: Mapping[str, NodeAccess] = field(default_factory=dict)
+    """All nodes by name, with how each was accessed or why it could not be."""
+    port_checks: Mapping[PortCheck, str] = field(default_factory=dict)
+    """Port test results, keyed by (source node name, target node name, port). The values are those of
+    ``Measurements.port_checks``, such as ``ok`` or ``lost``.
+    """
+    manager_problem: str = ""
+    """Why the swarm's nodes and services could not be fetched from a manager; empty if they were fetched."""
+    at: float = 0.0
+    seconds: float = 0.0
+
+    @property
+    def one_shot_note(self) -> str:
+        """A note for the user about nodes whose gossip peers were not checked; empty if there are no such nodes.
+
+        dnet-tui had no connection to these nodes. It tested them with temporary swarm tasks, which cannot read the peer
+        lists.
+        """
+        names = [name for name, one in self.nodes.items() if one.method is PrivilegeMethod.ONE_SHOT]
+        if not names:
+            return ""
+        return (
+            f"Gossip peers were not checked on {listing(names, 4)}, "
+            "because dnet-tui's relay service cannot connect from there to the manager. "
+            "The other checks ran in temporary diagnostic tasks."
+        )
+
+
+def is_minor(fault: NetworkFault) -> bool:
+    """Returns whether a network problem is a warning rather than an error."""
+    return fault.cause in _MINOR
+
+
+async def examine(cluster: Cluster) -> DoctorReport:
+    """Runs the network checks of ``dnet-tui doctor`` on all nodes and overlay networks, and returns the report.
+
+    The problems found are also stored in ``cluster.snapshot``. That snapshot must already contain the nodes, services,
+    tasks and networks. Never raises ``BackendError``.
+    """
+    started, at = time.monotonic(), time.time()
+    probes = OneShotProbes(cluster.inside, cluster.snapshot.node_name)
+    view, first = await _collect(cluster, probes, ())
+    measured = confirmed(first, first)  # drops only the pairs of nodes with unfinished tests
+    faults = _faults(view, measured)
+    if any(fault.cause not in _PERSISTENT for fault in faults):
+        # A starting or stopping task briefly looks like a problem, so wait and check again. Temporary diagnostic tasks
+        # are slow to start, so with them no extra wait is needed.
+        first_view = view
+        await asyncio.sleep(0 if view.one_shot else _RECHECK_DELAY)
+        pairs = {frozenset(path[:2]) for path in first.pings}
+        view, measured = await _collect(cluster, probes, pairs)
+        if first_view.one_shot or view.one_shot:
+            # A slow diagnostic task leaves some tests unfinished. That changes how failures are grouped into messages,
+            # and the rounds are compared by message, so both rounds must use the same port results.
+            first, measured = confirmed(first, measured), confirmed(measured, first)
+            faults = _faults(first_view, replace(first, port_checks=measured.port_checks))
+        before = {fault.message for fault in faults}
+        faults = [fault for fault in _faults(view, measured) if fault.message in before]
+    routes = await _routes(cluster, view)
+    faults += route_faults(routes)
+    order = list(FaultCause)
+    faults.sort(key=lambda one: (is_minor(one), -order.index(one.cause)))
+    first_seen = {one.message: one.since for one in cluster.snapshot.network_faults}
+    findings = (
+        NetworkCheckFault(
+            name=listed.location_text,
+            message=listed.message,
+            severe=not is_minor(listed),
+            since=first_seen.get(listed.message, at),
+        )
+        for listed in faults
+        if listed.cause not in _SHOWN_IN_OVERVIEW
+    )
+    cluster.set_findings(tuple(findings))
+    port_checks = {(view.name(a), view.name(b), port): result for (a, b, port), result in measured.port_checks.items()}
+    accesses = (_outcome(probes.outcome(one), measured) for one in view.reported_access())
+    return DoctorReport(
+        tuple(faults),
+        tuple(_passed_checks(view, measured, {fault.cause for fault in faults}, routes)),
+        {view.name(one.node_id): one for one in sorted(accesses, key=lambda one: view.name(one.node_id))},
+        port_checks,
+        view.snapshot.manager_problem,
+        at,
+        time.monotonic() - started,
+    )
+
+
+async def _routes(cluster: Cluster, view: NetworkState) -> list[ProxyRoute]:
+    """Returns the routes of the swarm's reverse proxies, each checked against the ports that its backend listens on.
+
+    No HTTP requests are sent.
+    """
+    snapshot = cluster.snapshot
+    known = proxies(snapshot, await read_static_files(cluster))
+    backends = (one.backend.key for one in routes_of(snapshot, known, {}) if one.backend is not None)
+    nodes = {id for id, one in view.access.items() if one.method is not None} - view.one_shot
+    return intended(routes_of(snapshot, known, await read_listeners(cluster, backends, nodes, SETTLE_TIME)))
+
+
+def _outcome(access: NodeAccess, measured: Measurements) -> NodeAccess:
+    """Marks a node as not inspected if temporary swarm tasks were to test its ports but did not finish.
+
+    ``access`` describes how the node was inspected. In all other cases it is returned unchanged.
+    """
+    if access.method is PrivilegeMethod.ONE_SHOT and any(access.node_id in check[:2] for check in measured.untested):
+        problem = "the temporary diagnostic tasks did not finish the port tests"
+        return replace(access, method=None, problem=problem, hint="Try again.")
+    return access
+
+
+def _passed_checks(
+    view: NetworkState, measured: Measurements, causes: set[FaultCause], routes: Collection[ProxyRoute]
+) -> Iterator[str]:
+    """Returns the names of the swarm network checks that ran and found no problem."""
+    available = {
+        "ports": not measured.untested and measured.port_checks,
+        "pings": not measured.untested and measured.pings,
+        "encrypted": not measured.untested and [check for check in measured.port_checks if check[2] == ESP],
+        "peers": not view.one_shot and view.overlays and view.snapshot.nodes,
+        "overlays": view.overlays and view.snapshot.nodes,
+        "nodes": view.nodes,
+        "balancers": [one for one in view.balancers.values() if one.has_ipvs],
+        "names": measured.names,
+        "routes": routes and all(one.proxy.settings is not None for one in routes),
+        "services": not view.snapshot.manager_problem,
+    }
+    return (name for name, (needs, *bad) in _CHECKS.items() if available[needs] and causes.isdisjoint(bad))
+
+
+async def _collect(
+    cluster: Cluster, probes: OneShotProbes, pairs: Collection[frozenset[str]]
+) -> tuple[NetworkState, Measurements]:
+    snapshot = cluster.snapshot
+    view = await read(
+        cluster, tuple(snapshot.nodes) or (snapshot.node_id,), tuple(snapshot.networks.values()), inside=probes
+    )
+    return view, await measure(probes, view, pairs)
+
+
+def _faults(view: NetworkState, measurements: Measurements) -> list[NetworkFault]:
+    """Returns the problems that the swarm network check found, except those that are symptoms of another one."""
+    connectivity_faults = list(connectivity.faults(view, measurements))
+    ends = {frozenset((one.where.source, one.where.target)) for one in connectivity_faults if one.where.source}
+    nodes = {one.where.node for one in connectivity_faults if not one.where.source and one.cause in _BREAKS_DISCOVERY}
+    all_faults = [
+        fault
+        for fault in rules.faults(view)
+        if fault.cause is not FaultCause.GOSSIP_BLOCKED
+        or (
+            frozenset((fault.where.source, fault.where.target)) not in ends
+            and {fault.where.source, fault.where.target}.isdisjoint(nodes)
+        )
+    ]
+    if not _BREAKS_DISCOVERY.isdisjoint(one.cause for one in connectivity_faults):
+        # Missing entries are a symptom of lost gossip, but the peer lists that would show this are unknown.
+        unknown = set(map(view.name, view.one_shot))
+        stale = (FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR)
+        all_faults = [
+            candidate
+            for candidate in all_faults
+            if candidate.cause not in stale or unknown.isdisjoint((candidate.where.source, candidate.where.target))
+        ]
+    all_faults += [*connectivity_faults, *names.missing_network_faults(view)]
+    if _BREAKS_DISCOVERY.isdisjoint(one.cause for one in all_faults):
+        reported = {(one.cause, one.where.target) for one in all_faults}
+        all_faults += [one for one in names.faults(view, measurements) if (one.cause, one.where.target) not in reported]
+    gone = {one.where.node for one in all_faults if one.cause in (FaultCause.NODE_DOWN, FaultCause.ENGINE_HUNG)}
+    return [
+        fault
+        for fault in dict.fromkeys(all_faults)
+        if fault.cause not in _SIDE_EFFECTS
+        or gone.isdisjoint((fault.where.node, fault.where.source, fault.where.target))
+    ]

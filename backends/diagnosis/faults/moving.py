@@ -1,0 +1,86 @@
+"""Builds the commands that replace a network whose subnet or MTU is wrong, since Docker cannot change either."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import count
+
+from backends.diagnosis.faults.fault import NetworkFault
+from backends.model import Network, Snapshot
+from backends.state.relations import relations
+from backends.util.quoting import command_line
+from backends.util.wording import listing
+
+#: Maximum number of services and containers that a fix moves to a new network.
+_MAX_MOVED = 8
+#: Swarm allocates this option itself.
+_VXLAN_ID = "com.docker.network.driver.overlay.vxlanid_list"
+_BRIDGE_NAME = "com.docker.network.bridge.name"
+COMPOSE_SERVICE = "com.docker.compose.service"
+
+
+def unused_name(snapshot: Snapshot, name: str) -> str:
+    """Returns a network name that is not in use: ``name`` itself, or else ``name-2``, ``name-3`` and so on."""
+    taken = {network.name for network in snapshot.networks.values()}
+    return next(one for number in count(1) if (one := name if number == 1 else f"{name}-{number}") not in taken)
+
+
+def with_move(
+    fault: NetworkFault, snapshot: Snapshot, network: Network, subnet: str = "", option: tuple[str, str] | None = None
+) -> NetworkFault:
+    """Returns the problem report ``fault`` with a fix added: commands that replace ``network`` with a corrected copy.
+
+    The copy gets the given ``subnet`` or driver ``option``. The commands create the copy and move all services and
+    containers to it.
+
+    If the move would need too many commands, or commands on several nodes, a hint is added instead of the fix. For
+    Docker's built-in networks, ``fault`` is returned unchanged.
+    """
+    index, name = relations(snapshot), unused_name(snapshot, network.name)
+    options = {key: value for key, value in network.options.items() if key not in (_VXLAN_ID, _BRIDGE_NAME)}
+    options |= [option] if option is not None else []
+    flags = [
+        *["--attachable"] * network.attachable,
+        *["--internal"] * network.internal,
+        *["--ipv6"] * network.ipv6,
+        *(("--subnet", subnet) if subnet else ()),
+        *(word for key, value in options.items() for word in ("--opt", f"{key}={value}")),
+    ]
+    create = command_line("docker network create -d", network.driver or "overlay", *flags, name)
+    services = [one.name for one in index.services_on(network)]
+    containers = [one.name for one in index.containers_in(network) if not one.task_id]
+    is_attached = containers or any(not task.service_id and not task.is_over for task in index.tasks_in(network.id))
+    is_builtin = network.ingress or network.name in ("bridge", "docker_gwbridge")
+    if is_builtin:
+        return fault
+    if (network.is_swarm and is_attached) or len(services) + len(containers) > _MAX_MOVED:
+        advice = f"move everything on {network.name} to a new network: {create}"
+        return replace(fault, evidence=(*fault.evidence, advice))
+    warning = (
+        f"The fix moves {listing([*services, *containers]) or 'nothing'} from {network.name} to {name}, which breaks"
+        " their connections. The network's labels and fixed addresses are not kept, and labels that name it, such as"
+        " traefik.docker.network, are not changed. Make the same change in their stack or Compose file."
+    )
+    return replace(
+        fault,
+        fix="; ".join((create, *_moves(snapshot, network, name))),
+        fix_on="" if network.is_swarm else index.node_names.get(network.node_id, ""),
+        fix_warning=warning,
+    )
+
+
+def _moves(snapshot: Snapshot, old: Network, new: str) -> Iterator[str]:
+    index = relations(snapshot)
+    for service in index.services_on(old):
+        aliases = (alias for one in service.networks if one.target in (old.id, old.name) for alias in one.aliases)
+        target = ",".join((f"name={new}", *(f"alias={alias}" for alias in aliases)))
+        yield command_line("docker service update --network-rm", old.name, "--network-add", target, service.name)
+    for container in index.containers_in(old):
+        if not container.task_id and (attached := index.attachment(container, old)) is not None:
+            names = dict.fromkeys(filter(None, (*attached.aliases, container.labels.get(COMPOSE_SERVICE))))
+            flags = (word for alias in names for word in ("--alias", alias))
+            yield command_line("docker network connect", *flags, new, container.name)
+            yield command_line("docker network disconnect", old.name, container.name)
+    if not old.is_swarm:  # otherwise the node would keep its route to the old subnet
+        yield command_line("docker network rm", old.name)

@@ -1,0 +1,250 @@
+"""Types that describe reverse proxies and their routes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from enum import Enum, auto
+
+from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.diagnosis.proxy.patterns import search
+from backends.diagnosis.proxy.rules import RoutedRequest, RouterRule
+from backends.model import Container, Key, Kind, Network, Service, Snapshot
+from backends.state.relations import relations
+from backends.util.quoting import command_line
+from backends.util.redaction import redacted_text
+
+TRAEFIK, CADDY = "Traefik", "Caddy"
+#: The TCP ports on which each service or container listens, by its ID. A port is false if bound only to loopback.
+Listeners = Mapping[str, Mapping[int, bool]]
+
+
+@dataclass(frozen=True, slots=True)
+class Workload:
+    """A service or a standalone container."""
+
+    key: Key
+    name: str
+    labels: Mapping[str, str]
+    container_labels: Mapping[str, str]
+    networks: tuple[Network, ...]
+    """The attached networks. Includes ``ingress``, which a proxy may select although it cannot connect over it."""
+    running: bool
+    node_ids: frozenset[str]
+    """The IDs of the nodes that run this service or container; empty if the service's tasks are not loaded."""
+    ports: tuple[int, ...]
+    """The ports inside the container that are published or exposed."""
+
+    @property
+    def is_service(self) -> bool:
+        return self.key.kind is Kind.SERVICE
+
+    @property
+    def on_host_network(self) -> bool:
+        return any(network.name == "host" for network in self.networks)
+
+    def update(self, *options: str) -> str:
+        """Returns a ``docker service update`` command with ``options``.
+
+        Returns an empty string for a standalone container, or if the command would reveal a secret.
+        """
+        if not self.is_service or not options or any(redacted_text(one, is_argument=True) != one for one in options):
+            return ""
+        return command_line("docker service update", *options, self.name)
+
+    def relabel(self, add: Mapping[str, str], remove: Iterable[str] = ()) -> str:
+        """Returns the ``docker service update`` command that adds and removes labels.
+
+        If an existing key differs from an added key only in upper or lower case, the existing key is updated.
+        """
+        removed = list(remove)
+        spelled = {key.lower(): key for key in self.labels if key not in removed}
+        options = [word for key in removed for word in ("--label-rm", key)]
+        for key, value in add.items():
+            options += ["--label-add", f"{spelled.get(key.lower(), key)}={value}"]
+        return self.update(*options)
+
+
+def workload_of(snapshot: Snapshot, item: Service | Container) -> Workload:
+    index = relations(snapshot)
+    if isinstance(item, Service):
+        nodes = frozenset(task.node_id for task in index.tasks_of(item.id) if task.state == "running")
+        running = bool(item.running or nodes or not item.has_counts)
+        ports = tuple(port.target for port in item.ports if port.protocol == "tcp")
+        networks = index.networks_of(item)
+        return Workload(item.key, item.name, item.labels, item.container_labels, networks, running, nodes, ports)
+    networks = tuple(filter(None, (index.network(one.network_id or one.network) for one in item.networks)))
+    nodes, ports = frozenset({item.node_id}), tuple(port.container_port for port in item.ports)
+    return Workload(item.key, item.name, {}, item.labels, networks, item.state == "running", nodes, ports)
+
+
+def services_and_containers(snapshot: Snapshot) -> Iterator[Service | Container]:
+    """Yields the services and running standalone containers. Any of them may be a proxy or have proxy labels."""
+    yield from (service for service in snapshot.services.values() if not service.is_one_off)
+    yield from (one for one in snapshot.containers.values() if not one.service_id and one.state == "running")
+
+
+@dataclass(frozen=True, slots=True)
+class ReverseProxy:
+    """A reverse proxy that is configured by labels."""
+
+    kind: str
+    workload: Workload
+    version: tuple[int, ...] = ()
+    """The proxy's version, such as ``(3, 1)``, from its image tag or settings; may be partial or empty."""
+    settings: Mapping[str, str] | None = None
+    """The static configuration with lower-case, dotted keys; ``None`` if it was not read."""
+    files: tuple[str, ...] = ()
+    """Paths in the proxy's container where its static configuration file may be."""
+    arguments: tuple[str, ...] = ()
+    """The service's arguments, if they hold the static configuration."""
+    controller: Workload | None = None
+    """The separate caddy-docker-proxy controller that reads the labels, if this proxy runs in ``server`` mode."""
+    spelling: Mapping[str, str] = field(default_factory=dict)
+    """Maps the lower-case name of each Traefik entry point to its real name, which routers must match exactly."""
+
+    @property
+    def name(self) -> str:
+        return self.workload.name
+
+    def shared_networks(self, other: Workload) -> list[Network]:
+        """Returns the networks on which the proxy can connect to ``other``."""
+        own = {one.id for one in self.workload.networks if not one.ingress}
+        return [one for one in other.networks if one.id in own]
+
+
+class RouteEffect(Enum):
+    """How a configuration problem affects the requests for a reverse proxy route."""
+
+    IGNORED = auto()
+    """The proxy ignores the route."""
+    UNREACHABLE = auto()
+    """The proxy cannot connect to the backend."""
+    UNRELIABLE = auto()
+    """A request works only if the proxy happens to pick the right network or service."""
+    OUTRANKED = auto()
+    """The route exists, but another route with a higher priority receives its requests."""
+
+
+@dataclass(frozen=True, slots=True)
+class RouteProblem:
+    """A reason why a reverse proxy route does not work."""
+
+    fault: NetworkFault
+    effect: RouteEffect
+    summary: str
+    """A short label for table cells, such as ``wrong port``."""
+    certain: bool = True
+    """False if the configuration may be intentional. The problem is then blamed only if a request actually fails."""
+    rival: Key | None = None
+    """The other service or container that receives requests meant for this route."""
+
+
+def problem(
+    cause: FaultCause,
+    owner: Workload,
+    summary: str,
+    message: str,
+    fix: str = "",
+    *evidence: str,
+    effect: RouteEffect = RouteEffect.IGNORED,
+    certain: bool = True,
+    rival: Workload | None = None,
+) -> RouteProblem:
+    fault = NetworkFault(cause, message, FaultLocation(target=owner.name), fix, "", tuple(filter(None, evidence)))
+    return RouteProblem(fault, effect, summary, certain, rival.key if rival is not None else None)
+
+
+@dataclass(frozen=True, slots=True)
+class ProxyRoute:
+    """A Traefik router or a Caddy ``reverse_proxy`` directive as defined by labels, whether or not it works."""
+
+    proxy: ReverseProxy
+    owner: Workload
+    """The service or container whose labels define the route."""
+    name: str
+    rule_text: str
+    rule: RouterRule | None
+    """The parsed form of ``rule_text``; ``None`` if it cannot be parsed."""
+    priority: int = 0
+    bindings: tuple[tuple[int, bool], ...] = ()
+    """(port in the proxy's container, uses TLS) for each entry point of the route. The port is 0 if it is unknown."""
+    backend: Workload | None = None
+    """The service or container that requests are forwarded to; ``None`` for other targets, named in ``upstream``."""
+    upstream: str = ""
+    port: int = 0
+    port_label: tuple[str, str] = ("", "")
+    """The label that sets the port, and its value with ``PORT`` in place of the number."""
+    scheme: str = "http"
+    networks: tuple[Network, ...] = ()
+    """The backend's networks, any of which the proxy may choose for its connections."""
+    virtual_ip: bool = False
+    """True if the proxy connects to the service's virtual IP instead of its tasks."""
+    middlewares: tuple[str, ...] = ()
+    options: Mapping[str, str] = field(default_factory=dict)
+    """The Traefik router's labels, without the prefix ``traefik.http.routers.NAME.`` in their keys."""
+    service_options: Mapping[str, str] = field(default_factory=dict)
+    """The Traefik service's labels, without the prefix ``traefik.http.services.NAME.`` in their keys."""
+    middleware_options: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    """The options of each Traefik middleware that the route uses, by name. Only those defined by labels are included.
+    """
+    problems: tuple[RouteProblem, ...] = ()
+    meant: tuple[RouterRule, NetworkFault] | None = None
+    """The corrected rule and the mistake, if only some alternatives of the rule can match."""
+
+    def middleware_label(self, *prefixes: str) -> str:
+        """Finds a label that configures one of this route's Traefik middlewares, and returns it as ``KEY=VALUE``.
+
+        The label's option name must start with one of the given prefixes, such as ``stripprefix``. The first match is
+        returned, or an empty string if no label matches.
+        """
+        for name, options in self.middleware_options.items():
+            for option in (one for one in options if one.startswith(prefixes)):
+                return f"traefik.http.middlewares.{name.partition('@')[0]}.{option}={options[option]}"
+        return ""
+
+    @property
+    def only_redirects(self) -> bool:
+        """True if a middleware seems to redirect every request of this route, leaving the backend unused."""
+        schemes = {"https" if tls else "http" for _, tls in self.bindings}
+        if schemes == {"http"} and any(one.endswith("@file") and "redirect" in one.lower() for one in self.middlewares):
+            return True
+        urls = [f"{scheme}://{host}{path or '/'}" for scheme in schemes for host, path in self.places]
+        for options in self.middleware_options.values():
+            scheme, pattern = options.get("redirectscheme.scheme"), options.get("redirectregex.regex")
+            if (scheme and scheme not in schemes) or (pattern and all(search(pattern, u) is not False for u in urls)):
+                return True
+        return False
+
+    def having(self, *effects: RouteEffect) -> RouteProblem | None:
+        return next((one for one in self.problems if one.effect in effects), None)
+
+    def matches(self, request: RoutedRequest) -> bool | None:
+        """Returns whether this route's rule, such as a host name condition, matches an HTTP request.
+
+        Returns ``None`` if dnet-tui cannot evaluate the rule.
+        """
+        if self.rule is None:
+            return None if request.host in self.rule_text.lower().replace("\\", "") else False
+        return self.rule.evaluate(request.satisfies)
+
+    def accepts(self, request: RoutedRequest) -> bool:
+        """Returns whether the route applies to the port and protocol of a request."""
+        return any(port in (0, request.port) and tls == request.tls for port, tls in self.bindings)
+
+    @property
+    def places(self) -> list[tuple[str, str]]:
+        """The (host, path) pairs that this route's rule matches.
+
+        An empty host means any host, and an empty path means any path. A regex is prefixed with ``~``.
+        """
+
+        def value(matchers: tuple[RouterRule, ...], kind: str) -> str:
+            matcher = next((matcher for matcher in matchers if matcher.name.startswith(kind)), None)
+            if matcher is None:
+                return ""
+            text = matcher.arguments[0]
+            return f"~{text}" if matcher.name.endswith("Regexp") else text.lower() if kind == "Host" else text
+
+        sets = self.rule.alternatives() if self.rule is not None else [()]
+        return list(dict.fromkeys((value(one, "Host"), value(one, "Path")) for one in sets))

@@ -1,0 +1,1 @@
+"""What happened earlier: recordings, their replay, and the timeline of incidents."""

@@ -1,0 +1,261 @@
+"""Groups task and container failures into incidents, such as crash loops, OOM kills and full disks.
+
+It also reports failed health checks, isolated failures and tasks that are stuck in ``pending``.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import Counter, defaultdict
+from collections.abc import Container, Iterable, Iterator, Sequence
+
+from backends.history.timeline.failures import Failure
+from backends.history.timeline.gaps import counted_from
+from backends.history.timeline.incident import Incident, IncidentKind, Observation
+from backends.history.timeline.log_messages import Topic, is_disk_full
+from backends.history.timeline.past import Past, runs
+from backends.model import Key, Kind, Task
+from backends.util.wording import listing, plural, size, times
+
+#: This many failures of one replica are a crash loop, unless more than ``_LOOP_PAUSE`` seconds pass between two.
+_LOOP_FAILURES, _LOOP_PAUSE = 3, 900.0
+#: Seconds within which similar failures of a service count as one incident.
+_TOGETHER = 60.0
+_DISK_PAUSE, _SHORTEST_PAUSE = 1800.0, 20.0
+_WANTED = ("ready", "running")
+
+
+def split_loops(past: Past, failures: Iterable[Failure]) -> tuple[list[list[Failure]], list[Failure]]:
+    """Returns (crash loops, other failures). Each crash loop is a list of failures of one service or container."""
+    by_subject: dict[tuple[Key, str], list[Failure]] = defaultdict(list)
+    loops: list[list[Failure]] = []
+    others: list[Failure] = []
+    for failure in failures:
+        is_exit = failure.exited and not failure.is_expected and failure.subject.kind is not Kind.NODE
+        (by_subject[failure.subject, failure.name] if is_exit else others).append(failure)
+    for of_subject in by_subject.values():
+        service = past.services.get(of_subject[0].subject.id)
+        pause = max(_LOOP_PAUSE, 2 * service.restart.delay if service else 0.0)
+        for run in runs(of_subject, lambda failure: failure.at, pause):
+            if _is_loop(past, run):
+                loops.append(run)
+            else:
+                others += run
+    return loops, others
+
+
+def _is_loop(past: Past, run: Sequence[Failure]) -> bool:
+    """Returns whether a series of failures is a crash loop, which requires the same replica to fail repeatedly.
+
+    Many replicas that each fail once, as when their node stops, are not a crash loop.
+    """
+    per_slot = Counter[str]()
+    for failure in run:
+        per_slot[failure.slot] += failure.count
+    total = per_slot.total()
+    del per_slot[""]
+    service = past.services.get(run[0].subject.id)
+    replicas = max(1, service.desired, service.replicas or 0) if service else 1
+    is_repeated = total >= _LOOP_FAILURES * replicas and run[-1].at - run[0].at > 1
+    return is_repeated or max(*per_slot.values(), run[-1].restarts, 0) >= _LOOP_FAILURES
+
+
+def _lanes(failures: Sequence[Failure]) -> tuple[Key, ...]:
+    return tuple(dict.fromkeys((failures[0].subject, *(Key(Kind.NODE, failure.node_id) for failure in failures))))
+
+
+def evidence_of(failures: Iterable[Failure]) -> tuple[Observation, ...]:
+    return tuple(observation for failure in failures for observation in failure.evidence)
+
+
+def reasons_of(failures: Sequence[Failure]) -> str:
+    """Summarizes why tasks failed, most frequent reason first.
+
+    If there are OOM kills, ``exit 137`` (SIGKILL) is omitted, because those exits are probably OOM kills too.
+    """
+    detailed = {failure.reason for failure in failures if failure.oom_cause or failure.health_output}
+    counts = Counter(failure.reason for failure in failures if failure.reason)
+    has_oom = any(failure.oom for failure in failures)
+    reasons = [
+        reason
+        for reason, _ in counts.most_common()
+        if not any(other.startswith(f"{reason},") for other in detailed)
+        and not (has_oom and reason.startswith("exit 137"))
+    ]
+    return f"{reasons[0]} and {plural(len(reasons) - 1, 'other error')}" if len(reasons) > 2 else " and ".join(reasons)
+
+
+def loop_incident(past: Past, loop: Sequence[Failure]) -> Incident | None:
+    """Returns the timeline incident for a crash loop.
+
+    Only failures within the timeline's period are counted. Returns ``None`` if the loop has no failure in that period.
+    """
+    run = [failure for failure in loop if past.is_in_period(failure.at)]
+    if not run:
+        return None
+    first, last = run[0], run[-1]
+    count = sum(failure.count for failure in run)
+    service = past.services.get(first.subject.id)
+    replicas = max(1, len({failure.slot for failure in run} - {""}))
+    interval = (last.at - first.at) * replicas / max(1, count - replicas)
+    # If no failure follows within this time, the loop is over.
+    pause = max(_SHORTEST_PAUSE, 3 * interval, 2 * service.restart.delay if service else 0.0)
+    known_from = counted_from(past, first.subject, {failure.node_id for failure in run}, first.at)
+    is_cut = known_from > max(past.since, first.at - pause)
+    is_partial = is_cut or any(failure.follows_uncounted for failure in loop)
+    is_failing_now = past.now - last.at < pause and _still_fails(past, last)
+    is_ongoing = last is not loop[-1] or bool(last.restarts) or is_failing_now
+    exits = "exited" if all(failure.is_clean_exit for failure in run) else "failed"
+    state = "failing to start" if _were_rejected(run) else "in a crash loop"
+    restarts = (f"the engine has restarted it {times(last.restarts)}",) if last.restarts > count else ()
+    return Incident(
+        id=f"crash-loop/{first.subject.id}/{'ongoing' if is_ongoing else int(last.at)}",
+        kind=IncidentKind.CRASH_LOOP,
+        severity="err",
+        start=first.at,
+        end=None if is_ongoing else last.at,
+        started_earlier=is_cut or first is not loop[0] or bool(restarts),
+        title=f"{first.name} {'is' if is_ongoing else 'was'} {state}",
+        cause=reasons_of(run),
+        effects=(
+            f"{exits} {'at least ' * is_partial}{times(count)}{' in this period' * (first is not loop[0])}",
+            *restarts,
+        ),
+        count=count,
+        lanes=_lanes(run),
+        evidence=evidence_of(run),
+    )
+
+
+def _were_rejected(run: Sequence[Failure]) -> bool:
+    """Returns whether all failures in ``run`` are tasks that Swarm marked ``rejected``, so that they never started.
+
+    A failure known only from dockerd's log has no task state. Such a failure is treated as rejected if a rejected task
+    has the same error message.
+    """
+    errors = {failure.error for failure in run if failure.task is not None and failure.task.state == "rejected"}
+    return all(failure.error in errors for failure in run)
+
+
+def _still_fails(past: Past, last: Failure) -> bool:
+    """Returns whether a crash loop may still be going on. ``last`` is the loop's most recent failure.
+
+    The loop is over once the service or container has been removed, stopped or updated. It is also over once Swarm
+    stops creating replacement tasks.
+    """
+    if last.subject.kind is not Kind.SERVICE:
+        container = past.snapshot.containers.get(last.subject.id)
+        return container is not None and container.state in ("running", "restarting")
+    service = past.snapshot.services.get(last.subject.id)
+    if service is None or service.replicas == 0 or (past.swarm_time(service.updated) or 0.0) > last.at:
+        return False
+    # A task that is rejected while it waits for the restart delay is over, but Swarm has yet to replace it.
+    wanted = (task for task in past.tasks_of[service.id] if not task.is_over or task.desired_state in _WANTED)
+    return any((task.created or math.inf) > last.at - _TOGETHER for task in wanted)
+
+
+def failure_incidents(past: Past, failures: Iterable[Failure]) -> Iterator[Incident]:
+    """Yields timeline incidents for isolated failures of tasks and containers.
+
+    The caller must leave out failures that belong to another incident: a crash loop, outage, deploy or full disk.
+    """
+    groups: dict[tuple[Key, str, IncidentKind], list[Failure]] = defaultdict(list)
+    for failure in failures:
+        # A removed service whose name is unknown may have been one of dnet-tui's temporary services.
+        is_nameless = failure.subject.kind is Kind.SERVICE and failure.subject not in past.names
+        if past.is_in_period(failure.at) and not failure.is_clean_exit and (failure.oom or not is_nameless):
+            groups[failure.subject, failure.name, _kind(failure)].append(failure)
+    for (subject, name, kind), group in groups.items():
+        has_ended = group[0].exited or kind is IncidentKind.TASK_FAILED
+        pause = _TOGETHER if has_ended and subject.kind is not Kind.NODE else _LOOP_PAUSE
+        for run in runs(group, lambda failure: failure.at, pause):
+            first, count = run[0], sum(failure.count for failure in run)
+            nodes = listing(sorted({past.node_name(failure.node_id) for failure in run} - {""}))
+            title, cause = _describe(kind, name, run)
+            is_probed_only = kind is IncidentKind.UNHEALTHY and all(
+                seen.source == "health log" for seen in first.evidence
+            )
+            container = past.snapshot.containers.get(subject.id)
+            is_ongoing = kind is IncidentKind.UNHEALTHY and container is not None and container.health == "unhealthy"
+            id = first.task.id if first.task and first.exited else f"{kind}/{name}/{int(first.at)}"
+            yield Incident(
+                id=f"failure/{subject.id}/{id}",
+                kind=kind,
+                severity="err" if kind is IncidentKind.OOM_KILL else "warn",
+                start=first.at,
+                end=None if is_ongoing and run[-1] is group[-1] else run[-1].at,
+                started_earlier=is_probed_only,
+                title=f"{title}{f' {times(count)}' if count > 1 else ''}{f' on {nodes}' if nodes else ''}",
+                cause=cause,
+                effects=(f"its memory limit is {size(first.memory_limit)}",)
+                if first.memory_limit and not cause
+                else (),
+                count=count,
+                lanes=_lanes(run),
+                evidence=evidence_of(run),
+            )
+
+
+def _kind(failure: Failure) -> IncidentKind:
+    if failure.oom or failure.unhealthy:
+        return IncidentKind.OOM_KILL if failure.oom else IncidentKind.UNHEALTHY
+    return IncidentKind.TASK_FAILED if failure.subject.kind is Kind.SERVICE else IncidentKind.CONTAINER_FAILED
+
+
+def _describe(kind: IncidentKind, name: str, run: Sequence[Failure]) -> tuple[str, str]:
+    if kind is IncidentKind.OOM_KILL:
+        victim = name if any(failure.exited for failure in run) else f"a process of {name}"
+        return f"{victim} was OOM-killed", " and ".join(dict.fromkeys(filter(None, (each.oom_cause for each in run))))
+    if kind is IncidentKind.UNHEALTHY:
+        return f"{name} failed its health check", next(filter(None, (each.health_output for each in run[::-1])), "")
+    return f"{name} {'was rejected' if _were_rejected(run) else 'failed'}", reasons_of(run)
+
+
+def pending_incidents(past: Past, explained: Container[str]) -> Iterator[Incident]:
+    """Yields an incident for each service with tasks that are stuck in ``pending`` because no node can run them.
+
+    ``explained`` holds the IDs of tasks to skip, because another incident already covers them.
+    """
+    waiting: dict[str, list[Task]] = defaultdict(list)
+    for task in past.tasks.values():
+        is_stuck = task.state == "pending" and task.desired_state == "running" and task.error
+        if is_stuck and task.id not in explained and (task.created or past.now) < past.now - _TOGETHER:
+            waiting[task.service_id].append(task)
+    for service_id, tasks in waiting.items():
+        yield Incident(
+            id=f"pending/{service_id}",
+            kind=IncidentKind.TASK_PENDING,
+            severity="warn",
+            start=min(task.created or past.now for task in tasks),
+            title=f"{past.service_name(service_id)} has {plural(len(tasks), 'pending task')}",
+            cause=tasks[-1].error,
+            count=len(tasks),
+            lanes=(Key(Kind.SERVICE, service_id),),
+            evidence=tuple(map(past.task_observation, tasks)),
+        )
+
+
+def disk_incidents(past: Past, failures: Iterable[Failure]) -> Iterator[tuple[Incident, list[Failure]]]:
+    """Yields an incident for each time that a node's disk was full, together with the failures that this caused."""
+    signs: dict[str, list[tuple[float, Sequence[Observation], Failure | None]]] = defaultdict(list)
+    for line in past.logged[Topic.NO_SPACE]:
+        signs[line.node_id].append((line.at, [line.observation], None))
+    for failure in failures:
+        if is_disk_full(failure.error):
+            signs[failure.node_id].append((failure.at, failure.evidence, failure))
+    for node_id, of_node in signs.items():
+        for run in runs(of_node, lambda sign: sign[0], _DISK_PAUSE):
+            failed = [failure for _, _, failure in run if failure is not None]
+            names = listing(sorted({failure.name for failure in failed}))
+            incident = Incident(
+                id=f"disk-full/{node_id}/{int(run[0][0])}",
+                kind=IncidentKind.DISK_FULL,
+                severity="err",
+                start=run[0][0],
+                end=run[-1][0],
+                title=f"a disk on {past.node_name(node_id)} was full",
+                effects=(f"{names} failed {times(sum(failure.count for failure in failed))}",) if failed else (),
+                lanes=tuple(dict.fromkeys((Key(Kind.NODE, node_id), *(failure.subject for failure in failed)))),
+                evidence=tuple(observation for _, evidence, _ in run for observation in evidence),
+            )
+            yield incident, failed

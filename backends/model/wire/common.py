@@ -1,0 +1,22 @@
+"""Types shared by the decoders of Engine API responses."""
+
+from __future__ import annotations
+
+from backends.model.wire.lenient import Wire
+
+
+class Version(Wire):
+    """The Engine API's ``Version`` counter of a swarm object. An update request must send its current value."""
+
+    Index: int = 0
+
+
+class NameOnly(Wire):
+    """An Engine API object of which only the name is decoded."""
+
+    Name: str = ""
+
+
+def seconds(nanoseconds: int | None) -> float:
+    """Converts a Go duration, in nanoseconds, to seconds."""
+    return (nanoseconds or 0) / 1e9

@@ -1,0 +1,78 @@
+"""Imports asyncssh only when SSH is first used. The import takes 140 to 200 ms and is often not needed."""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import importlib
+import logging
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any
+
+
+async def load() -> None:
+    """Imports asyncssh on a thread, so that the UI stays responsive.
+
+    Afterwards, ``import asyncssh`` inside a function is instant. Await this function before importing ``attempt``,
+    ``login`` or ``offers`` from ``backends.nodes.ssh``, because those modules import asyncssh at module level.
+    """
+    if not _import_future().done():
+        await asyncio.shield(asyncio.wrap_future(_import_future()))
+    _import_future().result()  # re-raises an import error, also for callers that did not wait
+    silence_loggers()
+
+
+@functools.cache
+def _import_future() -> Future[None]:
+    """Returns a future that completes when asyncssh has been imported. The first call starts the import on a thread.
+
+    Checking ``sys.modules`` instead would not work, because a module is listed there before its import has finished.
+    """
+    return ThreadPoolExecutor(1).submit(_import_and_patch)
+
+
+def _import_and_patch() -> None:
+    """Imports asyncssh and patches it to use less CPU time. If patching fails, asyncssh is used unpatched."""
+    importlib.import_module("asyncssh")
+    try:
+        _patch()
+    except (ImportError, AttributeError) as error:
+        logging.getLogger(__name__).info("asyncssh is used without patches: %s", error)
+
+
+def _patch() -> None:
+    """Applies two process-wide patches that make asyncssh do less work per packet.
+
+    The first patch removes packet logging. Unpatched, asyncssh formats a log line for each packet even when logging is
+    disabled.
+
+    The second patch stops asyncssh from sending an empty packet before each real packet. Only CBC ciphers need this
+    defence (RFC 4251, 9.3.1), so the patch leaves CBC connections unchanged. OpenSSH never sends these empty packets.
+    """
+    from asyncssh.connection import SSHConnection
+    from asyncssh.constants import MSG_IGNORE
+    from asyncssh.packet import SSHPacketLogger
+
+    send = SSHConnection.send_packet
+
+    def send_packet(self: SSHConnection, pkttype: int, *args: bytes, **kwargs: Any) -> None:
+        if pkttype != MSG_IGNORE or "cbc" in self.get_extra_info("send_cipher", "cbc"):
+            send(self, pkttype, *args, **kwargs)
+
+    SSHConnection.send_packet = send_packet  # type: ignore[method-assign]
+    SSHPacketLogger.log_sent_packet = SSHPacketLogger.log_received_packet = lambda *_, **__: None  # type: ignore[method-assign]
+
+
+def silence_loggers() -> None:
+    """Keeps asyncssh and asyncio from writing to the terminal if logging is not configured.
+
+    When a connection breaks, asyncio logs ``socket.send() raised exception.``; without a handler, Python writes that to
+    stderr, over the UI.
+    """
+    for name in ("asyncssh", "asyncio"):
+        logger = logging.getLogger(name)
+        if not any(isinstance(handler, logging.NullHandler) for handler in logger.handlers):
+            logger.addHandler(logging.NullHandler())
+    asyncssh_logger = logging.getLogger("asyncssh")
+    if asyncssh_logger.level == logging.NOTSET:
+        asyncssh_logger.setLevel(logging.WARNING)  # it logs each channel at INFO

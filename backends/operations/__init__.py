@@ -1,0 +1,1 @@
+"""Tasks that are not a single docker command: files, port forwards, disk usage, image checks and joining."""

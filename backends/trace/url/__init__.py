@@ -1,6 +1,0 @@
-"""Traces a URL to the task that serves it: DNS, the published port, TLS, the reverse proxy and the backend."""
-
-from backends.trace.url.address import TracedUrl, parse_url
-from backends.trace.url.run import trace_url, url_nodes
-
-__all__ = ["TracedUrl", "parse_url", "trace_url", "url_nodes"]

@@ -1,0 +1,1 @@
+"""Helpers that every layer uses: errors, folders, quoting and redaction."""

@@ -1,0 +1,115 @@
+"""The command-line entry point: runs a subcommand, or draws a placeholder screen and starts the UI.
+
+Only the lightest standard library modules are imported at the top, because ``--help`` must respond instantly and the
+placeholder must appear before Textual is loaded.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+import warnings
+
+from backends.util import folders
+from tui.config.options import COMMANDS, VERSION, StartError, StartOptions, UsageError, help_text, parse, show
+from tui.headless.failure import report_crash, report_failure
+
+
+def main(arguments: list[str] | None = None) -> int:
+    """Runs ``dnet-tui`` and returns the exit code.
+
+    Returns 2 for a usage error. Returns 1 after a crash, for an unusable engine address, or for an unusable replay
+    file.
+    """
+    # Libraries and child processes must use the same home directory, even in a systemd unit without HOME.
+    os.environ["HOME"] = folders.home()
+    _drop_relative_search_paths()
+    if not sys.warnoptions:  # neither -W nor PYTHONWARNINGS: warnings are for developers, not users
+        warnings.simplefilter("ignore")
+    arguments = sys.argv[1:] if arguments is None else arguments
+    # The intended command if parsing fails, as in `-H check`, where the address is missing.
+    intended = next((word for word in arguments if word in dict(COMMANDS)), "")
+    if not sys.stdout:
+        return report_failure(
+            intended, arguments, "dnet-tui: stdout is closed; use > /dev/null to discard the output", 1
+        )
+    try:
+        options = parse(arguments)
+    except UsageError as problem:
+        return report_failure(intended, arguments, f"dnet-tui: {problem}", 2)
+    if options.command:
+        try:
+            from tui.headless import main as headless
+
+            code = headless(options)
+            # Killed by a signal, or the pipe was closed.
+            interrupted = options.command == "check" and code > 3
+            return report_failure(options.command, options.args, "dnet-tui: interrupted", code) if interrupted else code
+        except Exception as crash:
+            return report_crash(options, crash)
+    if options.help:
+        return show(help_text())
+    if options.version:
+        return show(f"dnet-tui {VERSION}\n")
+    if not (os.isatty(0) and os.isatty(1)):
+        from backends.util import own_container
+
+        text = "dnet-tui: input and output must be a terminal; with ssh, use ssh -t HOST dnet-tui"
+        text += "; docker run needs -it" if own_container.inside() else ""
+        return report_failure(intended, arguments, text, 2)
+    if os.environ.get("TERM", "") in ("", "dumb"):
+        sys.stderr.write("dnet-tui: TERM must name a terminal, such as xterm-256color\n")
+        return 2
+    return _run(options)
+
+
+def _drop_relative_search_paths() -> None:
+    """Removes relative directories from ``PATH``, ``LD_LIBRARY_PATH`` and ``PYTHONPATH``.
+
+    Programs must never be looked up in the current directory. Other users may be able to write there, and could plant a
+    fake sh, ssh, docker or credential helper. Empty entries are removed too, since they mean the current directory.
+    """
+    for name in ("PATH", "LD_LIBRARY_PATH", "PYTHONPATH"):
+        if absolute := [entry for entry in os.environ.pop(name, "").split(":") if entry.startswith("/")]:
+            os.environ[name] = ":".join(absolute)
+    os.environ.setdefault("PATH", os.defpath)
+
+
+def _run(options: StartOptions) -> int:
+    from tui.app.start.skeleton import Skeleton
+
+    skeleton = Skeleton(options)
+    skeleton.show()
+    try:
+        # The heavy imports. Garbage collection is pointless while modules are loading.
+        import gc
+
+        gc.disable()
+        # Reduce input latency: a key press passes through three threads, each of which waits for the GIL and the GC.
+        gc.set_threshold(5000)
+        sys.setswitchinterval(0.002)
+        from tui.config.first_requests import send_first_requests
+
+        responses = send_first_requests(options)
+        from tui.app.start.startup import Startup
+
+        startup = Startup(options, skeleton, responses)
+        startup.load()
+        from tui.app.bootstrap import run
+
+        return run(options, startup)
+    except KeyboardInterrupt:
+        return 130
+    except (UsageError, StartError) as problem:
+        skeleton.restore()
+        sys.stderr.write(f"dnet-tui: {problem}\n")
+        return 2 if isinstance(problem, UsageError) else 1
+    except Exception as crash:
+        skeleton.restore()
+        return report_crash(options, crash)
+    finally:
+        skeleton.restore()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

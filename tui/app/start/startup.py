@@ -1,0 +1,104 @@
+"""Draws the first screen while Textual is still being imported, and buffers the user's keystrokes."""
+
+from __future__ import annotations
+
+import os
+import time
+from importlib import import_module
+
+from backends.engine.contexts import EndpointSpec
+from backends.engine.first_snapshot import first_snapshot
+from backends.engine.prefetch import Prefetch
+from backends.model import Kind, Snapshot
+from backends.state.projects import is_standalone
+from tui.app.start.first_paint import render_first_paint
+from tui.app.start.settings import banner_of, choose_theme
+from tui.app.start.skeleton import Skeleton, terminal_size, write
+from tui.config.first_requests import FirstRequests, first_kinds
+from tui.config.options import StartOptions
+from tui.config.settings import Settings, keymap_of, load_user_config
+from tui.screens.registry import page_id
+from tui.terminal.keyboard import Keyboard
+from tui.terminal.memory import ScreenMemory
+from tui.terminal.pen import erases_in_colour
+from tui.text.look.detection import wants_ascii
+from tui.text.look.tokens import palette, prepare
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.registry import table_of
+
+#: The app's imports, in steps of a few tens of milliseconds. Keys and engine responses are checked between steps.
+IMPORT_STEPS = (
+    *("asyncio", "tui.app.bootstrap", "backends.cluster.swarm", "backends.engine.client"),
+    *("rich.console", "textual", "textual.widget", "textual.screen", "textual.command", "textual.app"),
+    *("tui.actions.registry", "tui.app.main", "tui.app.app", "tui.screens.pages.overview"),
+)
+#: Seconds to wait for the responses before the imports start.
+_GRACE = 0.05
+#: Minimum columns and rows for drawing cluster data before Textual has loaded.
+_MIN_SIZE = (40, 10)
+
+
+class Startup:
+    """Loads the settings and draws the initial screen, before Textual has finished importing.
+
+    It holds the state that the Textual app later takes over: the settings, the screen drawn so far, the cluster data on
+    that screen, and any keys typed in the meantime.
+    """
+
+    def __init__(self, options: StartOptions, skeleton: Skeleton, requests: FirstRequests | None) -> None:
+        self._options, self.skeleton, self.requests = options, skeleton, requests
+        self.config, self.problems = load_user_config()
+        self.start = Location(options.view or "overview")
+        self.choice = choose_theme("", self.config, options)
+        self.ascii = wants_ascii(os.environ, "yes" if options.ascii else self.config.ascii)
+        self.keyboard = Keyboard()
+        self.memory = ScreenMemory(erases_in_colour(os.environ))
+        self.size = (0, 0)
+        self.snapshot: Snapshot | None = None
+        """The cluster snapshot that was drawn before Textual loaded; ``None`` if no data was drawn."""
+        self.typed_blind = False
+        """Whether a key was typed before any cluster data was on the screen."""
+        self.error: Exception | None = None
+        """Exception raised while drawing the first screen with data.
+
+        It is only logged, because the app reports failed requests for Docker objects itself.
+        """
+
+    def load(self) -> None:
+        """Imports the app's modules one at a time. Between two imports, draws the first screen if Docker has responded
+        by then.
+        """
+        prepare(self.choice, os.environ)
+        due = self.requests if page_id(self.start) in ("list", "overview") and self.start.view != "events" else None
+        due = None if self._options.at else due  # the live state is not what the user asked for
+        for module in IMPORT_STEPS:
+            if due is not None and due[1].wait_all(_GRACE if module == IMPORT_STEPS[0] else 0.0):
+                try:
+                    self._show(*due)
+                except Exception as error:
+                    self.error = error
+                due = None
+            self.keyboard.buffer_pending()
+            import_module(module)
+
+    def _show(self, engine: EndpointSpec, responses: Prefetch) -> None:
+        config, location = self.config, self.start
+        kinds = map(Kind, first_kinds(location.view))
+        snapshot = first_snapshot(responses, engine.url, kinds, certificate=location.view == "overview")
+        self.size = width, height = terminal_size()
+        if snapshot is None or width < _MIN_SIZE[0] or height < _MIN_SIZE[1]:
+            return
+        keys = {}
+        if config.keys or config.commands or config.keymap != Settings().keymap:
+            from tui.actions.keys.remapped import remapped
+
+            keys = remapped(keymap_of(config)[0])
+        ctx = RenderContext(snapshot, time.time(), ascii=self.ascii, keys=keys, ssh_enabled=config.ssh)
+        spec = table_of(location, columns=config.columns, plain=is_standalone(snapshot))
+        banner = banner_of(engine, config, self._options)
+        self.memory.add_frame(render_first_paint(spec, location, ctx, banner, self.size, palette(self.choice)), height)
+        frame = self.memory.changes()
+        self.keyboard.buffer_pending()
+        self.snapshot, self.typed_blind = snapshot, bool(self.keyboard.buffered)
+        write(frame)

@@ -1,0 +1,1 @@
+"""Renders snapshots as lines, without Textual: lists, details, the Overview and logs."""

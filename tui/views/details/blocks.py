@@ -1,0 +1,150 @@
+"""Lays out titled sections in a grid with thin dividers, for the Overview, Info and Drivers pages."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import accumulate, groupby
+from operator import itemgetter
+
+from msgspec import Struct
+
+from tui.text.clean import clean
+from tui.text.fit import cut_line, cut_text, fit, line_width, width
+from tui.text.span import BLANK, Line, Span, line
+from tui.views.details.sheet import spaced
+
+
+class Block(Struct, frozen=True):
+    """A titled section of a page, such as "Swarm" on the overview. Its rows are truncated to its width."""
+
+    title: str
+    rows: tuple[Line | Block, ...]
+    """The block's content. A nested ``Block`` starts a subsection, drawn as a horizontal rule with its title."""
+    right: str = ""
+    """Text at the right end of the title line, such as a count."""
+
+
+#: Padding on each side of a column's text, in cells.
+MARGIN = 2
+
+
+def text_cells(width: int) -> int:
+    """Returns the width left for text in a column that is ``width`` characters wide, after subtracting the margins."""
+    return max(width - 2 * MARGIN, 8)
+
+
+def rule(blocks: Sequence[Block], widths: Sequence[int], above: Sequence[int] = ()) -> Line:
+    """Draws the title line for a row of side-by-side page sections: ``── Swarm ───┬── Nodes ─── 8 ──``.
+
+    The argument ``above`` holds the x positions of the vertical dividers in the previous row of sections. A junction
+    such as ``┴`` is drawn at each position.
+    """
+    total = sum(widths) + len(widths) - 1
+    cells: list[tuple[str, str]] = [("─", "line")] * total
+    below = divider_columns(widths)
+    for block, size, start in zip(blocks, widths, (0, *(x + 1 for x in below)), strict=True):
+        title, right = cut_text(clean(f" {block.title} "), max(size - 4, 0)), f" {block.right} "
+        write(cells, start + 2, title, "muted")
+        if block.right and width(title) + width(right) + 3 <= size - 4:
+            write(cells, start + size - 2 - width(right), right, "muted")
+    for column in {*below, *above}:
+        if 0 <= column < total and cells[column][1] == "line":
+            joint = "┼" if column in below and column in above else "┬" if column in below else "┴"
+            cells[column] = (joint, "line")
+    return merge_cells(cells)
+
+
+def write(cells: list[Span], at: int, text: str, style: str) -> None:
+    """Writes ``text`` into ``cells``, starting at column ``at``.
+
+    ``cells`` has one (character, style) pair per column. A wide character takes two columns.
+    """
+    for char in text:
+        size = max(width(char), 1)
+        if not 0 <= at <= len(cells) - size:
+            return
+        cells[at : at + size] = [(char, style), ("", style)][:size]
+        at += size
+
+
+def merge_cells(cells: Sequence[tuple[str, str]]) -> Line:
+    """Joins (character, style) pairs into a line of styled text, merging neighbors that have the same style."""
+    return tuple(("".join(char for char, _ in run), style) for style, run in groupby(cells, key=itemgetter(1)))
+
+
+def divider_columns(widths: Sequence[int]) -> tuple[int, ...]:
+    """Returns the x positions of the vertical lines between side-by-side panels of the given widths.
+
+    Each line is one character wide, so widths ``(10, 20, 5)`` give ``(10, 31)``.
+    """
+    return tuple(end - 1 for end in accumulate(size + 1 for size in widths[:-1]))
+
+
+def share(cells: int, parts: Sequence[int]) -> tuple[int, ...]:
+    """Splits a width of ``cells`` characters into column widths in the proportions of ``parts``.
+
+    One character is left for each divider between two columns, so ``share(31, (1, 2))`` gives ``(10, 20)``.
+    """
+    room = cells - len(parts) + 1
+    sizes = [room * part // sum(parts) for part in parts[:-1]]
+    return (*sizes, room - sum(sizes))
+
+
+def side_by_side(
+    blocks: Sequence[Block], widths: Sequence[int], height: int = 0, above: Sequence[int] = ()
+) -> list[Line]:
+    """Renders page sections (``blocks``) side by side, under a horizontal line that shows their titles.
+
+    The result has exactly ``height`` lines. By default, the height fits the tallest section. A section that is too tall
+    is cut off, and its last line says how many lines are hidden.
+
+    The argument ``above`` holds the x positions of the vertical dividers in the previous row of sections. A junction
+    such as ``┴`` is drawn in the title line at each position.
+    """
+    height = height or max(len(block.rows) for block in blocks) + 1
+    out = [rule(blocks, widths, above)]
+    bodies = [clip_rows(block.rows, height - 1) for block in blocks]
+    for index in range(height - 1):
+        row: list[tuple[str, str]] = []
+        for column, (body, size) in enumerate(zip(bodies, widths, strict=True)):
+            inner = body[index] if index < len(body) else BLANK
+            if column:
+                row.append(("├" if isinstance(inner, Block) else "│", "line"))
+            if isinstance(inner, Block):
+                row += rule((inner,), (size,))
+                continue
+            text = cut_line(inner, text_cells(size))
+            # Padding at the end of a row would be truncated to "…" as soon as the pane has a scroll bar.
+            row += [(" " * MARGIN, ""), *(fit(text, size - MARGIN) if column < len(widths) - 1 else text)]
+        out.append(tuple(row))
+    return out
+
+
+def clip_rows(rows: Sequence[Line | Block], height: int) -> Sequence[Line | Block]:
+    """Returns at most ``height`` rows. On overflow, the last row shows the number of omitted rows."""
+    if len(rows) <= height:
+        return rows
+    if height < 1:
+        return ()
+    return (*rows[: height - 1], ((f"{len(rows) - height + 1} more", "faint"),))
+
+
+def flow(items: Sequence[Line], cells: int, rows: int) -> list[Line]:
+    """Packs ``items`` side by side, and starts a new line whenever a line is full.
+
+    ``cells`` is the line width in terminal columns. ``rows`` is the maximum number of lines. If some items do not fit,
+    the last line ends with their count, such as ``4 more``.
+    """
+    out: list[list[Line]] = [[]]
+    for index, item in enumerate(items):
+        if out[-1] and line_width(spaced(*out[-1], item)) > cells:
+            if len(out) == rows:
+                hidden = len(items) - index
+                while out[-1] and line_width(spaced(*out[-1], f"{hidden} more")) > cells:
+                    out[-1].pop()
+                    hidden += 1
+                out[-1].append(line((f"{hidden} more", "faint")))
+                break
+            out.append([])
+        out[-1].append(cut_line(item, cells, "m"))
+    return [spaced(*row) for row in out]

@@ -1,0 +1,191 @@
+"""Formats Docker events as rows for the event list and the panels of recent events."""
+
+from __future__ import annotations
+
+import re
+from itertools import islice
+
+from backends.model import Event, EventSource, Key, Kind, Snapshot
+from backends.model.api import EventLog
+from backends.model.relay import NAME_PREFIX
+from backends.state.describe import relay_text
+from backends.state.secrets import service_secrets
+from tui.text.ago import clock, duration
+from tui.text.clean import clean
+from tui.text.fit import cut_line, fit, line_width
+from tui.text.span import Line, line
+from tui.text.symbols import sym
+from tui.views.render import RenderContext
+
+#: Routine engine actions that end something; they get the "ended" symbol.
+_ENDS = frozenset(
+    {"die", "stop", "kill", "destroy", "remove", "delete", "disconnect", "unmount", "untag", "prune"}
+    | {"shutdown", "complete"}
+)
+_SHORT = {"health_status": "health", "updatestate": "update"}
+#: Maximum number of events scanned to fill a panel of recent events.
+_LOOK_BACK = 1000
+_TASK_ID_SUFFIX = re.compile(r"(\.[a-z0-9]{4})[a-z0-9]{21}$")
+_SYMBOLS = {"ok": "ok", "chg": "changing", "warn": "look", "err": "fail"}
+
+#: Clock skew in seconds that is tolerated without a warning.
+MAX_CLOCK_SKEW = 2.0
+
+#: Column widths (time, node, type, object, action) for wide, medium and narrow panels. 0 hides a column.
+_WIDE, _MIDDLE, _NARROW = (8, 10, 9, 20, 13), (8, 9, 0, 19, 12), (8, 0, 0, 19, 12)
+
+#: Object kinds by the engine's event type.
+_KINDS = {kind.value: kind for kind in Kind if kind not in (Kind.STACK, Kind.PROJECT, Kind.SWARM, Kind.ENGINE)}
+
+
+def event_key(event: Event) -> Key | None:
+    """Returns the key (type and ID) of the Docker object that an event is about.
+
+    Returns ``None`` for unsupported object types, and for entries that only report missed events or a reconnect. Also
+    returns ``None`` for the temporary service that dnet-tui starts to reach nodes without SSH, because no list shows
+    that service.
+    """
+    kind = _KINDS.get(event.type)
+    if kind is None or not event.id or event.source in (EventSource.GAP, EventSource.STREAM):
+        return None
+    if _is_relay_event(event):
+        return None
+    if kind in (Kind.VOLUME, Kind.IMAGE):
+        return Key(kind, f"{event.node_id}/{event.id}")
+    return Key(kind, event.id)
+
+
+def _is_relay_event(event: Event) -> bool:
+    return event.type == "service" and event.name.startswith(NAME_PREFIX)
+
+
+def event_object(event: Event) -> str:
+    """Returns the short name of the object that an event is about.
+
+    In the name of a task's container, the task ID is cut to four characters: ``webapp1.2.k2v9``.
+    """
+    name = event.name or event.id[:12]
+    task = event.attributes.get("com.docker.swarm.task.id", "")
+    if task and name.endswith(f".{task}"):
+        return name[: -len(task)] + task[:4]
+    return name
+
+
+def event_text(event: Event, snapshot: Snapshot) -> str:
+    """Returns the message to display for a Docker event.
+
+    dnet-tui may start a temporary service to reach nodes without SSH. The events that create or remove this service
+    lack details such as the node. So their message is built from ``snapshot``.
+    """
+    if event.action in ("create", "remove") and _is_relay_event(event):
+        return "" if event.id in snapshot.services else relay_text(event, snapshot) or event.text
+    return event.text and service_secrets(event, snapshot).message(event.text)
+
+
+def short_event_text(event: Event, snapshot: Snapshot) -> str:
+    """Returns an event's message for a table row. The task ID in a container's name is cut to four characters."""
+    text = event_text(event, snapshot)
+    return _TASK_ID_SUFFIX.sub(r"\1", text) if event.type == "network" else text
+
+
+def mark_text(event: Event, snapshot: Snapshot) -> str:
+    """Returns the message of an event list entry that reports missed events or a reconnect of the event stream.
+
+    The message names the affected node, unless that is the node that the user connected to.
+    """
+    node = event_node(event, snapshot) if event.node_id != snapshot.node_id else ""
+    return f"{node}: {event.text}" if node and node not in event.text else event.text
+
+
+def event_action(event: Event) -> Line:
+    """Formats a Docker event's action with a symbol for its severity: ``✗ failed``."""
+    action, _, _ = event.action.partition(":")
+    action = _SHORT.get(action, action)
+    if event.source is EventSource.GAP:
+        return ((f"{sym('look')} gap", "warn"),)
+    style = event.severity if event.severity in _SYMBOLS else ""
+    if style:
+        return ((f"{sym(_SYMBOLS[style])} {action}", style),)
+    symbol = sym("ended") if action in _ENDS else " "
+    return ((f"{symbol} {action}", "muted"),)
+
+
+def format_clock_skew(ahead: float) -> str:
+    """Formats a clock offset, given in seconds, as ``37 s ahead`` or ``1 h 2 min behind``.
+
+    Returns an empty string if the clock is off by at most ``MAX_CLOCK_SKEW`` seconds.
+    """
+    if abs(ahead) <= MAX_CLOCK_SKEW:
+        return ""
+    return f"{duration(round(abs(ahead)))} {'ahead' if ahead > 0 else 'behind'}"
+
+
+def event_node(event: Event, snapshot: Snapshot) -> str:
+    """Returns the name of the node whose engine reported the event."""
+    return snapshot.node_name(event.node_id) if event.node_id else ""
+
+
+def _is_noise(event: Event) -> bool:
+    idle = event.type == "node" and event.action == "update" and not event.text
+    return idle or event.action.startswith("exec_")
+
+
+def newest(log: EventLog, count: int) -> list[Event]:
+    """Returns the newest ``count`` events for a recent-events panel, newest first.
+
+    Skips noise that would crowd out the rest: exec events (three per health check) and node updates without a visible
+    change. The full event list still shows them.
+    """
+    window = 4 * count
+    while True:
+        candidates = (event for event in reversed(log.tail(window)) if not _is_noise(event))
+        selected = list(islice(candidates, count))
+        if len(selected) == count or window >= _LOOK_BACK:
+            return selected
+        window = min(_LOOK_BACK, 4 * window)
+
+
+def newest_of(log: EventLog, service_id: str, count: int) -> list[Event]:
+    """Returns the newest ``count`` events of a service, its tasks and their containers, newest first."""
+    matching = (event for event in reversed(log.tail(_LOOK_BACK)) if not _is_noise(event) and _is_of(event, service_id))
+    return list(islice(matching, count))
+
+
+def _is_of(event: Event, service_id: str) -> bool:
+    attributes = event.attributes
+    return service_id in (event.id, attributes.get("service"), attributes.get("com.docker.swarm.service.id"))
+
+
+def event_line(event: Event, ctx: RenderContext, width: int) -> Line:
+    """Formats a Docker event as one row of at most ``width`` columns. The node and type are shown only if they fit."""
+    if event.source in (EventSource.GAP, EventSource.STREAM):
+        return mark_line(event, ctx, width)
+    time, node, kind, name, action = _WIDE if width >= 130 else _MIDDLE if width >= 90 else _NARROW
+    # Use few styled spans: each one adds rendering time, and every new event redraws all rows of the panel.
+    origin = ((clock(event.at, ctx.now), time), (event_node(event, ctx.snapshot), node), (event.type, kind))
+    row = (
+        ("".join([f"{fit(text, size)}  " for text, size in origin if size]), "muted"),
+        (f"{fit(event_object(event), name, truncate='m')}  ", ""),
+        *fit(event_action(event), action),
+        (f"  {clean(short_event_text(event, ctx.snapshot))}", ""),
+    )
+    return cut_line(row, width)
+
+
+def mark_line(event: Event, ctx: RenderContext, width: int) -> Line:
+    """Renders a dashed separator for the event list.
+
+    It shows where events were missed, or where the event stream disconnected or reconnected.
+    """
+    gap = event.source is EventSource.GAP
+    head = f" {sym('look')} {'gap' if gap else event.action or 'stream'} "
+    text = line(
+        (head, "warn" if gap or event.severity in ("warn", "err") else "muted"),
+        (mark_text(event, ctx.snapshot), ""),
+        " ",
+    )
+    left = fit(line((clock(event.at, ctx.now), "muted"), " "), 9)
+    dashes = max(0, width - line_width(left) - line_width(text))
+    before = min(3, dashes)
+    row = line(left, (sym("gap") * before, "warn"), text, (sym("gap") * (dashes - before), "warn"))
+    return cut_line(row, width)

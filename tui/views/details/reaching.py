@@ -1,0 +1,187 @@
+"""Renders the dialogs for SSH problems: nodes that SSH cannot reach, missing SSH keys and unknown host keys.
+
+For unreachable nodes, the dialog offers dnet-tui's relay service. That is a temporary swarm service with root access to
+the nodes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, TypeVar
+
+from msgspec import Struct
+
+from backends.util.folders import abbreviate
+from backends.util.wording import listing, plural
+from tui.text.span import BLANK, Line
+from tui.text.symbols import bullet
+from tui.views.details.machines.access import host_label
+from tui.views.details.sheet import Sheet
+from tui.views.details.ssh_prompts import compare_command
+from tui.views.render import RenderContext
+
+if TYPE_CHECKING:
+    from backends.model.access.questions import Question
+    from backends.model.access.relay_service import RelayPlan
+    from backends.model.access.status import SshObstacle
+
+_Group = TypeVar("_Group", bound=Hashable)
+#: Maximum number of node names per row, and of rows per list. The complete lists are shown below the options.
+_NAMES, _GROUPS = 4, 3
+_TRYING = "still trying SSH; if that fails, you can add the relay service there"
+
+
+class Choices(Struct, frozen=True, kw_only=True):
+    """The contents of the dialog that asks the user how to connect to nodes that SSH cannot reach.
+
+    The contents do not change while the dialog is open.
+    """
+
+    obstacles: Mapping[str, SshObstacle | None]
+    """Maps each node's ID to the reason why SSH failed, or to ``None`` if SSH is still trying to connect."""
+    plans: tuple[RelayPlan, ...] = ()
+    refusal: str = ""
+    """Why the dialog does not offer the relay service (a temporary swarm service for reaching nodes without SSH)."""
+    relay_image: str = ""
+    journaled: bool = True
+    """False if dnet-tui cannot write its journal, the file in which it records the changes that it makes."""
+    confirmation: str = ""
+    """The name that the user must type to confirm, if the cluster is marked as production.
+
+    The dialog's single-letter shortcuts are then disabled.
+    """
+    helpers: bool = False
+    """Whether the user is also asked to allow root helper containers, for metrics and network tests, on every node."""
+    command: str = ""
+    """The command that starts dnet-tui on the user's own machine; empty if dnet-tui is already running there."""
+    again: bool = False
+    """True if the user has just retried SSH, and it failed again."""
+
+    @property
+    def servable(self) -> tuple[RelayPlan, ...]:
+        return tuple(plan for plan in self.plans if not plan.problem)
+
+
+def _grouped(ctx: RenderContext, pairs: Iterable[tuple[_Group, str]]) -> dict[_Group, list[str]]:
+    """Groups nodes by a value that they share, such as an error message.
+
+    Takes (value, node ID) pairs. Returns the sorted node names for each value, with the largest group first.
+    """
+    groups: dict[_Group, list[str]] = {}
+    for group, node_id in pairs:
+        groups.setdefault(group, []).append(ctx.snapshot.node_name(node_id))
+    return {group: sorted(names) for group, names in sorted(groups.items(), key=lambda item: -len(item[1]))}
+
+
+def choice_rows(choices: Choices, ctx: RenderContext, cells: int) -> Sequence[Line]:
+    """Renders the dialog that asks the user how to connect to nodes that SSH cannot reach.
+
+    One option grants root access, and the warning about that must stay near the top. So long lists of nodes are
+    shortened, and repeated in full at the end.
+    """
+    sheet = Sheet(ctx, cells)
+    reasons = _grouped(
+        ctx, ((obstacle.reason if obstacle else _TRYING, id) for id, obstacle in choices.obstacles.items())
+    )
+    pulls = _grouped(ctx, ((plan.image, plan.node_id) for plan in choices.servable if plan.may_pull))
+    unserved = _grouped(ctx, ((f"{p.problem}. {p.hint}".strip(), p.node_id) for p in choices.plans if p.problem))
+    fixes = _grouped(
+        ctx, ((obstacle.fix, id) for id, obstacle in choices.obstacles.items() if obstacle and obstacle.fix)
+    )
+
+    def add(groups: Mapping[str, list[str]], symbol: str, indent: int = 0) -> None:
+        for text, names in list(groups.items())[:_GROUPS]:
+            sheet.text(bullet(symbol), (listing(names, _NAMES), "strong"), f": {text}", indent=indent, hang=2)
+        if rest := sum(map(len, list(groups.values())[_GROUPS:])):
+            sheet.note(f"{plural(rest, 'more node')}, listed below", indent=indent + 2)
+
+    def choice(key: str, title: str, note: str = "") -> None:
+        sheet.gap()
+        key = "" if choices.confirmation else key
+        sheet.text((f"{key:<3}", "accent bold"), (title, "strong bold"), (note, "muted"))
+
+    add(reasons, "look")
+    if choices.servable:
+        choice("y", "Connect through the relay", " (temporary)")
+        _consent(sheet, choices, pulls)
+    else:
+        choice("", "The relay service is not available")
+        if choices.refusal:
+            sheet.text(choices.refusal, indent=3)
+    add(unserved, "fail", 3)
+    choice("s", "Use SSH", " (just tried, without success)" if choices.again else "")
+    for fix, names in fixes.items():
+        sheet.text((f"{listing(names, _NAMES)}: " if len(fixes) > 1 else "", "muted"), fix, indent=3)
+    if choices.command:
+        choice("c", "Run dnet-tui on your own machine", "" if choices.confirmation else " (copies the command)")
+        sheet.text(choices.command, indent=3)
+    for title, groups in (
+        ("Nodes", reasons),
+        ("Images that may be pulled", pulls),
+        ("Not reachable through the relay", unserved),
+    ):
+        if len(groups) > (1 if groups is pulls else _GROUPS) or any(len(names) > _NAMES for names in groups.values()):
+            sheet.head(title)
+            for text, names in groups.items():
+                sheet.text((f"{text.rstrip('.')}: ", "muted"), ", ".join(names), hang=2)
+    return sheet.lines
+
+
+def _consent(sheet: Sheet, choices: Choices, pulls: Mapping[str, list[str]]) -> None:
+    snapshot = sheet.ctx.snapshot
+    names = sorted(snapshot.node_name(plan.node_id) for plan in choices.servable)
+    sheet.text(
+        "Starts a relay service ",
+        ("with root rights", "warn bold"),
+        f" on {listing(names, _NAMES)} and on nodes that join or become available later, plus a root container on ",
+        f"{snapshot.node_name(snapshot.node_id)}. This ",
+        ("bypasses their SSH access controls and login logs", "warn bold"),
+        ". It stops when you quit, ",
+        "and is recorded in the journal." if choices.journaled else ("but the journal cannot be written.", "warn bold"),
+        " Metrics and network tests may run root helper containers ",
+        "on any node." if choices.helpers else "on those nodes.",
+        indent=3,
+    )
+    later = f" Nodes added later may pull {choices.relay_image}." if choices.relay_image not in ("", *pulls) else ""
+    if not pulls:
+        sheet.text(("Pulls nothing now." if later else "Pulls nothing.", "strong bold"), later, indent=3)
+        return
+    (image, where), *others = pulls.items()
+    text = f" {image} on {listing(where, _NAMES)}; the tag may then mean a newer image."
+    if others:
+        count = plural(sum(map(len, pulls.values())), "node")
+        text = f" {len(pulls)} images on {count} (listed below); their tags may then mean newer images."
+    sheet.text(("May pull", "warn bold"), text, later, indent=3)
+
+
+def missing_key_rows(obstacles: Mapping[str, SshObstacle], ctx: RenderContext, cells: int) -> Sequence[Line]:
+    """Renders instructions for a user who has no SSH key for the nodes: provide a key, or else use a password."""
+    sheet = Sheet(ctx, cells)
+    for obstacle, names in _grouped(ctx, ((obstacle, id) for id, obstacle in obstacles.items())).items():
+        sheet.text(bullet("look"), (listing(names, _NAMES), "strong"), f": {obstacle.reason}", hang=2)
+        sheet.gap()
+        sheet.text((obstacle.fix, "strong bold"), indent=2)
+        sheet.gap()
+    sheet.note("Without a key, SSH works only if the nodes accept passwords. You confirm their host keys first.")
+    return sheet.lines
+
+
+def host_key_rows(questions: Sequence[Question], ctx: RenderContext, cells: int) -> Sequence[Line]:
+    """Renders unknown host keys with their complete fingerprints, and how to verify them."""
+    sheet = Sheet(ctx, cells)
+    sheet.rows.append(BLANK)
+    sheet.text(bullet("look"), "First connection to these hosts. Nothing has been sent to them yet.", hang=2)
+    sheet.note("To verify, run this on each host's console; it must print the same fingerprint:")
+    for command in dict.fromkeys(compare_command(question.algorithm) for question in questions):
+        sheet.text(command, indent=2)
+    if files := dict.fromkeys(abbreviate(question.files[0]) for question in questions if question.files):
+        sheet.note(f"If you trust them, the keys are added to {', '.join(files)} (also used by ssh).")
+    sheet.gap()
+    for question in questions:
+        name = host_label(question.what.partition(" ")[0], ctx)
+        via = f" via {question.via}" if question.via else ""
+        sheet.text((name, "strong"), (f"  {question.wanted_by}{via}  {question.algorithm}", "muted"))
+        sheet.verbatim(question.fingerprint, "strong bold", indent=2)
+        if question.known_as:
+            sheet.text(bullet("look"), f"also used by {listing(question.known_as, max_items=3)}", indent=2)
+    return sheet.lines

@@ -1,0 +1,328 @@
+"""Detail view of a service: state, replicas, networks, ports, last update, errors and settings."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from backends.model import Key, Mode, Service, Snapshot, Task
+from backends.model.base import STOPPED_CONSTRAINT
+from backends.state.evaluation import listed_tasks, services_health
+from backends.state.grouping import Memo
+from backends.state.load import history_key, replicas
+from backends.state.placement import placement
+from backends.state.relations import relations
+from backends.state.service_health import ServiceHealth, SlotHealth, service_health
+from backends.util.quoting import command_line, join
+from backends.util.redaction import redacted
+from backends.util.wording import count_of, image_change, listing, short_image
+from tui.text.ago import age, ago, duration, plural
+from tui.text.fit import image_line, width, wrap, wrapped
+from tui.text.span import Line, line, muted
+from tui.text.symbols import health_state, histogram, sym
+from tui.views.details import spec_text
+from tui.views.details.container import container_name
+from tui.views.details.errors import error_block, last_log_block
+from tui.views.details.load import cpu_line, load_row, memory_line, metric_line, percent, rate_line, traffic_block
+from tui.views.details.sheet import NONE, Sheet, host, labelled, one_row, pairs, spaced
+from tui.views.details.task import task_state
+from tui.views.render import Detail, RenderContext
+
+#: Maximum number of replicas in the detail pane. The full-screen view shows all of them.
+_REPLICAS = 12
+_UPDATE_STATES = {
+    "updating": "running",
+    "rollback_started": "rolling back",
+    "rollback_paused": "rollback paused",
+    "rollback_completed": "rolled back",
+}
+#: Width of a replica's CPU graph, in cells.
+_SMALL = 12
+#: A replica is an outlier if its CPU exceeds the median by this factor and by this many percentage points.
+_OUTLIER_FACTOR, _OUTLIER_MARGIN = 3.0, 5.0
+_REDACTED: Memo[Service] = Memo()
+
+
+def health(service: Service, ctx: RenderContext) -> ServiceHealth:
+    """Returns a service's current health, cached until the service changes."""
+    cached = services_health(ctx.snapshot, ctx.now).get(service.id)
+    return cached or service_health(service, None, ctx.snapshot.nodes, ctx.now)
+
+
+def service_detail(service: Service, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
+    """Builds a service's detail view; ``full`` selects the longer version that fills a whole page."""
+    h = health(service, ctx)
+    sheet = Sheet(ctx, cells, full=full)
+    _summary(sheet, service, h)
+    _replicas(sheet, service, h)
+    failing = h.severity == "err"
+    if failing:
+        _errors(sheet, service)
+    _replica_loads(sheet, service.key)
+    _networks(sheet, service)
+    _ports(sheet, service)
+    traffic_block(sheet, service.key)
+    _update(sheet, service)
+    if not failing:
+        _errors(sheet, service)
+    _settings(sheet, service)
+    return sheet.recreating_detail(service.name, _compact(service, h, ctx, cells), service.key, "docker service create")
+
+
+def service_state_line(service: Service, h: ServiceHealth) -> Line:
+    """Formats a service's state: ``● healthy, 3 of 3 replicas, 3 nodes``."""
+    summary = h.reason or count_of(h.running, h.desired, "replicas" if service.mode is Mode.REPLICATED else "tasks")
+    nodes = {s.node_id for s in h.slots if s.state == "running" and s.node_id}
+    if h.state == "healthy" and nodes:
+        summary += f", {plural(len(nodes), 'node')}"
+    return line(health_state(h.state), f", {summary}")
+
+
+def _summary(sheet: Sheet, service: Service, h: ServiceHealth) -> None:
+    now = sheet.ctx.now
+    sheet.fact("state", service_state_line(service, h))
+    name, _, digest = service.image.partition("@")
+    path, slash, rest = name.rpartition("/")
+    base, colon, tag = rest.partition(":")
+    shown = line((path + slash, "muted"), base + colon, (tag, "strong bold"))
+    sheet.fact("image", spaced(shown, (digest if sheet.full else digest[:19], "muted")))
+    stack = service.stack or "none"
+    endpoint = labelled("endpoint", service.endpoint_mode) if not service.is_job else ""
+    sheet.fact("mode", spaced(service.mode.value.replace("-", " "), endpoint, labelled("stack", stack)))
+    created = line(ago(service.created, now) or "unknown")
+    changed = labelled("updated", ago(service.updated, now)) if service.updated and service.version else ()
+    sheet.fact("created", spaced(created, changed))
+    if sheet.full:
+        sheet.fact("id", service.id)
+
+
+def _replicas(sheet: Sheet, service: Service, h: ServiceHealth) -> None:
+    snapshot = sheet.ctx.snapshot
+    if listed_tasks(service, snapshot) is None:
+        sheet.head("Replicas")
+        sheet.text(_loading(sheet.ctx))
+        return
+    if not h.slots:
+        sheet.head("Replicas", "none")
+        return
+    shown = h.slots if sheet.full else sorted(h.slots, key=_problems_first)[:_REPLICAS]
+    rows: list[tuple[Line, ...]] = []
+    for slot in _in_order(shown, snapshot):
+        task = slot.current
+        number = f"{slot.slot}  " if slot.slot else ""
+        status = task_state(task, sheet.ctx) if task else slot.state
+        addresses = _addresses(task, sheet.full) if task else ""
+        since = age(task.since, sheet.ctx.now) if task else ""
+        node = snapshot.node_name(slot.node_id) if slot.node_id else ""
+        rows.append((line(number, health_state(status)), line(node), line(addresses), muted(since)))
+    title = "Replicas" if service.mode is Mode.REPLICATED else "Tasks"
+    sheet.grid((title, "node", "address", "age"), rows, aligns="lllr", cuts="rmr")
+    sheet.more(len(h.slots) - len(shown))
+
+
+def _loading(ctx: RenderContext) -> Line:
+    if ctx.replay:
+        return (("? tasks not recorded", "muted"),)
+    return ((f"{sym('changing')} loading tasks", "chg"),)
+
+
+def _in_order(slots: Iterable[SlotHealth], snapshot: Snapshot) -> list[SlotHealth]:
+    """Sorts a service's replicas by slot number, or by node name for a global service."""
+    return sorted(slots, key=lambda s: (s.slot, "" if s.slot else snapshot.node_name(s.node_id), s.node_id))
+
+
+def _problems_first(slot: SlotHealth) -> tuple[int, int, str]:
+    return (1 if slot.state in ("running", "complete") else 0, slot.slot, slot.node_id)
+
+
+def _addresses(task: Task, show_all: bool) -> str:
+    own = [a for a in task.networks if a.network_name != "ingress"] or list(task.networks)
+    ips = [host(a) for network in own for a in network.addresses]
+    return ", ".join(ips) if show_all else ips[0] if ips else ""
+
+
+def _replica_loads(sheet: Sheet, key: Key) -> None:
+    """Adds a table of a service's busiest replicas to a detail pane. Unusually high CPU usage is highlighted."""
+    ctx = sheet.ctx
+    loads = sorted(replicas(ctx.snapshot, key), key=lambda item: -item[1].cpu)
+    if not loads:
+        return
+    from statistics import median
+
+    median_cpu, related = median(load.cpu for _, load in loads), relations(ctx.snapshot)
+    named = [
+        (
+            related.task_name(replica) if isinstance(replica, Task) else container_name(replica, ctx.snapshot),
+            replica,
+            load,
+        )
+        for replica, load in sheet.first(loads, _REPLICAS)
+    ]
+    named.sort(key=lambda item: (len(item[0]), item[0]))
+    histories = [
+        [past.cpu for past in ctx.history(history_key(ctx.snapshot, replica.key))][-_SMALL:] for _, replica, _ in named
+    ]
+    top = max((value for past in histories for value in past), default=0.0)
+    rows: list[tuple[Line | str, ...]] = []
+    for (name, _, load), past in zip(named, histories, strict=True):
+        outlier = len(loads) > 2 and load.cpu > median_cpu * _OUTLIER_FACTOR and load.cpu > median_cpu + _OUTLIER_MARGIN
+        graph = histogram(past, _SMALL, top=top)[0]
+        cpu = metric_line(percent(load.cpu), True) if outlier else cpu_line(load)
+        rows.append((name.rpartition(".")[2], graph, cpu, memory_line(load), rate_line(load.network)))
+    sheet.grid(("Load", "last 1m", "cpu", "memory", "network"), rows, aligns="llrrr", cuts="m")
+    sheet.more(len(loads) - len(rows))
+
+
+def _networks(sheet: Sheet, service: Service) -> None:
+    related = relations(sheet.ctx.snapshot)
+    networks = related.networks_of(service)
+    vips = {v.network_id: host(v.address) for v in service.virtual_ips}
+    rows = [
+        (line(n.name), ((", ".join(n.subnets), "muted"),), line(vips.get(n.id, "")))
+        for n in sorted(networks, key=lambda n: (n.ingress, n.name))
+    ]
+    missing = [n.target for n in service.networks if related.network(n.target) is None]
+    rows += [(line(target), (("not found", "warn"),), ()) for target in missing]
+    if not rows:
+        sheet.head("Networks", "none")
+        return
+    sheet.grid(("Networks", "subnet", "virtual IP"), rows, cuts="m")
+    aliases = sorted({a for n in service.networks for a in n.aliases if a != service.name})
+    if aliases:
+        sheet.text(("aliases  ", "muted"), ", ".join(aliases), hang=2)
+    reach = related.reaches(service)
+    groups: dict[str, list[str]] = {}
+    for other in reach:
+        groups.setdefault(listing([n.name for n in other.networks]), []).append(other.service.name)
+    for over, names in groups.items():
+        shown = listing(names, max_items=len(names) if sheet.full else 5)
+        sheet.text(("reaches  ", "muted"), shown, (f" on {over}", "muted"), hang=9)
+    if not reach and any(not n.ingress for n in networks):
+        sheet.text(("reaches  ", "muted"), ("no other service", "muted"))
+
+
+def _ports(sheet: Sheet, service: Service) -> None:
+    if not service.ports:
+        return
+    sheet.head("Ports")
+    conflicts = {
+        (p.port, p.protocol): p.conflict for p in relations(sheet.ctx.snapshot).ports_of(service.key) if p.conflict
+    }
+    for port in service.ports:
+        sheet.text(spec_text.port_line(port), hang=2)
+        conflict = conflicts.get((port.published, port.protocol))
+        if conflict:
+            sheet.text((f"{sym('look')} {conflict}", "warn"), indent=2, hang=2)
+
+
+def _update(sheet: Sheet, service: Service) -> None:
+    update, now = service.update, sheet.ctx.now
+    changed = service.previous_image not in ("", service.image)
+    if update is None and not changed:
+        return
+    when = ""
+    if update is not None:
+        status = _UPDATE_STATES.get(update.state, update.state)
+        when = f"{status} {ago(update.completed or update.started, now)}".strip()
+    sheet.head("Last update", when)
+    took = ""
+    if update is not None and update.started is not None and update.completed is not None:
+        took = f"took {duration(update.completed - update.started)}"
+    if changed:
+        change = line(image_change(service.previous_image, service.image))
+        sheet.text(spaced(change, (took, "muted")))
+    elif took:
+        sheet.text("same image, new settings", (f"   {took}", "muted"))
+    if update is not None and update.message and update.state not in ("completed", "updating"):
+        sheet.verbatim(update.message, "warn" if "paused" in update.state else "muted")
+    update_policy = spec_text.format_update_config(service.update_config)
+    if update_policy:
+        sheet.note(update_policy, hang=2)
+    if changed:
+        sheet.text(("to undo  ", "muted"), command_line("docker service rollback", service.name), hang=2)
+
+
+def _errors(sheet: Sheet, service: Service) -> None:
+    tasks = listed_tasks(service, sheet.ctx.snapshot)
+    if tasks:
+        error_block(sheet, [t for t in tasks if t.failed or (t.error and not t.is_over)])
+        last_log_block(sheet, tasks)
+
+
+def _settings(sheet: Sheet, service: Service) -> None:
+    s = _REDACTED.get(sheet.ctx.snapshot, (service,), lambda: redacted(service))
+    sheet.head("Configuration")
+    eligibility = placement(service, sheet.ctx.snapshot)
+    constraints = [text for text in s.constraints if text != STOPPED_CONSTRAINT]
+    where = ", ".join((*constraints, *(f"spread over {p}" for p in s.preferences))) or "any node"
+    matches = f"matches {len(eligibility.fitting)} of {len(eligibility.nodes)}" if eligibility.nodes else ""
+    sheet.fact("placement", spaced(where, ("" if s.is_stopped else matches, "muted")))
+    if s.max_per_node:
+        sheet.fact("per node", f"at most {s.max_per_node}")
+    sheet.fact("platforms", ", ".join(s.platforms) if sheet.full else "")
+    sheet.fact("limits", spec_text.limits(s.resources))
+    sheet.fact("command", join((*s.command, *s.args)))
+    sheet.fact("user", spaced(s.user, labelled("in", s.workdir)))
+    sheet.fact("hostname", s.hostname)
+    sheet.fact("options", ", ".join(name for name, on in (("read-only rootfs", s.read_only), ("init", s.init)) if on))
+    sheet.fact("caps", spec_text.capabilities(s))
+    for name, path in s.configs:
+        sheet.fact("config", name, (f" {sym('to')} {path}" if path else "", "muted"))
+    for name, file in s.secrets:
+        sheet.fact("secret", name, (f" {sym('to')} /run/secrets/{file}" if file not in ("", name) else "", "muted"))
+    sheet.facts("mounts", map(spec_text.mount_line, s.mounts))
+    sheet.environment(s.env)
+    sheet.fact("health", spec_text.format_healthcheck(s.healthcheck))
+    sheet.fact("restart", spec_text.format_restart_policy(s.restart, s.is_job))
+    sheet.fact("logs", s.log_driver or "engine default")
+    if sheet.full:
+        sheet.fact("updates", spec_text.format_update_config(s.update_config))
+        sheet.fact("rollbacks", spec_text.format_update_config(s.rollback_config))
+        sheet.facts("labels", pairs(s.labels))
+        sheet.section("Container labels", *pairs(s.container_labels), hang=2)
+
+
+def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
+    """Summarises the service in six rows for 80x24 terminals, starting with any error."""
+    related = relations(ctx.snapshot)
+    rows: list[Line] = []
+    if h.severity in ("err", "warn", "chg") and (h.error or h.reason):
+        rows += wrapped(h.reason, cells, limit=2)
+        if h.error and h.error not in h.reason:
+            rows += wrapped(h.error, cells, "err" if h.severity == "err" else "", limit=3)
+    slots: list[Line] = []
+    for slot in _in_order(h.slots, ctx.snapshot):
+        address = _addresses(slot.current, False) if slot.current else ""
+        status = task_state(slot.current, ctx) if slot.current else slot.state
+        symbol = health_state(status)[0]
+        node_name = ctx.snapshot.node_name(slot.node_id) if slot.node_id else status
+        slots.append(line(f"#{slot.slot} " if slot.slot else "", symbol, f" {node_name}", (f" {address}", "muted")))
+    unread = listed_tasks(service, ctx.snapshot) is None
+    rows.append(one_row("replicas", _loading(ctx) if unread else spaced(*slots), cells=cells))
+    if load := load_row(ctx, service.key, cells):
+        rows.append(load)
+    vips = {v.network_id: host(v.address) for v in service.virtual_ips}
+    networks = [n for n in related.networks_of(service) if not n.ingress]
+    network_texts = [
+        f"{n.name} {', '.join(n.subnets)}" + (f", vip {vips[n.id]}" if n.id in vips else "") for n in networks
+    ]
+    if width("; ".join(network_texts)) > cells - 10:
+        # Omit the subnets, so that more of the network names fit.
+        network_texts = [n.name + (f" {vips[n.id]}" if n.id in vips else "") for n in networks]
+    rows.append(one_row("networks", "; ".join(network_texts) or NONE, cells=cells))
+    others = [r.service.name for r in related.reaches(service)]
+    below = len(rows)
+    if service.ports:
+        rows.append(one_row("ports", spaced(*(spec_text.port_line(p) for p in service.ports)), cells=cells))
+    if service.update is not None:
+        change = image_change(service.previous_image, service.image) if service.previous_image else ""
+        when = f"{service.update.state} {ago(service.update.completed or service.update.started, ctx.now)}".strip()
+        rows.append(one_row("update", spaced(when, change), cells=cells))
+    else:
+        rows.append(one_row("image", image_line(short_image(service.image)), cells=cells))
+    if others:
+        # Use the remaining rows to list the services that share a network with this one.
+        named = wrap(listing(others, max_items=6), cells - 10, limit=max(1, 6 - len(rows)))
+        rows[below:below] = [
+            one_row("" if number else "shared by", part, cells=cells) for number, part in enumerate(named)
+        ]
+    return tuple(rows[:6])

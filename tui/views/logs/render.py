@@ -1,0 +1,163 @@
+"""Renders a log entry: time, source, level and text with highlighted matches, wrapped or truncated."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
+
+from backends.model import Service, Snapshot
+from backends.model.api import LogLine
+from tui.text.clean import clean
+from tui.text.fit import cut_line, width
+from tui.text.fit import head as prefix
+from tui.text.search import CURRENT, HIT, marked
+from tui.text.span import Line, Span, plain
+from tui.views.details.container import container_name
+from tui.views.logs.ansi import last_state, spans, strip
+from tui.views.logs.buffer import Entry, LogNote
+from tui.views.logs.fields import level, readable
+
+#: Characters laid out for an unwrapped line; enough even if it is mostly escape sequences.
+_UNWRAPPED = 4096
+
+
+@dataclass(frozen=True, slots=True)
+class LogDisplayOptions:
+    times: bool = True
+    wrap: bool = True
+    sources: Mapping[str, tuple[str, str]] = field(default_factory=dict)
+    """The (label, style) shown before each log line, by task or container ID. If empty, no labels are shown."""
+    source_width: int = 0
+    narrow: bool = False
+    """Whether to omit fractions of seconds, for 80-column terminals."""
+    ascii: bool = False
+    raw: bool = False
+    """Whether to show lines as received, without formatting structured lines or applying carriage returns."""
+    local: Callable[[float], time.struct_time] = time.localtime
+
+
+def stamp(seconds: float | None, options: LogDisplayOptions) -> str:
+    """Formats a timestamp as ``14:32:06.610``, omitting the fraction in narrow mode."""
+    if seconds is None:
+        return " " * (8 if options.narrow else 12)
+    parts = options.local(seconds)
+    whole = f"{parts.tm_hour:02}:{parts.tm_min:02}:{parts.tm_sec:02}"
+    return whole if options.narrow else f"{whole}.{int(seconds * 1000) % 1000:03}"
+
+
+def _with_hits(text: Line, pattern: re.Pattern[str] | None, current: bool) -> Line:
+    content, style = plain(text), CURRENT if current else HIT
+    ranges = [(m.start(), m.end(), style) for m in pattern.finditer(content) if m[0]] if pattern else []
+    if current and not ranges:
+        # The match is in a field that is not highlighted, such as the level: highlight the first word.
+        ranges = [(0, max(1, len(content.split(" ", 1)[0])), style)]
+    return marked(text, ranges)
+
+
+def _fold(body: Line, cells: int) -> list[list[Span]]:
+    """Wraps styled text into rows that are ``cells`` terminal columns wide, ignoring word boundaries."""
+    rows: list[list[Span]] = [[]]
+    room = cells
+    for text, style in body:
+        while text:
+            if piece := prefix(text, room):
+                rows[-1].append((piece, style))
+                room -= width(piece)
+            text = text[len(piece) :]
+            if text:
+                rows.append([])
+                room = cells
+    return rows
+
+
+def rows(
+    entry: Entry,
+    options: LogDisplayOptions,
+    columns: int,
+    pattern: re.Pattern[str] | None = None,
+    current: bool = False,
+) -> list[Line]:
+    """Renders a log line, or a notice such as ``logs missing``, as rows at most ``columns`` cells wide."""
+    if isinstance(entry, LogNote):
+        dash = "-" if options.ascii else "╌"
+        text = clean(entry.text)
+        side = max((columns - width(text) - 2) // 2, 2)
+        row: Line = ((dash * side + " ", "line"), (text, entry.style), (" " + dash * side, "line"))
+        return [cut_line(row, columns)]
+    head: list[Span] = []
+    if options.times:
+        head.append((stamp(entry.time, options) + ("  " if not options.narrow else " "), "faint"))
+    if options.source_width:
+        label, style = options.sources.get(entry.source, (entry.source[:12], "muted"))
+        label = clean(label)
+        head.append((label[: options.source_width].ljust(options.source_width) + "  ", style))
+    taken = sum(width(text) for text, _ in head)
+    raw = entry.text if options.raw else last_state(entry.text)
+    fields = None if options.raw else readable(raw)
+    if not options.wrap:
+        raw = raw[: max(_UNWRAPPED, columns * 4)]
+    style = level(strip(raw)) if fields is None else ""
+    body: Line = tuple(
+        (clean(text), f"{style} {own}".strip() if own != style else own) for text, own in fields or spans(raw)
+    )
+    if pattern is not None or current:
+        body = _with_hits(body, pattern, current)
+    if not options.wrap:
+        return [cut_line((*head, *body), columns)]
+    folded = _fold(body, max(columns - taken, 10))
+    indent: Span = (" " * taken, "")
+    return [(*head, *folded[0]), *((indent, *part) for part in folded[1:])]
+
+
+def format_for_file(line: LogLine, options: LogDisplayOptions) -> str:
+    """Formats a log line for saving to a file: UTC time, task or container name, and text without escape sequences."""
+    at = "" if line.time is None else time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(line.time))
+    fraction = "" if line.time is None else f".{int(line.time * 1000) % 1000:03}Z "
+    label = options.sources.get(line.source, ("", ""))[0]
+    return f"{at}{fraction}{label + ' ' if label else ''}{strip(line.text)}"
+
+
+_COLOURS = ("r1", "r2", "r3", "r4", "r5", "r6")
+
+
+def _short_name(service: Service) -> str:
+    return service.name.removeprefix(service.stack + "_") if service.stack else service.name
+
+
+def label(snapshot: Snapshot, source: str, service_id: str = "") -> tuple[str, str]:
+    """Returns the task or container name and the node name for a log line, such as ``("api.3", "worker-1")``."""
+    task = snapshot.tasks.get(source)
+    if task is not None:
+        service = snapshot.services.get(task.service_id)
+        name = _short_name(service) if service else task.service_id[:12]
+        node = snapshot.nodes.get(task.node_id)
+        where = node.name if node else ""
+        return (f"{name}.{task.slot}" if task.slot else f"{name}.{where or source[:5]}"), where
+    container = snapshot.containers.get(source)
+    if container is not None:
+        node = snapshot.nodes.get(container.node_id)
+        return container_name(container, snapshot), node.name if node else ""
+    service = snapshot.services.get(service_id)
+    return f"{_short_name(service)}.{source[:5]}" if service else source[:12], ""
+
+
+def labels(
+    snapshot: Snapshot, sources: Iterable[str], narrow: bool, services: Mapping[str, str] | None = None
+) -> dict[str, tuple[str, str]]:
+    """Maps the ID of each task or container in a combined log to the (label, style) shown before its lines.
+
+    ``services`` maps those IDs to service IDs.
+    """
+    out: dict[str, tuple[str, str]] = {}
+    for number, source in enumerate(source for source in sources if source):
+        name, node = label(snapshot, source, services.get(source, "") if services else "")
+        bold = " bold" if number // len(_COLOURS) % 2 else ""
+        out[source] = (name if narrow or not node else f"{name} {node}", _COLOURS[number % len(_COLOURS)] + bold)
+    return out
+
+
+def column(source_labels: dict[str, tuple[str, str]], max_width: int = 28) -> int:
+    """Returns the width in cells of the log column that names each line's task or container."""
+    return min(max((width(name) for name, _ in source_labels.values()), default=0), max_width)

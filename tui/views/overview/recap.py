@@ -1,0 +1,96 @@
+"""Renders the pane on the Overview page that lists the incidents since the user last viewed the cluster."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from tui.text import hints
+from tui.text.ago import duration, moment, plural
+from tui.text.fit import cut_line, fit
+from tui.text.span import Line
+from tui.text.symbols import bullet
+from tui.views.details.timeline.incidents import rank, start_text, summary_line
+
+if TYPE_CHECKING:
+    from backends.history.timeline.incident import Incident, Timeline
+
+
+_PRESENT_TENSE = re.compile(r" (is|has)(?= (being|in a|down|still|no leader|failing to|\d+ pending)\b)")
+
+
+def _as_of(incident: Incident, time: str) -> Incident:
+    """Rewords an ongoing incident in the past tense: ``web is down`` becomes ``web was down (ongoing at 14:32)``.
+
+    The Overview's list of past incidents is never refreshed, so the present tense could become wrong.
+    """
+
+    def past(text: str) -> str:
+        return _PRESENT_TENSE.sub(lambda match: " was" if match[1] == "is" else " had", text)
+
+    title = past(incident.title) if incident.end is None else incident.title
+    note = f" (ongoing at {time})" if title != incident.title else ""
+    return replace(incident, title=title + note, effects=tuple(map(past, incident.effects)))
+
+
+def _order(incident: Incident) -> tuple[int, bool, int, float]:
+    """Sort key that puts the most severe incidents first.
+
+    On a tie, finished incidents come before ongoing incidents, because the Overview lists current problems elsewhere.
+    Remaining ties go to the incident that affects more nodes and services, and then to the newer incident.
+    """
+    return rank(incident), incident.end is None, -len(incident.lanes), -incident.start
+
+
+class Recap(Struct, frozen=True):
+    """The incidents from before dnet-tui started, as listed on the Overview page."""
+
+    timeline: Timeline
+    since_visit: bool
+    """True if the period starts when the user last viewed the cluster; false if it is a fixed length of time."""
+
+    @property
+    def incidents(self) -> list[Incident]:
+        """The incidents to list. The mere creation of a service is omitted."""
+        return [incident for incident in self.timeline.incidents if not incident.is_creation]
+
+    @property
+    def rows(self) -> int:
+        """The number of rows needed to show all incidents."""
+        return max(1, len(self.incidents))
+
+    def title(self, now: float) -> Line:
+        timeline = self.timeline
+        if self.since_visit:
+            return ((f"Since you last looked, {moment(timeline.since, now, seconds=False)}", ""),)
+        length = duration(round(timeline.until - timeline.since))
+        return ((f"Last {length}, until {moment(timeline.until, now, seconds=False)}", ""),)
+
+    def counts(self, shown: int, key: str) -> Line:
+        """Returns the text for the right end of the pane's title bar, such as ``3 of 7 incidents`` and a key hint.
+
+        ``shown`` is the number of rows in the pane. ``key`` is the key that opens the timeline.
+        """
+        total = len(self.incidents)
+        count = ("" if shown >= total else f"{shown} of ") + plural(total, "incident")
+        text = f"{count}{', list incomplete' if self.timeline.gaps else ''}   " if total else ""
+        return ((text, ""), *hints.keys((key, "timeline") if key else (":timeline", "details")))
+
+    def lines(self, now: float, cells: int, height: int) -> list[Line]:
+        """Renders the ``height`` most severe incidents, one per row, in chronological order."""
+        timeline, incidents = self.timeline, self.incidents
+        if not incidents:
+            if timeline.gaps or timeline.pending:
+                return [(bullet("unknown"), ("No incidents found, but parts of this period are unknown.", "muted"))]
+            return [(bullet("check"), ("No incidents.", "muted"))]
+        worst = sorted(sorted(incidents, key=_order)[:height], key=lambda incident: incident.start)
+        times = [start_text(incident, now) for incident in worst]
+        until = moment(timeline.until, now, seconds=False)
+        time_width = max(map(len, times), default=0)
+        return [
+            cut_line(((f"{fit(time, time_width, 'r')}  ", "muted"), *summary_line(_as_of(incident, until))), cells, "w")
+            for time, incident in zip(times, worst, strict=True)
+        ]

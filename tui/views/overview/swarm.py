@@ -1,0 +1,271 @@
+"""Renders the swarm's sections of the Overview page: quorum and settings, nodes, services and stacks."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from heapq import nsmallest
+
+from backends.model import Kind, Node
+from backends.model.load import ID_LENGTH, NEAR_LIMIT, NodeLoad
+from backends.state.evaluation import services_health
+from backends.state.health import node_health, quorum
+from backends.state.load import load_of
+from backends.state.severity import rank, severity
+from backends.util.wording import count_of
+from tui.text.ago import duration, number, plural
+from tui.text.fit import fit, line_width, width
+from tui.text.span import Align, Line, Span, line, muted
+from tui.text.symbols import bullet, health_state, histogram, state, sym
+from tui.views.details.blocks import Block, flow
+from tui.views.details.load import cpu_line, memory_line, metric_line
+from tui.views.details.node import availability_line, node_order, node_state_line, role_line, running_on, tasks_known
+from tui.views.details.sheet import Sheet, one_row, spaced, tally
+from tui.views.details.stack.stack import stack_services, stack_state_line, stack_tasks
+from tui.views.details.task import task_state
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+
+
+def quorum_line(ctx: RenderContext) -> Line:
+    """Formats the quorum state: ``● healthy, 3 of 3 managers``."""
+    q = quorum(ctx.snapshot)
+    if q.state == "unknown":
+        return state("unknown", "unknown")
+    counts = f", {q.reachable} of {plural(q.managers, 'manager')}"
+    return line(health_state(q.state), counts)
+
+
+def fault_tolerance(ctx: RenderContext) -> str:
+    """Describes how many managers may fail without losing quorum, such as ``can lose 1 manager``."""
+    q = quorum(ctx.snapshot)
+    if not q.held:
+        return f"{q.needed} needed; the swarm accepts no changes" if q.managers else ""
+    if not q.survives:
+        return "no fault tolerance"
+    return f"can lose {plural(q.survives, 'manager')}"
+
+
+def task_counts(ctx: RenderContext) -> Line:
+    """Formats the swarm's task counts: ``72 running, 3 failing, 1 pending``.
+
+    Until the tasks have been loaded, shows only the running and desired counts that the services report.
+    """
+    s = ctx.snapshot
+    if not tasks_known(s):
+        health = services_health(s, ctx.now).values()
+        running, desired = sum(h.running for h in health), sum(h.desired for h in health if h.state != "complete")
+        return line(count_of(running, desired, "running")) if s.services else ()
+    current = (
+        task for task in s.tasks.values() if not task.is_over and task.desired_state not in ("shutdown", "remove")
+    )
+    states = Counter(task_state(task, ctx) for task in current)
+    parts = [f"{number(states.pop('running', 0))} running"]
+    parts += [f"{number(count)} {name}" for name, count in sorted(states.items(), key=lambda i: (rank(i[0]), i[0]))]
+    return line(", ".join(parts))
+
+
+def swarm_block(ctx: RenderContext, cells: int) -> Block:
+    """Renders the quorum, leader, managers, engines and swarm-wide settings."""
+    s = ctx.snapshot
+    q = quorum(s)
+    sheet = Sheet(ctx, cells)
+    sheet.fact("quorum", quorum_line(ctx))
+    sheet.fact("", (fault_tolerance(ctx), "muted"))
+    if q.leader is not None:
+        local_note = ", this node" if q.leader.id == s.node_id else ""
+        sheet.fact("leader", (sym("leader"), "accent"), f" {q.leader.name}{local_note}")
+        address = q.leader.manager.address if q.leader.manager else ""
+        sheet.fact("", address)
+    others = [n for n in s.nodes.values() if n.manager is not None and n is not q.leader]
+    marks = [_manager_mark(n) for n in sorted(others, key=lambda n: n.name)]
+    sheet.facts("managers", flow(marks, cells - sheet.label, len(marks)))
+    versions = Counter(n.engine_version for n in s.nodes.values() if n.engine_version)
+    version_texts = [
+        f"{v} on {n}" if i else f"{v} on {plural(n, 'node')}" for i, (v, n) in enumerate(versions.most_common(3))
+    ]
+    sheet.fact("engine", ", ".join(version_texts))
+    if s.swarm is not None:
+        swarm = s.swarm
+        sheet.fact("data path", f"VXLAN, UDP {swarm.data_path_port or 4789}")
+        pools = " ".join(swarm.default_pools)
+        sheet.fact("pools", f"{pools} in /{swarm.subnet_size}" if pools else "")
+        sheet.fact("autolock", "on" if swarm.autolock else "off")
+        if swarm.ca_expires is not None:
+            left = swarm.ca_expires - ctx.now
+            style = "warn" if left < 30 * 86400 else ""
+            sheet.fact("CA", (f"expires in {duration(left)}" if left > 0 else "has expired", style))
+    sheet.fact("tasks", task_counts(ctx))
+    return Block("Swarm", sheet.lines)
+
+
+def _manager_mark(node: Node) -> Line:
+    reachable = node.manager is not None and node.manager.reachability == "reachable"
+    return line(bullet("ok" if reachable else "fail"), node.name)
+
+
+def nodes_block(ctx: RenderContext, cells: int, height: int, *, summary: bool = True) -> Block:
+    """Lists each node's state, role, tasks, CPU and memory; unhealthy nodes come first if not all fit."""
+    s = ctx.snapshot
+    nodes = sorted(s.nodes.values(), key=node_order)
+    room = max(height - (4 if summary else 2), 1)
+    if len(nodes) > room:
+        nodes = sorted(nodes, key=lambda n: (rank(node_health(n).state), *node_order(n)))[: room - 1]
+    columns = _node_columns(ctx, nodes)
+    sizes = {title: max([len(title), *map(line_width, values)]) for title, values in columns.items()}
+    sizes["NAME"] = min(sizes["NAME"], max(16, cells // 3))
+    if "CPU" in sizes:
+        # Fixed, so that the columns do not move with the values.
+        sizes["CPU"] = sizes["MEMORY"] = width("▲ 100 %")
+
+    def excess() -> int:
+        return sum(sizes.values()) + 2 * (len(sizes) - 1) - cells
+
+    for title in ("ADDRESS", "ROLE", "TASKS"):
+        if excess() > 0:
+            sizes.pop(title, None)
+    sizes["NAME"] = max(len("NAME"), sizes["NAME"] - max(0, excess()))
+    rows: list[Line] = []
+    for index in range(-1, len(nodes)):
+        parts: list[Span] = []
+        for title, size in sizes.items():
+            value = columns[title][index] if index >= 0 else ((title, "muted"),)
+            align: Align = "r" if title in ("TASKS", "CPU", "MEMORY") else "l"
+            parts += [("  " if parts else "", ""), *fit(value, size, align, "m")]
+        rows.append(tuple(parts))
+    if len(nodes) < len(s.nodes):
+        rows.append(((f"{len(s.nodes) - len(nodes)} more", "faint"),))
+    if summary:
+        rows += [(), ((node_counts(s.nodes.values()), "muted"),)]
+    return Block("Nodes", tuple(rows), number(len(s.nodes)))
+
+
+def _node_columns(ctx: RenderContext, nodes: Sequence[Node]) -> dict[str, list[Line]]:
+    """Returns the Overview's node table as cells by column title.
+
+    The task, CPU and memory columns are omitted until their data is loaded.
+    """
+    s = ctx.snapshot
+    columns = {
+        "NAME": [line(n.name) for n in nodes],
+        "STATE": [
+            availability_line(n) if n.state == "ready" and n.availability != "active" else node_state_line(n, ctx)
+            for n in nodes
+        ],
+        "ROLE": [role_line(n) for n in nodes],
+        "ADDRESS": [line((n.address, "muted")) for n in nodes],
+    }
+    if tasks_known(s):
+        columns["TASKS"] = [line(str(len(running_on(n.id, s)))) for n in nodes]
+    loads = [s.load.get(n.id, NodeLoad()) for n in nodes]
+    if any(load.cores for load in loads):
+        columns["CPU"] = [_usage(load.cpu, 100 * load.cores) for load in loads]
+        columns["MEMORY"] = [_usage(load.memory_used, load.memory) for load in loads]
+    return columns
+
+
+def _usage(used: float, total: float) -> Line:
+    """Formats usage as a percentage, with a warning symbol near the limit; empty if the total is unknown."""
+    return metric_line(f"{100 * used / total:.0f} %", used >= NEAR_LIMIT * total) if total else ()
+
+
+def busiest_block(ctx: RenderContext, cells: int, count: int) -> Block:
+    """Lists the ``count`` containers that use the most CPU. The block is empty until metrics are available."""
+    from tui.views.tables.top import TOP
+
+    s = ctx.snapshot
+    loads = [(row, load) for row in TOP.rows(s, Location("top")) if (load := load_of(s, row.key)) is not None]
+    name_cells = min(max((width(row.name) for row, _ in loads), default=0), cells - 40)
+    graph_cells = min(cells - name_cells - 42, 60)
+
+    def table_row(name: Line, node: Line, cpu: Line, memory: Line, graph: Line = ()) -> Line:
+        first = (*fit(name, max(name_cells, 8), truncate="m"), ("  ", ""), *fit(node, 16, truncate="m"))
+        return (*first, *fit(cpu, 10, "r"), *fit(memory, 12, "r"), ("  " if graph else "", ""), *graph)
+
+    rows = [table_row(*(line((title, "muted")) for title in ("NAME", "NODE", "CPU", "MEMORY")))] if loads else []
+    for row, load in nsmallest(count, loads, key=lambda pair: (-round(pair[1].cpu), pair[0].name)):
+        past = [sample.cpu for sample in ctx.history(row.container.id[:ID_LENGTH])]
+        graph = histogram(past, graph_cells, top=max([100.0, *past]))[0] if past and graph_cells >= 8 else ()
+        node = line((s.node_name(row.container.node_id), "muted"))
+        rows.append(table_row(line(row.name), node, cpu_line(load), memory_line(load), graph))
+    return Block("Busiest containers", tuple(rows), "run :top for all")
+
+
+def node_counts(nodes: Iterable[Node]) -> str:
+    """Counts nodes by state, such as ``6 active, 1 drained, 1 down``."""
+    states = Counter("active" if node.takes_tasks else node_health(node).state for node in nodes)
+    order = sorted(states.items(), key=lambda item: (item[0] != "active", rank(item[0]), item[0]))
+    return ", ".join(f"{count} {name}" for name, count in order)
+
+
+def services_block(ctx: RenderContext, cells: int, height: int) -> Block:
+    """Lists services grouped by state, worst first, with as many names as fit."""
+    s = ctx.snapshot
+    health = services_health(s, ctx.now)
+    groups: dict[str, list[Line]] = {}
+    for service in sorted(s.services.values(), key=lambda x: x.name):
+        h = health.get(service.id)
+        if h is not None:
+            shown = f"{h.desired}/{h.desired}" if h.state == "complete" else h.replicas
+            groups.setdefault(h.state, []).append(((service.name, ""), (f" {shown}", "muted")))
+    states = sorted(groups, key=lambda w: (rank(w), w))
+    rows: list[Line] = []
+    left = height - 1
+    for index, status in enumerate(states):
+        members = groups[status]
+        style = severity(status)
+        head = line(
+            fit(health_state(status), 11),
+            (f"{len(members):>3}", f"{style} bold" if style in ("err", "warn", "chg") else "bold"),
+            "  ",
+        )
+        # Every state that follows needs a row of its own.
+        room = max(1, left - len(rows) - (len(states) - index - 1))
+        if room > 1 and max(map(line_width, members)) > cells - 16:
+            # The names do not fit beside the state, so they go below it.
+            rows += [head, *((("  ", ""), *row) for row in flow(members, cells - 2, room - 1))]
+            continue
+        flowed = flow(members, max(cells - 16, 12), room)
+        for number_, row in enumerate(flowed):
+            rows.append((*(head if number_ == 0 else ((" " * 16, ""),)), *row))
+    if not rows:
+        rows = [line(("No services yet.", "muted"))]
+    return Block("Services", tuple(rows[: max(left, 1)]), number(len(s.services)))
+
+
+def stacks_block(ctx: RenderContext, cells: int) -> Block:
+    """Lists each stack with its state, services and tasks."""
+    s = ctx.snapshot
+    rows: list[Line] = []
+    name_cells = max(8, min(20, cells // 4))
+    for stack in sorted(s.stacks.values(), key=lambda k: k.name):
+        services = len(stack_services(stack, s))
+        counts = f"{plural(services, 'service')}, {plural(stack_tasks(stack, ctx)[1], 'task')}"
+        room = max(10, cells - name_cells - 2 - width(counts) - 2)
+        name = fit(stack.name, name_cells, truncate="m")
+        rows.append(spaced(name, fit(stack_state_line(stack, ctx), room), muted(counts), gap=2))
+    return Block("Stacks", tuple(rows), number(len(s.stacks)))
+
+
+def compact_summary(ctx: RenderContext, cells: int) -> tuple[Line, ...]:
+    """Summarises the swarm in four rows, for 80-column screens."""
+    s = ctx.snapshot
+    q = quorum(s)
+    parts: list[Line] = []
+    if q.state != "unknown":
+        spare = fault_tolerance(ctx)
+        parts.append(line(health_state(q.state, f"{q.reachable} of {q.managers}, {spare}")))
+    if q.leader is not None:
+        leader = line(("leader ", "muted"), (sym("leader"), "accent"), f" {q.leader.name}")
+        local = line(leader, ", this node" if q.leader.id == s.node_id else "")
+        # Leave out the note, and then the leader, rather than cut the row.
+        parts += [variant for variant in (local, leader) if 10 + line_width(spaced(*parts, variant)) <= cells][:1]
+    nodes = Counter(node_health(n).state for n in s.nodes.values())
+    services = Counter(h.state for h in services_health(s, ctx.now).values())
+    rows = (
+        ("quorum", spaced(*parts)),
+        ("nodes", tally(nodes)),
+        ("services", tally(services) if services else line(("none yet", "muted")) if Kind.SERVICE in s.listed else ()),
+        ("tasks", task_counts(ctx)),
+    )
+    return tuple(one_row(label, row, cells=cells) for label, row in rows if line_width(row))

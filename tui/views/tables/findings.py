@@ -1,0 +1,164 @@
+"""The "Needs attention" list: the swarm's problems, worst first.
+
+Each entry shows its error message and suggests keys to press next.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from backends.model import Changes, Key, Kind, Snapshot, Value
+from backends.state.findings import Finding, findings
+from tui.text.ago import clock
+from tui.text.fit import wrapped
+from tui.text.span import Line
+from tui.text.symbols import health_state
+from tui.views.details.container import container_detail
+from tui.views.details.network.network import network_detail
+from tui.views.details.node import node_detail
+from tui.views.details.service import service_detail
+from tui.views.details.sheet import Sheet, hanging_rows, spaced
+from tui.views.locations import Location
+from tui.views.render import Detail, RenderContext
+from tui.views.tables.interest import MAX_SERVICES, services_without_tasks_read
+from tui.views.tables.spec import Column, TableSpec
+
+#: Minimum width of the message column in a narrow pane. The ``since`` and ``kind`` columns are hidden to make room.
+_WHAT = 45
+
+
+class FindingRow(Value, frozen=True, kw_only=True):
+    """A row of the "Needs attention" list: one detected problem and its position in the list."""
+
+    key: Key
+    """Identifies the row. This is the key of the Docker object that has the problem, or a generated key if that object
+    already has a row for another problem.
+    """
+    position: int
+    finding: Finding
+
+
+def _rows(snapshot: Snapshot, location: Location) -> Iterable[FindingRow]:
+    rows: dict[Key, FindingRow] = {}
+    for index, finding in enumerate(findings(snapshot, snapshot.taken)):
+        key = finding.key
+        if key in rows:
+            key = Key(Kind.ENGINE, f"finding/{finding.key.kind}/{finding.key.id}/{finding.state}/{index}")
+        rows[key] = FindingRow(key=key, position=index, finding=finding)
+    return rows.values()
+
+
+def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:
+    # Check ``kinds`` too: loading the task list can change a service's state even if no object has changed.
+    return None if changes.keys or changes.links or changes.kinds else ()
+
+
+def _since(row: FindingRow, ctx: RenderContext) -> Line:
+    """Formats when a detected problem began, such as ``since 14:32``. Older problems show a date or a year."""
+    when = clock(row.finding.since, ctx.now)
+    when = when[:5] if when[2:3] == ":" else when[:4] if when[:4].isdigit() else when[:6]
+    return ((f"since {when}" if when else "", "muted"),)
+
+
+def _under(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
+    """Returns the lines shown below a problem on the Overview page: the full error and suggested actions."""
+    f = row.finding
+    cells = max(cells, 29)
+    rows = hanging_rows(("error    ", "err" if f.severity == "err" else "warn"), f.error, cells)
+    if (f.severity == "err" and f.suggestions != ("open",)) or "rollback" in f.suggestions:
+        sheet = Sheet(ctx, cells, label=9)
+        sheet.fact("try", suggestion_line(f, ctx))
+        rows += sheet.rows
+    return rows
+
+
+def _expanded(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
+    """Returns the lines shown below the selected problem when the "Needs attention" list is narrow.
+
+    They contain the error message and, if a rollback is suggested, the key hints.
+    """
+    f = row.finding
+    rows = wrapped(f.error, max(cells, 20))
+    return [*rows, suggestion_line(f, ctx)] if "rollback" in f.suggestions else rows
+
+
+def suggestion_line(finding: Finding, ctx: RenderContext) -> Line:
+    """Formats the key hints suggested for a problem: ``l logs   enter tasks   ^l roll back to shop/worker:1.9``."""
+    opens = {Kind.SERVICE: "tasks", Kind.NODE: "tasks", Kind.NETWORK: "endpoints"}.get(finding.kind, "describe")
+    keys = {
+        "logs": ("l", "logs"),
+        "open": ("enter", opens),
+        "why": ("w", "why"),
+        "nodes": ("2", "nodes"),
+        "doctor": ("enter", "evidence and fix"),
+        "rollback": ("^l", finding.hint),
+    }
+    return spaced(*(ctx.key_hint(*keys[name]) for name in finding.suggestions if name in keys))
+
+
+def _detail(row: FindingRow, ctx: RenderContext, cells: int) -> Detail:
+    snapshot, key = ctx.snapshot, row.finding.key
+    if key.id in snapshot.services:
+        return service_detail(snapshot.services[key.id], ctx, cells)
+    if key.id in snapshot.nodes:
+        return node_detail(snapshot.nodes[key.id], ctx, cells)
+    if key.id in snapshot.networks:
+        return network_detail(snapshot.networks[key.id], ctx, cells)
+    if key.id in snapshot.containers:
+        return container_detail(snapshot.containers[key.id], ctx, cells)
+    f = row.finding
+    return Detail(f.name, tuple(wrapped(f"{f.message}\n{f.error}".strip(), max(cells, 20))))
+
+
+def _empty_text(ctx: RenderContext) -> tuple[str, str] | None:
+    """Returns the (title, text) to show when the list of problems is empty, but not everything has been checked.
+
+    This happens if the tasks are not loaded, or if dnet-tui is connected to a worker, which cannot see the rest of the
+    swarm. Returns ``None`` if everything has been checked.
+    """
+    snapshot = ctx.snapshot
+    pending = (snapshot.services[id] for id in services_without_tasks_read(snapshot))
+    if any(
+        (service.replicas or service.desired)
+        and not service.is_job
+        and (service.running < service.desired or len(snapshot.services) <= MAX_SERVICES)
+        for service in pending
+    ):
+        if problem := snapshot.manager_problem or snapshot.link.problem or ctx.replay * "They were not recorded.":
+            return "The services' tasks have not been checked.", problem
+        return "Checking…", "Loading the services' tasks."
+    if not snapshot.in_swarm or snapshot.is_manager:
+        return None
+    reason = "The rest of the swarm is visible from a manager only."
+    return "Nothing on this node needs attention.", reason
+
+
+FINDINGS: TableSpec[FindingRow] = TableSpec(
+    id="overview",
+    title="Needs attention",
+    rows=_rows,
+    subject=lambda r: r.finding.key,
+    affected=_affected,
+    columns=(
+        Column("state", "", 11, lambda r, ctx: health_state(r.finding.state), lambda r, ctx: r.position, keep=True),
+        Column("kind", "", 9, lambda r, ctx: ((r.finding.kind.value, "muted"),), drop_order=1),
+        Column("name", "", 17, lambda r, ctx: ((r.finding.name, "bold"),), truncate="m", keep=True),
+        Column("what", "", 0, lambda r, ctx: r.finding.message, truncate="w", keep=True, narrow=_WHAT, wraps=True),
+        Column("since", "", 12, _since, align="r", drop_order=2),
+    ),
+    order=("state",),
+    extra_lines=_under,
+    expanded=_expanded,
+    cursor_stays_on_top=True,
+    filters={
+        "state": lambda r, ctx: r.finding.state,
+        "kind": lambda r, ctx: r.finding.kind.value,
+        "name": lambda r, ctx: r.finding.name,
+    },
+    haystack=lambda r, ctx: f"{r.finding.state}\n{r.finding.kind.value}\n{r.finding.name}\n{r.finding.message}",
+    fault=lambda r, ctx: r.finding.severity in ("err", "warn"),
+    detail=_detail,
+    empty=("No problems.", ""),
+    empty_override=_empty_text,
+    needs=frozenset({Kind.NETWORK, Kind.CONTAINER}),
+)

@@ -1,0 +1,185 @@
+"""Defines the table that lists the nodes."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+
+from backends.model import Changes, Key, Kind, LinkState, Node, Snapshot
+from backends.state.grouping import Memo
+from backends.state.health import node_health
+from tui.text.ago import size
+from tui.text.span import Line, plain
+from tui.views.details.load import metric_line
+from tui.views.details.machines.access import access_line, access_text, link_notes
+from tui.views.details.node import (
+    availability_line,
+    node_detail,
+    node_order,
+    node_state_line,
+    role_line,
+    running_on,
+    tasks_known,
+)
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.cells import count_column, labels_column, labels_text, name_column, state_column, text_column
+from tui.views.tables.load import LOAD, load_measures, metric_columns
+from tui.views.tables.spec import Column, Record, TableSpec
+
+
+def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
+    """Returns the keys of the node rows to rebuild after ``changes``, or ``None`` for all rows.
+
+    These are the changed nodes and the nodes of changed tasks.
+    """
+    if changes.links:
+        return None
+    keys: set[Key] = set()
+    for key in changes.keys:
+        if key.kind is Kind.NODE:
+            keys.add(key)
+        elif key.kind is Kind.TASK:
+            task = snapshot.tasks.get(key.id)
+            if task is None:
+                return None
+            keys.add(Key(Kind.NODE, task.node_id))
+    return keys
+
+
+_VERSIONS: Memo[Mapping[str, int]] = Memo()
+
+
+def most_common_version(snapshot: Snapshot) -> str:
+    """Returns the Docker Engine version that the most nodes run, or an empty string if no version is known."""
+    nodes = snapshot.nodes
+    counts = _VERSIONS.get(
+        snapshot, (nodes,), lambda: Counter(n.engine_version for n in nodes.values() if n.engine_version)
+    )
+    return max(counts, key=lambda v: (counts[v], v), default="")
+
+
+def _engine(node: Node, ctx: RenderContext) -> Line:
+    differs = node.engine_version != most_common_version(ctx.snapshot)
+    return ((node.engine_version, "warn" if differs else ""),)
+
+
+def _task_count(node: Node, ctx: RenderContext) -> int:
+    return len(running_on(node.id, ctx.snapshot))
+
+
+def _tasks(node: Node, ctx: RenderContext) -> Line:
+    count = _task_count(node, ctx)
+    return ((str(count), "" if count else "muted"),) if tasks_known(ctx.snapshot) else ()
+
+
+def _cores(node: Node, ctx: RenderContext) -> str:
+    return f"{node.nano_cpus / 1e9:g}" if node.nano_cpus else ""
+
+
+def _disk_free(node: Node, ctx: RenderContext) -> Line:
+    """Formats a node's free disk space. Adds a warning symbol if less than 10 % of the disk is free: ``▲ 5.8 GiB``."""
+    load = ctx.snapshot.load.get(node.id)
+    if load is None or not load.disk:
+        return ()
+    return metric_line(size(load.disk_free), load.disk_pressure)
+
+
+def _disk_left(node: Node, ctx: RenderContext) -> float:
+    """Returns the fraction of a node's disk that is free, or 2.0 if unknown, so that such nodes sort last."""
+    load = ctx.snapshot.load.get(node.id)
+    return load.disk_free / load.disk if load is not None and load.disk else 2.0
+
+
+def _platform(node: Node) -> str:
+    return f"{node.os}/{node.architecture}".strip("/")
+
+
+def _record(n: Node, ctx: RenderContext) -> Record:
+    """Returns a node's fields as a dict for JSON output."""
+    own = n.id == ctx.snapshot.node_id
+    link = ctx.snapshot.link if own else ctx.snapshot.links.get(n.id)
+    return {
+        "id": n.id,
+        "name": n.name,
+        "role": n.role,
+        "leader": n.is_leader,
+        "state": n.state,
+        "status": node_health(n).state,
+        "availability": n.availability,
+        "message": n.message,
+        "address": n.address,
+        "engine": n.engine_version,
+        "os": n.os,
+        "architecture": n.architecture,
+        "cpus": n.nano_cpus / 1e9,
+        "memory": n.memory,
+        "labels": dict(n.labels),
+        "reached": "self" if own else "no" if link is None else link.state.value,
+        "reached_by": link.endpoint if link and (own or link.state is LinkState.LIVE) else "",
+        "reached_how": access_text(n, ctx),
+        "problem": "" if own or link is None else link.problem,
+        "hint": "" if own or link is None else link.hint,
+    }
+
+
+_COLUMNS: tuple[Column[Node], ...] = (
+    name_column("name", "NAME", 10, lambda r, ctx: r.name),
+    Column("role", "ROLE", 8, lambda r, ctx: role_line(r), lambda r, ctx: node_order(r), keep=True, sort_key="O"),
+    state_column(10, node_state_line, lambda r, ctx: node_health(r).state),
+    Column(
+        "availability",
+        "AVAIL",
+        7,
+        lambda r, ctx: availability_line(r),
+        lambda r, ctx: r.availability,
+        drop_order=4,
+        sort_key="V",
+    ),
+    count_column("tasks", "TASKS", 5, _task_count, _tasks, drop_order=3, sort_key="C"),
+    *metric_columns(lambda r: r.key, shown=2, drop_order=1, ids=("cpu-used", "memory-used", "net")),
+    Column("disk", "FREE DISK", 11, _disk_free, _disk_left, align="r", drop_order=1, wide=True, group=LOAD),
+    Column("engine", "ENGINE", 7, _engine, lambda r, ctx: r.engine_version, drop_order=2, sort_key="P"),
+    text_column("address", "ADDRESS", 15, lambda r, ctx: r.address, "muted", drop_order=1, sort_key="I"),
+    Column("reached", "ACCESS", 24, access_line, lambda r, ctx: plain(access_line(r, ctx)), keep=True),
+    count_column("cpu", "CORES", 5, lambda r, ctx: r.nano_cpus, _cores, wide=True, sort_key="U"),
+    count_column(
+        "memory", "RAM", 9, lambda r, ctx: r.memory, lambda r, _: size(r.memory or None), wide=True, sort_key="Y"
+    ),
+    text_column("platform", "PLATFORM", 14, lambda r, ctx: _platform(r), "muted", wide=True),
+    labels_column(lambda r: r.labels, sort_key="L"),
+)
+
+NODES: TableSpec[Node] = TableSpec(
+    id="nodes",
+    title="Nodes",
+    kind=Kind.NODE,
+    rows=lambda s, p: s.nodes.values(),
+    row=lambda s, p, k: s.nodes.get(k.id),
+    affected=_affected,
+    depends=frozenset({Kind.TASK}),
+    columns=_COLUMNS,
+    order=("role", "name"),
+    measures={
+        **load_measures(lambda r: r.key),
+        **dict.fromkeys(("disk", "disk%"), lambda r, ctx: 100 * (1 - _disk_left(r, ctx))),
+    },
+    filters={
+        "name": lambda r, ctx: r.name,
+        "role": lambda r, ctx: "leader manager" if r.is_leader else r.role,
+        "state": lambda r, ctx: node_health(r).state,
+        "availability": lambda r, ctx: r.availability,
+        "engine": lambda r, ctx: r.engine_version,
+        "address": lambda r, ctx: r.address,
+        "label": lambda r, ctx: f"{labels_text(r.labels)} {labels_text(r.engine_labels)}".strip(),
+        "platform": lambda r, ctx: _platform(r),
+        "id": lambda r, ctx: r.id,
+    },
+    fault=lambda r, ctx: node_health(r).severity in ("err", "warn"),
+    record=_record,
+    cli_columns="id name role state availability engine address cpus+ os+ labels+ reached by",
+    detail=node_detail,
+    footer=lambda ctx, p, cells: link_notes(ctx, linked=True),
+    empty=("No nodes.", "Only managers list nodes; docker swarm init creates a swarm."),
+    needs=frozenset({Kind.NODE, Kind.TASK, Kind.SERVICE}),
+)

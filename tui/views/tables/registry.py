@@ -1,0 +1,81 @@
+"""Looks up the definition of a table by the name of the page that shows it, such as ``services``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from importlib import import_module
+from typing import TYPE_CHECKING, Any
+
+from backends.model import Kind
+from tui.views.locations import Location
+from tui.views.tables.spec import TableSpec
+
+if TYPE_CHECKING:
+    from backends.model.api import EventLog
+
+#: The ``tui.views.tables`` module of each view; it defines the table under the view's name in upper case.
+_MODULES = {
+    **{view: view for view in ("nodes", "services", "tasks", "containers", "stacks", "events", "rollouts", "rollout")},
+    **{view: view for view in ("journal", "alarms", "files", "tree", "grid", "top", "disk", "sessions")},
+    **dict.fromkeys(("volumes", "images", "configs", "secrets"), "storage"),
+    **dict.fromkeys(("timeline", "incident"), "timeline.incidents"),
+    "gaps": "timeline.gaps",
+    **{view: f"stack.{view}" for view in ("revisions", "updates")},
+    **{
+        view: f"network.{view}"
+        for view in ("networks", "endpoints", "ports", "routes", "forwards", "names", "doctor", "traffic", "capture")
+    },
+}
+
+
+class _Tables(Mapping[str, TableSpec[Any]]):
+    """Maps view names to table definitions, importing each on first use to keep start-up fast."""
+
+    def __getitem__(self, view: str) -> TableSpec[Any]:
+        table: TableSpec[Any] = getattr(import_module(f"tui.views.tables.{_MODULES[view]}"), view.upper())
+        return table
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(_MODULES)
+
+    def __len__(self) -> int:
+        return len(_MODULES)
+
+
+#: Tables by view. Use :func:`table_of` for the table that a location actually shows: events need their log, and the
+#: tasks of one service have their own columns.
+TABLES: Mapping[str, TableSpec[Any]] = _Tables()
+
+
+def table_of(
+    location: Location,
+    log: EventLog | None = None,
+    columns: Mapping[str, Sequence[str]] | None = None,
+    plain: bool = False,
+) -> TableSpec[Any]:
+    """Returns the definition of the table for the view in ``location``, such as ``services``.
+
+    Raises ``LookupError`` if that view has no table. ``log`` supplies the rows of the Events table. ``columns`` maps
+    view names to the user's custom columns. ``plain`` is true for an engine that is not in a swarm.
+    """
+    if location.view == "stacks" and plain:
+        from tui.views.tables.projects import PROJECTS
+
+        return PROJECTS
+    if columns and columns.get(location.view) and location.view != "events":
+        from tui.views.tables.custom_columns import with_columns
+
+        return with_columns(table_of(Location(location.view)), columns[location.view])
+    if location.view == "tasks" and location.scope and location.scope[-1].kind is Kind.SERVICE:
+        from tui.views.tables.tasks import SERVICE_TASKS
+
+        return SERVICE_TASKS
+    if location.view == "events" and log is not None:
+        from tui.views.tables.events import events_table
+
+        return events_table(log)
+    if location.view == "overview":
+        from tui.views.tables.findings import FINDINGS
+
+        return FINDINGS
+    return TABLES[location.view]

@@ -1,0 +1,208 @@
+"""Defines the table that lists the services."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from backends.model import Changes, Key, Kind, Mode, Service, Snapshot, Value
+from backends.state.relations import relations
+from backends.state.severity import severity
+from tui.text.ago import stamp
+from tui.text.span import Line, line
+from tui.text.symbols import health_state
+from tui.views.details.service import health, service_detail
+from tui.views.locations import Location
+from tui.views.render import RenderContext
+from tui.views.tables.cells import age_column, image_column, labels_text, name_column, state_column, text_column
+from tui.views.tables.load import load_measures, metric_columns
+from tui.views.tables.spec import Column, Record, TableSpec
+
+MODES = {
+    Mode.REPLICATED: "replicated",
+    Mode.GLOBAL: "global",
+    Mode.REPLICATED_JOB: "job",
+    Mode.GLOBAL_JOB: "global job",
+}
+
+
+class ServiceRow(Value, frozen=True, kw_only=True):
+    service: Service
+    in_stack: bool = False
+    """Whether the table lists only one stack's services. If so, the ``<stack>_`` prefix of each name is dimmed."""
+
+    @property
+    def key(self) -> Key:
+        return self.service.key
+
+
+def _services(snapshot: Snapshot, location: Location) -> Iterable[Service]:
+    scope = location.scope[-1] if location.scope else None
+    if scope is None:
+        return snapshot.services.values()
+    related = relations(snapshot)
+    if scope.kind is Kind.STACK:
+        return related.services_of_stack(scope.id)
+    if scope.kind is Kind.NODE:
+        ids = {t.service_id for t in related.tasks_on(scope.id) if not t.is_over}
+        return [snapshot.services[i] for i in ids if i in snapshot.services]
+    return related.users(scope).services
+
+
+def _in_stack(location: Location) -> bool:
+    return bool(location.scope) and location.scope[-1].kind is Kind.STACK
+
+
+def _rows(snapshot: Snapshot, location: Location) -> Iterable[ServiceRow]:
+    inside = _in_stack(location)
+    return [ServiceRow(service=s, in_stack=inside) for s in _services(snapshot, location)]
+
+
+def _row(snapshot: Snapshot, location: Location, key: Key) -> ServiceRow | None:
+    service = snapshot.services.get(key.id)
+    if service is None or (location.scope and not any(s.id == service.id for s in _services(snapshot, location))):
+        return None
+    return ServiceRow(service=service, in_stack=_in_stack(location))
+
+
+def affected_services(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
+    """Returns the keys of the service rows to rebuild after ``changes``, or ``None`` for all rows.
+
+    These are the changed services and the services of changed tasks. A node change affects all rows.
+    """
+    keys: set[Key] = set()
+    for key in changes.keys:
+        if key.kind is Kind.SERVICE:
+            keys.add(key)
+        elif key.kind is Kind.TASK:
+            task = snapshot.tasks.get(key.id)
+            if task is not None:
+                keys.add(Key(Kind.SERVICE, task.service_id))
+        elif key.kind is Kind.NODE or key in location.scope:
+            return None
+    return keys
+
+
+def _replicas(row: ServiceRow, ctx: RenderContext) -> Line:
+    """Formats a service's running and desired replicas, such as ``3/4``; highlighted if some are missing."""
+    h = health(row.service, ctx)
+    if h.state == "complete":
+        return ((f"{h.desired}/{h.desired}", ""),)
+    style = severity(h.state)
+    highlight = style in ("err", "warn") and h.running < h.desired
+    return ((h.replicas, f"{style} bold" if highlight else "muted" if h.state == "stopped" else ""),)
+
+
+def _state(row: ServiceRow, ctx: RenderContext) -> Line:
+    """Formats a service's state, with its progress during an update: ``◐ updating 3/8``."""
+    h = health(row.service, ctx)
+    return health_state(h.state, f"updating {h.updated}/{h.desired}" if h.state == "updating" and h.desired else "")
+
+
+def _ports(row: ServiceRow, ctx: RenderContext) -> Line:
+    """Formats a service's published ports, such as ``80 443``. Host-mode ports are followed by ``host``."""
+    out: list[tuple[str, str]] = []
+    for port in sorted(row.service.ports, key=lambda p: (p.mode, p.published or p.target)):
+        text = str(port.published or "auto") + ("" if port.protocol == "tcp" else f"/{port.protocol}")
+        out.append(((" " if out else "") + text, ""))
+        if port.mode == "host":
+            out.append((" host", "muted"))
+    return tuple(out)
+
+
+def _lowest_port(row: ServiceRow, ctx: RenderContext) -> int:
+    return min((port.published or 65536 for port in row.service.ports), default=70000)
+
+
+def _name(row: ServiceRow, ctx: RenderContext) -> Line | str:
+    name, prefix = row.service.name, f"{row.service.stack}_"
+    return line((prefix, "muted"), name.removeprefix(prefix)) if row.in_stack and name.startswith(prefix) else name
+
+
+def _networks(row: ServiceRow, ctx: RenderContext) -> str:
+    return ", ".join(n.name for n in relations(ctx.snapshot).networks_of(row.service))
+
+
+def _missing(row: ServiceRow, ctx: RenderContext) -> tuple[int, int]:
+    h = health(row.service, ctx)
+    return (h.running - h.desired, h.desired)
+
+
+def _fault(row: ServiceRow, ctx: RenderContext) -> bool:
+    return severity(health(row.service, ctx).state) in ("err", "warn")
+
+
+def _haystack(row: ServiceRow, ctx: RenderContext) -> str:
+    s = row.service
+    return f"{s.name}\n{s.image}\n{s.mode.value}\n{health(s, ctx).state}\n{s.id[:12]}"
+
+
+def _record(row: ServiceRow, ctx: RenderContext) -> Record:
+    """Returns a service as a JSON record. Its ``state`` is the word shown in the list, such as ``failing``."""
+    s = row.service
+    h = health(s, ctx)
+    return {
+        "id": s.id,
+        "name": s.name,
+        "mode": s.mode.value,
+        "running": h.running,
+        "wanted": h.desired,
+        "state": h.state,
+        "reason": h.reason,
+        "error": h.error,
+        "image": s.image,
+        "ports": [
+            {"published": p.published, "target": p.target, "protocol": p.protocol, "mode": p.mode} for p in s.ports
+        ],
+        "networks": [n.name for n in relations(ctx.snapshot).networks_of(s)],
+        "stack": s.stack,
+        "update": s.update.state if s.update else "",
+        "created": stamp(s.created),
+        "updated": stamp(s.updated),
+        "labels": dict(s.labels),
+    }
+
+
+_COLUMNS: tuple[Column[ServiceRow], ...] = (
+    name_column("name", "NAME", 22, _name, lambda r, ctx: r.service.name, narrow=17),
+    text_column("mode", "MODE", 10, lambda r, ctx: MODES[r.service.mode], "muted", drop_order=2, sort_key="O"),
+    Column("replicas", "REPLICAS", 8, _replicas, _missing, align="r", keep=True, sort_key="C"),
+    state_column(14, _state, lambda r, ctx: health(r.service, ctx).state),
+    *metric_columns(lambda r: r.key, shown=2, drop_order=0),
+    image_column(24, lambda r: r.service.image, drop_order=6, narrow=17, sort_key="I"),
+    Column("ports", "PORTS", 10, _ports, _lowest_port, drop_order=5, sort_key="P", narrow=9),
+    text_column("networks", "NETWORKS", 26, _networks, "muted", wide=True, sort_key="W"),
+    age_column("updated", "UPDATED", 7, lambda r: r.service.updated, wide=True, sort_key="U"),
+    text_column("stack", "STACK", 12, lambda r, ctx: r.service.stack, "muted", wide=True, sort_key="Z"),
+    age_column("age", "AGE", 4, lambda r: r.service.created, drop_order=1, sort_key="B"),
+)
+
+SERVICES: TableSpec[ServiceRow] = TableSpec(
+    id="services",
+    title="Services",
+    kind=Kind.SERVICE,
+    rows=_rows,
+    row=_row,
+    affected=affected_services,
+    depends=frozenset({Kind.TASK, Kind.NODE}),
+    columns=_COLUMNS,
+    order=("name",),
+    measures=load_measures(lambda r: r.key),
+    filters={
+        "name": lambda r, ctx: r.service.name,
+        "state": lambda r, ctx: health(r.service, ctx).state,
+        "mode": lambda r, ctx: r.service.mode.value,
+        "image": lambda r, ctx: r.service.image,
+        "stack": lambda r, ctx: r.service.stack,
+        "network": _networks,
+        "port": lambda r, ctx: " ".join(str(p.published) for p in r.service.ports),
+        "label": lambda r, ctx: labels_text(r.service.labels),
+        "id": lambda r, ctx: r.service.id,
+    },
+    haystack=_haystack,
+    fault=_fault,
+    record=_record,
+    cli_columns="id name mode replicas state updated+ image networks+ ports reason+",
+    detail=lambda r, ctx, cells: service_detail(r.service, ctx, cells),
+    empty=("No services in this swarm yet.", "Press n to create one, like docker service create."),
+    needs=frozenset({Kind.SERVICE}),
+)
