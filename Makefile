@@ -11,7 +11,8 @@ REPORTS := build/test-reports
 LAB_PYTHON ?= $(PYTHON)
 LAB_VENV := $(if $(filter $(PYTHON),$(LAB_PYTHON)),$(VENV),.venv-$(notdir $(LAB_PYTHON)))
 LABS   ?= 4
-QUICK  := $(addprefix tests/unit/,actions alarms capture details forms names state tables text trace traffic)
+QUICK  := $(addprefix tests/unit/backends/,state diagnosis/capture diagnosis/dns diagnosis/trace) \
+          $(addprefix tests/unit/tui/,actions forms text views/details views/tables)
 LAB_SUITES := tests/differential tests/walk tests/contract tests/lab tests/package
 SUITES := tests/hygiene tests/unit tests/tui tests/fidelity $(filter-out tests/walk,$(LAB_SUITES))
 # Rebuild the virtual environment if its Python was removed or replaced by another version.

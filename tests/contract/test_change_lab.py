@@ -23,7 +23,7 @@ from tests.lab.images import BOX, BOX_NEXT
 from tests.lab.lab import Lab
 from tests.lab.node import CommandError
 from tests.lab.sample import NETWORK
-from tests.unit.change.support import UNORDERED_ON_CREATE, unordered
+from tests.unit.backends.change.support import UNORDERED_ON_CREATE, unordered
 
 pytestmark = pytest.mark.lab
 ENVIRONMENT = CommandEnvironment(environ={"FROM_ENV": "yes"})

@@ -21,7 +21,7 @@ from backends.model.api import Interest
 from backends.nodes.transport.base import transport_for
 from tests.fake import FakeServer
 from tests.fake.scenario import open_scene
-from tests.unit.cluster.test_on_fake import until
+from tests.unit.backends.cluster.test_on_fake import until
 from tui.config.options import UsageError
 from tui.headless import events, lists
 from tui.headless.arguments import Arguments

@@ -50,8 +50,8 @@ from backends.util.errors import TimedOut, Unreachable
 from tests.contract.conftest import Target, connectable, over_tcp, simulated
 from tests.contract.support import output, run
 from tests.fake import FakeServer
-from tests.unit.engine.test_transport_tls import Authority, server_context
-from tests.unit.ssh.ssh_double import Rules, dial_stdio, ssh_host, until
+from tests.unit.backends.nodes.ssh.ssh_double import Rules, dial_stdio, ssh_host, until
+from tests.unit.backends.nodes.transport.test_tls import Authority, server_context
 
 
 @contextlib.asynccontextmanager

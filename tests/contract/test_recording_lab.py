@@ -27,7 +27,7 @@ from tests.lab.lab import Lab
 from tests.lab.node import CommandError
 from tests.lab.relay import slow
 from tests.lab.swarm import opened
-from tests.unit.recording.support import all_bytes, differences, reading
+from tests.unit.backends.history.recording.support import all_bytes, differences, reading
 
 pytestmark = pytest.mark.lab
 

@@ -36,7 +36,7 @@ from tests.lab.relay import (
     slow,
     timed,
 )
-from tests.unit.engine.test_transport_tls import Authority, server_context
+from tests.unit.backends.nodes.transport.test_tls import Authority, server_context
 
 __all__ = ["keyless_lab"]
 pytestmark = pytest.mark.lab

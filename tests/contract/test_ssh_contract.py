@@ -18,7 +18,7 @@ from backends.nodes.transport.ssh import SshNodeLink
 from tests.contract import test_engine_contract, test_engine_contract_exec, test_engine_contract_streams
 from tests.contract.conftest import Target, simulated
 from tests.lab.ssh import login, sockets_in
-from tests.unit.ssh.ssh_double import Rules, dial_stdio, ssh_host
+from tests.unit.backends.nodes.ssh.ssh_double import Rules, dial_stdio, ssh_host
 
 for _module in (test_engine_contract, test_engine_contract_exec, test_engine_contract_streams):
     globals().update({name: test for name, test in vars(_module).items() if name.startswith("test_")})

@@ -28,7 +28,7 @@ from backends.util.errors import (
 )
 from tests.lab.lab import Lab
 from tests.lab.ssh import login, sockets_in, ssh_lab
-from tests.unit.ssh.ssh_double import until
+from tests.unit.backends.nodes.ssh.ssh_double import until
 
 __all__ = ["ssh_lab"]
 pytestmark = pytest.mark.lab

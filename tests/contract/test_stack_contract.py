@@ -28,7 +28,7 @@ from backends.change.steps import Recorder
 from backends.model import Kind
 from tests.fake import FakeServer
 from tests.needs import needs_docker
-from tests.unit.cluster.test_on_fake import cluster_on
+from tests.unit.backends.cluster.test_on_fake import cluster_on
 
 pytestmark = needs_docker
 

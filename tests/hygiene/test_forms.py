@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from backends.change.verbs import verb_named
-from tests.unit.forms.support import make
+from tests.unit.tui.forms.support import make
 from tui.actions.keys.modes import MODES
 from tui.actions.registry import ACTIONS
 from tui.forms.draw import field_rows, help_rows

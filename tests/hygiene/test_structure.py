@@ -65,6 +65,14 @@ def test_the_top_level_has_a_few_packages_and_no_modules(package: str, limit: in
     assert [name for name in entries if name.endswith(".py")] == []
 
 
+def test_unit_tests_mirror_the_source_tree() -> None:
+    unit = ROOT / "tests" / "unit"
+    assert _entries(unit) == {"backends", "tui"}
+    assert {path.parent.relative_to(unit) for path in unit.rglob("test_*.py")} <= {
+        path.parent.relative_to(ROOT) for path in SOURCES
+    }
+
+
 def test_no_pattern_repeats_a_group_possessively() -> None:
     """Debian 12's Python 3.11.2 matches ``(?:...)*+`` wrongly. ``(?>(?:...)*)`` means the same."""
     possessive = re.compile(r"(?<!\\)\)(?:[*+?]|\{+[\d,]+\}+)\+(?!,;=)")  # not the characters allowed in a URL

@@ -3,7 +3,7 @@
 ``python -m tests.recorder singles|combined|others [COUNT [SEED]] > CASES.jsonl``: generates command lines.
 ``python -m tests.recorder try CASES.jsonl``: rows of ``{"argv", "api", "before", "with"}``; differences to stdout.
 ``python -m tests.recorder keep CASES.jsonl OUT.jsonl.gz``: adds those that do not differ to a recording in
-``tests/unit/change/data``. For a new verb: add its lines to ``cases_other.py``, then
+``tests/unit/backends/change/data``. For a new verb: add its lines to ``cases_other.py``, then
 ``python -m tests.recorder others | grep volume > CASES.jsonl`` and keep them in ``cli-tried.jsonl.gz``.
 ``--docker PATH`` is the CLI; by default version 29, which ``tests/lab/packages.sh`` fetches.
 

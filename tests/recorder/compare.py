@@ -10,7 +10,7 @@ from backends.change.container.run_compile import CREATED
 from backends.change.steps import Compiled
 from tests.recorder.record import stand_in
 from tests.recorder.state import FILES
-from tests.unit.change.support import SERVICE_ID, as_cli_29, command_environment, compiled, unordered
+from tests.unit.backends.change.support import SERVICE_ID, as_cli_29, command_environment, compiled, unordered
 
 
 def difference(row: dict[str, Any]) -> str:

@@ -10,7 +10,7 @@ from typing import Any
 
 from tests.recorder.server import Served
 from tests.recorder.state import BEFORES
-from tests.unit.change.support import StandIn
+from tests.unit.backends.change.support import StandIn
 
 
 def stand_in(row: dict[str, Any]) -> StandIn:

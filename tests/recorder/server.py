@@ -1,4 +1,4 @@
-"""The stand-in engine of ``tests.unit.change.support`` behind a real HTTP server on a unix socket."""
+"""The stand-in engine of ``tests.unit.backends.change.support`` behind a real HTTP server on a unix socket."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from typing import Any
 
 from backends.model.api import Json
 from backends.util.errors import ApiError, BackendError, NotFound
-from tests.unit.change.support import StandIn
+from tests.unit.backends.change.support import StandIn
 
 
 class Served:

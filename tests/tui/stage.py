@@ -19,7 +19,7 @@ from backends.model.node_reports import ProcessInfo
 from backends.nodes.cluster_api import Nodes, RouteSource
 from backends.state.traffic.connections import ConnectionTable
 from backends.util.errors import Unreachable
-from tests.unit.actions.support import swarm
+from tests.unit.tui.actions.support import swarm
 from tui.actions.keys.keymap import Keymap
 from tui.actions.line.history import CommandHistory
 from tui.actions.registry import actions_for

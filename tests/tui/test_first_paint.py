@@ -12,7 +12,7 @@ import pytest
 
 from tests.bench.terminal import TerminalProgram, screen
 from tests.fake import ThreadedFakeServer
-from tests.unit.terminal.test_screen_memory import cells_of
+from tests.unit.tui.terminal.test_screen_memory import cells_of
 
 MODULES = Path(__file__).with_name("first_paint_modules.txt")
 #: The program with a frozen clock and no timeouts. It waits for the file ``draw`` before its first paint, and for

@@ -19,7 +19,7 @@ from backends.util.errors import ReadOnly
 from tests.tui.stage import FakeCluster, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.tui.test_changing_app import stage
-from tests.unit.change.world import world
+from tests.unit.backends.change.world import world
 from tui.screens.change.fix import FixOffer
 
 OPEN_PORT, RESTART = "ufw allow 4789/udp", "systemctl restart docker"

@@ -19,7 +19,7 @@ from backends.change.steps import ApiCall, Compiled, SpecChange
 from backends.model import Changes, Image, Key, Kind
 from tests.tui.stage import NoEngine, cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
-from tests.unit.change.world import world
+from tests.unit.backends.change.world import world
 from tui.app.app import DnetApp
 from tui.forms.registry import form_location
 from tui.screens.form.page import FormPage

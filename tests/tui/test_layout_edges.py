@@ -14,7 +14,7 @@ from backends.util.wording import count_of
 from tests.tui.stage import FakeCluster, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.tui.test_changing_app import stage
-from tests.unit.tables.tables_world import NOW, render_context, world
+from tests.unit.tui.views.tables.tables_world import NOW, render_context, world
 from tui.text.bar import bar_line, place_items
 from tui.text.exact import exact_line
 from tui.text.span import joined, line, plain

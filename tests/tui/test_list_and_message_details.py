@@ -21,10 +21,10 @@ from backends.state.fold.inputs import Dirty, EngineEvents, Listing, NetworkInsp
 from backends.util.errors import BackendError, TimedOut
 from tests.tui.stage import NOW, FakeCluster, cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
-from tests.unit.actions.support import MANAGER, WORKER, by_id, container, task
-from tests.unit.details.test_prompt_details import rows as scale_text
-from tests.unit.forms.support import make
-from tests.unit.state.test_fold import N, event, listing, snapshot_of
+from tests.unit.backends.state.test_fold import N, event, listing, snapshot_of
+from tests.unit.tui.actions.support import MANAGER, WORKER, by_id, container, task
+from tests.unit.tui.forms.support import make
+from tests.unit.tui.views.details.test_prompt_details import rows as scale_text
 from tui.forms.draw import field_rows
 from tui.text.span import joined
 from tui.views.details.prompts import scale_rows

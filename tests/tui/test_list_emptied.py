@@ -11,7 +11,7 @@ import pytest
 from backends.model import Changes, Image, Kind, Volume
 from tests.tui.stage import cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import until
-from tests.unit.change.world import NOW, world
+from tests.unit.backends.change.world import NOW, world
 from tui.screens.pages.list import ListPage
 
 _FIELDS: dict[Kind, str] = {kind: f"{kind.value}s" for kind in Kind if kind not in (Kind.STACK, Kind.ENGINE)}

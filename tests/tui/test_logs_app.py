@@ -16,7 +16,7 @@ from backends.model.api import Engine, Json, LogBatch, LogLine, LogOptions
 from backends.util.errors import Disconnected
 from tests.tui.stage import cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
-from tests.unit.actions.support import by_id
+from tests.unit.tui.actions.support import by_id
 from tui.app.app import DnetApp
 from tui.screens.pages.logs import LogsPage
 

@@ -12,7 +12,7 @@ from textual import events
 from backends.model import Key, Kind
 from tests.tui.stage import all_changed, cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
-from tests.unit.actions.support import WEB
+from tests.unit.tui.actions.support import WEB
 from tui.actions.registry import CALLED
 from tui.app.app import DnetApp
 from tui.screens.pages.list import ListPage

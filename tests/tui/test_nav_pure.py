@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from backends.model import Key, Kind
-from tests.unit.actions.support import WEB, swarm
+from tests.unit.tui.actions.support import WEB, swarm
 from tui.screens.panes import regions_of
 from tui.text.line_edit import LineEdit
 from tui.text.span import plain

@@ -9,7 +9,7 @@ from backends.model import Key, Kind
 from tests.tui.stage import live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.tui.test_form_app import Sender, page, staged
-from tests.unit.change.world import world
+from tests.unit.backends.change.world import world
 from tui.actions.keys.modes import MODES
 from tui.app.app import DnetApp
 from tui.forms.model import Form

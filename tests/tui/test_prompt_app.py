@@ -12,7 +12,7 @@ from textual.pilot import Pilot
 from backends.model import Changes, Image, Kind, Service
 from tests.tui.stage import cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import until
-from tests.unit.change.world import NOW, by_id, world
+from tests.unit.backends.change.world import NOW, by_id, world
 from tui.app.app import DnetApp
 
 

@@ -26,8 +26,8 @@ from backends.util.errors import Unreachable
 from tests.tui.stage import FakeCluster, ManualClock, live, make_app, screen_text
 from tests.tui.test_helper_consent_app import FakeInside
 from tests.tui.test_ssh_prompts_app import FakeNodes, until
-from tests.unit.actions.support import by_id, swarm
-from tests.unit.ssh import reach_world as world
+from tests.unit.backends.nodes.ssh import reach_world as world
+from tests.unit.tui.actions.support import by_id, swarm
 from tui.actions.exec_targets import tasks_unlisted
 from tui.app import reaching
 from tui.app.app import DnetApp

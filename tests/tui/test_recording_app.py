@@ -18,9 +18,9 @@ from backends.nodes.transport.base import transport_for
 from backends.util import folders
 from tests.fake import FakeServer
 from tests.tui.stage import make_app, screen_text
-from tests.unit.cluster.test_on_fake import cluster_on, until
-from tests.unit.recording.support import reading
-from tests.unit.recording.test_commands import recorded
+from tests.unit.backends.cluster.test_on_fake import cluster_on, until
+from tests.unit.backends.history.recording.support import reading
+from tests.unit.backends.history.recording.test_commands import recorded
 from tui.app import recording
 from tui.config.settings import RecordSettings
 

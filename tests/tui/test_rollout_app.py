@@ -15,7 +15,7 @@ from backends.model.api import Json, LogBatch, LogLine, LogOptions
 from tests.tui.stage import NOW as STAGE_NOW
 from tests.tui.stage import all_changed, cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
-from tests.unit.state import rollout_world as rollouts
+from tests.unit.backends.change import rollout_world as rollouts
 from tui.app.app import DnetApp
 from tui.views.locations import Location
 

@@ -12,7 +12,7 @@ from backends.change.request import Request, render
 from backends.model import Link, LinkState
 from tests.tui.stage import NOW, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
-from tests.unit.change.world import world
+from tests.unit.backends.change.world import world
 from tui.app.app import DnetApp
 
 

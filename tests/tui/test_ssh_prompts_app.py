@@ -20,7 +20,7 @@ from backends.model.api import Completed, ExecRequest, ExecSession
 from backends.nodes.cluster_api import HostConnector
 from backends.util.errors import Unreachable
 from tests.tui.stage import ManualClock, cluster_of, live, make_app, screen_text
-from tests.unit.ssh import reach_world as world
+from tests.unit.backends.nodes.ssh import reach_world as world
 from tui.app.app import DnetApp
 from tui.config.saving import NodeMappings
 from tui.views.locations import Location

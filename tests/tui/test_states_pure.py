@@ -12,7 +12,7 @@ import pytest
 from backends.model import EMPTY, Kind, Link, LinkState, Snapshot
 from backends.state.service_health import service_health
 from tests.tui.stage import NOW, FakeCluster, live
-from tests.unit.actions.support import WORKER
+from tests.unit.tui.actions.support import WORKER
 from tui.text.span import joined, plain
 from tui.views.render import RenderContext
 from tui.widgets.frame import states

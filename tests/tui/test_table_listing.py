@@ -11,7 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from backends.model import Changes
-from tests.unit.tables.table_sample import LOCATION, Thing, World, by_group, errors, key, names
+from tests.unit.tui.views.tables.table_sample import LOCATION, Thing, World, by_group, errors, key, names
 from tui.text.span import Line, plain
 from tui.widgets.row_lines import RowLines
 from tui.widgets.rows import head_line, place_columns

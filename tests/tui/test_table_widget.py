@@ -12,7 +12,7 @@ from textual.pilot import Pilot
 
 from backends.model import Kind
 from tests.tui.widget_app import WidgetApp, screen_text
-from tests.unit.tables.table_sample import LOCATION, Thing, World, errors, key, names
+from tests.unit.tui.views.tables.table_sample import LOCATION, Thing, World, errors, key, names
 from tui.text.look.tokens import ColorMode, Depth
 from tui.views.locations import Location
 from tui.widgets.table import ResourceTable

@@ -21,7 +21,7 @@ from backends.model import Event, EventSource, Key, Kind
 from backends.util.errors import Unreachable
 from tests.tui.stage import cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
-from tests.unit.details.timeline_world import DEPLOY, HOUR, NIGHT, NOW, REBOOT, WORKER
+from tests.unit.tui.views.details.timeline_world import DEPLOY, HOUR, NIGHT, NOW, REBOOT, WORKER
 from tui.app.app import Appearance
 from tui.app.workspace import Workspace
 from tui.text.ago import moment

@@ -10,7 +10,7 @@ from backends.state.traffic.connections import ConnectionTable
 from backends.state.traffic.flow import NO_RESPONSE_YET, Traffic
 from tests.tui.stage import cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
-from tests.unit.details import test_traffic as shop
+from tests.unit.tui.views.details import test_traffic as shop
 from tui.app.app import DnetApp
 
 

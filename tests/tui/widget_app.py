@@ -7,7 +7,7 @@ from collections.abc import Callable
 from textual.app import App, ComposeResult
 from textual.widget import Widget
 
-from tests.unit.tables.table_sample import LOCATION, Thing, World, by_group, errors
+from tests.unit.tui.views.tables.table_sample import LOCATION, Thing, World, by_group, errors
 from tui.text.bar import BarItem
 from tui.text.look.tokens import ColorMode, palette
 from tui.text.span import Line

@@ -1,0 +1,371 @@
+"""Predictions that the lab's differential test cannot cover: unreachable nodes, many replicas, long values."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import replace
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from msgspec.structs import replace as changed
+
+from backends.change.effects import Action, RiskLevel, danger_of
+from backends.change.plan import ConfirmationLevel, preview
+from backends.change.predict import containers, tasks
+from backends.change.predict.capacity import with_capacity
+from backends.change.predict.inspector import Inspector
+from backends.change.predict.summary import lost_volumes, warnings
+from backends.change.prediction import predicted
+from backends.change.steps import ApiCall, Compiled
+from backends.model import Mode, MountSpec, Resources, RolloutConfig, UpdateStatus, Volume
+from backends.util.errors import NotFound, Unreachable
+from backends.util.wording import truncate_at_difference
+from tests.unit.backends.change.planned import planned, request_of
+from tests.unit.backends.change.world import by_id, task, world
+from tui.views.details.plan import plan_rows
+
+
+class Manager:
+    """An engine that has at most one image."""
+
+    api_version = "1.50"
+
+    def __init__(self, volumes):
+        self.volumes = volumes
+
+    async def call(self, method, path, **_):
+        if self.volumes is None:
+            raise NotFound("No such image", status=404)
+        return {"Id": "sha256:1", "Config": {"Volumes": dict.fromkeys(self.volumes, {})}}  # noqa: RUF024
+
+
+def _removal_of_db(image_volumes, *mounts, image="mysql:8"):
+    """Returns (effects, queried nodes) for removing a service whose worker is unreachable."""
+    snapshot, queried = world(), []
+    db = changed(snapshot.services["s-db"], mounts=mounts)
+    running = task("t-db1", "s-db", 1, "w1", container_id="c-db", image=image)
+    snapshot = replace(snapshot, services=by_id(db), tasks=by_id(running))
+
+    async def engine_of(node_id):
+        queried.append(node_id)
+        raise Unreachable("w1: no key")
+
+    compiled = Compiled(request_of("service rm db"), (ApiCall("DELETE", "/services/db"),))
+    return asyncio.run(predicted(compiled, Inspector(snapshot, Manager(image_volumes), engine_of))).effects, queried
+
+
+def test_rejected_task_has_volumes_too() -> None:
+    volume = {"Type": "volume", "Name": "a" * 64, "Destination": "/scratch"}
+    container = {"Id": "c-db", "Labels": {"com.docker.swarm.task.id": "t-db1"}, "Mounts": [volume]}
+
+    class Engine(Manager):
+        async def call(self, method, path, **_):
+            return [container] if path.startswith("/containers/json") else None
+
+    snapshot = replace(world(), tasks=by_id(task("t-db1", "s-db", 1, "mgr", "rejected", desired_state="shutdown")))
+    compiled = Compiled(request_of("service rm db"), (ApiCall("DELETE", "/services/db"),))
+    effects = asyncio.run(predicted(compiled, Inspector(snapshot, Engine(None)))).effects
+    assert [(v.name, v.path) for v in lost_volumes(effects)] == [("a" * 64, "/scratch")]
+
+
+def test_volumes_on_an_unreachable_node_come_from_spec_and_image() -> None:
+    mounts = MountSpec(target="/scratch"), MountSpec(source="kept", target="/var/lib/mysql/")
+    effects, _ = _removal_of_db(["/var/lib/mysql", "/var/log"], *mounts)
+    assert [(v.name, v.path, v.node, v.risk_level) for v in lost_volumes(effects)] == [
+        ("", "/scratch", "w1", RiskLevel.LOSES),
+        ("", "/var/log", "w1", RiskLevel.LOSES),
+    ]
+
+
+def test_without_node_and_image_the_volumes_are_unknown() -> None:
+    effects, _ = _removal_of_db(None)
+    assert not lost_volumes(effects)
+    assert [text.partition(".")[0] for text in warnings(effects)] == ["Volumes not checked: w1 cannot be queried"]
+
+
+@pytest.mark.parametrize(("image", "queried"), [("mysql:8", ["w1"]), ("mysql:8@sha256:" + "a" * 64, [])])
+def test_node_is_queried_unless_the_image_has_a_digest(image, queried) -> None:
+    assert _removal_of_db([], image=image)[1] == queried
+
+
+@pytest.mark.parametrize("path", ["/plugins/x/enable", "/containers/x/exec", "/images/x/push"])
+def test_unknown_write_counts_as_a_loss(path) -> None:
+    compiled = Compiled(request_of("service rm db"), (ApiCall("POST", path),))
+    (effect,) = asyncio.run(predicted(compiled, Inspector(world(), Manager(None)))).effects
+    assert (effect.action, effect.risk_level) == (Action.UNKNOWN, RiskLevel.LOSES)
+
+
+def _scaled(count, wanted):
+    snapshot = world()
+    web = changed(snapshot.services["s-web"], replicas=count)
+    running = by_id(*(task(f"t{slot}", "s-web", slot, ("w1", "w2")[slot % 2]) for slot in range(1, count + 1)))
+    update = tasks.SpecUpdate({}, {}, {}, {})
+    return list(tasks.updated(web, changed(web, replicas=wanted), update, replace(snapshot, tasks=running)))
+
+
+def test_a_large_scale_down_names_all_candidates() -> None:
+    assert [(effect.name, effect.certain) for effect in _scaled(6, 5)] == [("web.6", True)]
+    expected = [("web.17", False), ("web.18", False), ("web.19", True), ("web.20", True)]
+    assert [(effect.name, effect.certain) for effect in _scaled(20, 17)] == expected
+
+
+def test_a_huge_scale_up_is_one_effect() -> None:
+    assert [(effect.action, effect.count) for effect in _scaled(2, 10**9)] == [(Action.START, 10**9 - 2)]
+
+
+@pytest.mark.parametrize(
+    ("constraint", "verdict", "first"),
+    [
+        ("node.hostname!=w2", ConfirmationLevel.DO, "Changes web without restarting it."),
+        (
+            "node.role==worker",
+            ConfirmationLevel.ASK,
+            "Moves 1 task of web off mgr, where the constraints do not match.",
+        ),
+        (
+            "node.hostname==nowhere",
+            ConfirmationLevel.CONFIRM,
+            "Moves 2 tasks of web off mgr and w1, where the constraints",
+        ),
+    ],
+)
+def test_constraint_confirmation_depends_on_moved_tasks(constraint, verdict, first) -> None:
+    spec = {"Name": "web", "Mode": {"Replicated": {"Replicas": 2}}, "TaskTemplate": {"ContainerSpec": {"Image": "a"}}}
+    plan = planned(f"service update --constraint-add {constraint} web", service=spec)
+    assert plan.verdict is verdict
+    assert plan.lines[0].startswith(first)
+
+
+@given(st.text("ab", max_size=200), st.text("ab", max_size=60), st.text("ab", max_size=60), st.integers(8, 60))
+def test_shortened_values_still_differ(common, old, new, width) -> None:
+    short = truncate_at_difference(common + old + common, common + new + common, width)
+    assert max(map(len, short)) <= width
+    assert (short[0] == short[1]) is (old == new)
+
+
+def test_the_plan_shows_the_part_of_a_long_value_that_differs() -> None:
+    def value(word):
+        return f"{'x' * 100}-{word}-{'y' * 100}"
+
+    spec = {"Name": "web", "TaskTemplate": {"ContainerSpec": {"Image": "a", "Env": [f"OPTS={value('old')}"]}}}
+    plan = planned(f"service update --env-add OPTS={value('new')} web", service=spec)
+    row = next(text for line in plan_rows(plan, 72) if "xx-" in (text := "".join(span[0] for span in line)))
+    for shown in (row, plan.values[0].message):
+        assert "-old-" in shown
+        assert "-new-" in shown
+
+
+def test_a_start_from_zero_may_miss_its_data() -> None:
+    snapshot = replace(world(), tasks=by_id())
+    db = snapshot.services["s-db"]
+    effects = list(tasks.updated(changed(db, replicas=0), db, tasks.SpecUpdate({}, {}, {}, {}), snapshot))
+    assert list(warnings(effects)) == ["db may start on another node, without the data in dbdata."]
+    assert danger_of(effects) is RiskLevel.STOPS
+
+
+class Node(Manager):
+    """An engine with volumes; as the manager it also lists tasks, given as (node, state)."""
+
+    def __init__(self, volumes, tasks=()):
+        super().__init__(None)
+        self.listed, self.tasks = volumes, tasks
+
+    async def call(self, method, path, **_):
+        if path == "/volumes":
+            return {"Volumes": self.listed}
+        if not path.startswith("/tasks"):
+            return await super().call(method, path)
+        spec, started = {"ContainerSpec": {"Mounts": [DBDATA]}}, {"ContainerStatus": {"ContainerID": "c"}}
+        return [
+            {"NodeID": node, "DesiredState": state, "Status": {"State": state, **started}, "Spec": spec}
+            for node, state in self.tasks
+        ]
+
+
+DBDATA = {"Type": "volume", "Source": "dbdata", "Target": "/data"}
+MAY_MISS = "new may start on another node, without the data in dbdata. dbdata is "
+MISSES = "The data in dbdata stays on w1: new starts without it."
+
+
+def _with_dbdata(holders, *, on="", tasks=(), unreadable="", mode=None, options=None, path="/services/create"):
+    """The effects of writing a service that mounts ``dbdata``, a volume that the nodes ``holders`` have."""
+    volume = {"Name": "dbdata", "Driver": "local", "Options": options}
+
+    async def engine_of(node_id):
+        if node_id in unreadable.split():
+            raise Unreachable("no key")
+        return Node([volume] if node_id in holders.split() else None, tasks)
+
+    async def predict():
+        template = {"ContainerSpec": {"Image": "a", "Mounts": [DBDATA]}}
+        template["Placement"] = {"Constraints": [f"node.hostname=={on}"] if on else []}
+        spec = {"Name": "new", "TaskTemplate": template, "Mode": mode or {"Replicated": {"Replicas": 1}}}
+        compiled = Compiled(request_of("service create a"), (ApiCall("POST", path, body=spec),))
+        return (await predicted(compiled, Inspector(world(), await engine_of("mgr"), engine_of))).effects
+
+    return asyncio.run(predict())
+
+
+@pytest.mark.parametrize(
+    ("holders", "given", "warning", "risk_level"),
+    [
+        ("", {}, "", RiskLevel.NONE),
+        ("mgr w1 w2", {}, "", RiskLevel.NONE),
+        ("w1", {"on": "w1"}, "", RiskLevel.NONE),
+        ("w1", {"options": {"type": "nfs"}}, "", RiskLevel.NONE),
+        ("w1", {"mode": {"Global": {}}}, "", RiskLevel.NONE),
+        ("w1", {"mode": {"Replicated": {"Replicas": 0}}}, "", RiskLevel.NONE),
+        ("w1", {}, f"{MAY_MISS}on w1:", RiskLevel.STOPS),
+        ("w1", {"mode": {"ReplicatedJob": {"TotalCompletions": 1}}}, f"{MAY_MISS}on w1:", RiskLevel.STOPS),
+        ("mgr w1 w2", {"tasks": [("w1", "running"), ("w2", "shutdown")]}, f"{MAY_MISS}in use on w1:", RiskLevel.STOPS),
+        ("", {"tasks": [("w1", "shutdown")], "unreadable": "w1"}, f"{MAY_MISS}on w1:", RiskLevel.STOPS),
+        ("w1", {"on": "w2"}, MISSES, RiskLevel.LOSES),
+        ("w1", {"on": "w2", "mode": {"Global": {}}}, MISSES, RiskLevel.LOSES),
+        ("w1", {"on": "w2", "unreadable": "w2"}, f"{MAY_MISS}on w1:", RiskLevel.STOPS),
+        (
+            "",
+            {"unreadable": "w1 w2"},
+            "Volumes not checked: w1 and w2 cannot be queried. If dbdata has data there",
+            RiskLevel.NONE,
+        ),
+        ("", {"unreadable": "w1", "on": "w1"}, "", RiskLevel.NONE),
+    ],
+)
+def test_a_new_service_may_miss_the_data_of_an_existing_volume(holders, given, warning, risk_level) -> None:
+    effects = _with_dbdata(holders, **given)
+    assert [text[: len(warning)] for text in warnings(effects)] == ([warning] if warning else [])
+    assert danger_of(effects) is risk_level
+
+
+def test_nfs_mount_misses_an_existing_local_volume(monkeypatch) -> None:
+    monkeypatch.setitem(DBDATA, "VolumeOptions", {"DriverConfig": {"Options": {"type": "nfs"}}})
+    assert MISSES in warnings(_with_dbdata("w1", on="w2"))
+
+
+def test_a_mount_that_an_update_adds_may_miss_its_data() -> None:
+    effects = _with_dbdata("w1", on="mgr", path="/services/s-web/update?version=1")
+    assert MISSES in warnings(effects)
+
+
+def test_a_write_during_a_paused_update_names_the_lost_rollback() -> None:
+    snapshot = world()
+    web = changed(snapshot.services["s-web"], update=UpdateStatus(state="paused"))
+    plan = planned("service scale web=3", replace(snapshot, services=by_id(web)))
+    assert plan.verdict is ConfirmationLevel.ASK
+    assert "docker service rollback returns to that unfinished update" in plan.cautions[0]
+
+
+def test_stopping_a_task_container_has_no_undo() -> None:
+    labels = {"com.docker.swarm.task.id": "t-web1", "com.docker.swarm.service.id": "s-web"}
+    details = {"Id": "c1", "Name": "/web.1", "State": {"Running": True}, "Config": {"Labels": labels}}
+    effects = tuple(containers.action_effects("stop", {}, {}, details, world()))
+    request = request_of("stop web.1")
+    plan = preview(request, world(), Compiled(request, (ApiCall("POST", "/containers/c1/stop", effects=effects),)))
+    assert [effect.action for effect in effects] == [Action.STOP, Action.REPLACE]
+    assert plan.undo.request is None
+
+
+def _reserving(gib, order="stop-first", **more):
+    """The effects of an update after which each of two tasks on ``w1`` reserves that much of its 8 GiB."""
+    snapshot = world()
+    old = changed(snapshot.services["s-web"], constraints=("node.hostname==w1",), **more)
+    new = changed(old, resources=Resources(reserve_memory=gib << 30), update_config=RolloutConfig(order=order))
+    snapshot = replace(snapshot, tasks=by_id(*(task(f"t{slot}", "s-web", slot, "w1") for slot in (1, 2))))
+    update = tasks.SpecUpdate({}, {"TaskTemplate": {"Resources": gib}}, {}, {})
+    return with_capacity(list(tasks.updated(old, new, update, snapshot)), new, snapshot)
+
+
+@pytest.mark.parametrize(
+    ("gib", "order", "expected"),
+    [
+        (4, "stop-first", [(Action.REPLACE, True), (Action.REPLACE, True)]),
+        (5, "stop-first", [(Action.REPLACE, True), (Action.REPLACE, True), (Action.EVICT, False)]),
+        (9, "stop-first", [(Action.EVICT, True), (Action.EVICT, True)]),
+        (9, "start-first", [(Action.REPLACE, False), (Action.REPLACE, False), (Action.STALL, True)]),
+    ],
+)
+def test_new_tasks_need_capacity(gib, order, expected) -> None:
+    assert [(effect.action, effect.certain) for effect in _reserving(gib, order)] == expected
+
+
+def test_global_task_needs_capacity_on_its_own_node() -> None:
+    (text,) = warnings(_reserving(9, mode=Mode.GLOBAL))
+    assert text.startswith("No node can run a new task of web (w1: 8 GiB free)")
+
+
+def test_drain_counts_capacity_on_other_nodes() -> None:
+    snapshot = world()
+    web = changed(snapshot.services["s-web"], constraints=("node.role==worker",), max_per_node=2)
+    running = by_id(*(task(f"t{slot}", "s-web", slot, node) for slot, node in enumerate(("w1", "w1", "w2"), 1)))
+    snapshot = replace(snapshot, services=by_id(web), tasks=running)
+    effects = tasks.node_changed(changed(snapshot.nodes["w1"], availability="drain"), snapshot)
+    assert [(e.action, e.certain) for e in effects] == [(Action.MOVE, True), (Action.MOVE, True), (Action.EVICT, False)]
+
+
+def test_a_stopped_task_of_a_paused_node_may_have_no_successor() -> None:
+    snapshot = world()
+    web = changed(snapshot.services["s-web"], constraints=("node.hostname==w1",))
+    nodes = by_id(changed(snapshot.nodes["w1"], availability="pause"))
+    snapshot = replace(snapshot, services=by_id(web), nodes=nodes, tasks=by_id(task("t1", "s-web", 1, "w1")))
+    assert [effect.action for effect in tasks.container_ended("t1", snapshot)] == [Action.EVICT]
+
+
+def test_task_history_drops_the_oldest_status() -> None:
+    # GIVEN a full history whose first task waited, and was shut down after the second
+    times = {"t1": 50, "t2": 20, "t3": 60, "t4": 70}
+    past = [
+        task(id, "s-web", 1, "", "shutdown", desired_state="shutdown", created=order, since=since)
+        for order, (id, since) in enumerate(times.items())
+    ]
+    snapshot = replace(world(), tasks=by_id(*past, task("t5", "s-web", 1, "w1")))
+    # WHEN the slot gets another task THEN the second one is removed
+    assert [e.id for e in tasks.container_ended("t5", snapshot) if e.action is Action.REMOVE] == ["t2"]
+
+
+def test_a_name_of_one_letter_is_refused_before_it_is_sent() -> None:
+    plan = planned("run -d --name c alpine")
+    assert plan.verdict is ConfirmationLevel.REFUSE
+    assert "Invalid container name (c)" in str(plan.findings)
+
+
+@pytest.mark.parametrize(("writes", "certain"), [(1, []), (2, [False])])
+def test_ports_of_a_task_older_than_the_previous_spec_are_unknown(writes, certain) -> None:
+    # GIVEN a task that was kept when its service got a port together with a placement preference
+    first = {"TaskTemplate": {"ContainerSpec": {"Image": "a"}}}
+    second = {
+        "TaskTemplate": first["TaskTemplate"] | {"Placement": {"Preferences": [{}]}},
+        "EndpointSpec": {"Ports": [{}]},
+    }
+    snapshot = replace(world(), tasks=by_id(task("t-db1", "s-db", 1, "w1")))
+    db = changed(snapshot.services["s-db"], constraints=())
+    # WHEN its first spec returns THEN it stays, which is known only as long as that is the previous spec
+    update = tasks.SpecUpdate(second, first, first if writes == 1 else second, {"t-db1": first["TaskTemplate"]})
+    assert [e.certain for e in tasks.updated(db, db, update, snapshot) if e.action is Action.REPLACE] == certain
+
+
+@pytest.mark.parametrize(
+    ("on_node", "in_mount", "stays"),
+    [("", "", True), ("", "nfs", True), ("nfs", "", False), (None, "", True), (None, "nfs", False)],
+)
+def test_shared_volume_is_detected_on_the_source_node(on_node, in_mount, stays) -> None:
+    # GIVEN a share of the same name on the manager; ``on_node`` is None where the task's node cannot be read
+    db = changed(world().services["s-db"], mounts=(MountSpec(source="dbdata", filesystem=in_mount),))
+    snapshot = world(services=by_id(db), volumes=by_id(Volume(name="dbdata", node_id="mgr", options={"type": "nfs"})))
+
+    async def engine_of(node_id):
+        if on_node is None:
+            raise Unreachable("no key")
+        return Node([{"Name": "dbdata", "Options": {"type": on_node}}])
+
+    drain = ApiCall("POST", "/nodes/w1/update", body={"Availability": "drain"})
+    compiled = Compiled(request_of("node update --availability drain w1"), (drain,))
+    effects = asyncio.run(predicted(compiled, Inspector(snapshot, Node([]), engine_of))).effects
+    assert any(effect.action is Action.ABANDON for effect in effects) is stays
+
+
+def test_pending_replica_may_start_without_its_bind_mount_data() -> None:
+    db = changed(world().services["s-db"], mounts=(MountSpec(type="bind", source="/srv/db"),))
+    past = task("t1", "s-db", 1, "w1", "shutdown", desired_state="shutdown", container_id="c", created=1.0)
+    effects = list(tasks.data_of_pending(db, world(tasks=by_id(past, task("t2", "s-db", 1, "", "pending")))))
+    assert list(warnings(effects)) == ["db.1 may start on another node, without the data in /srv/db."]

@@ -1,0 +1,181 @@
+"""Footer, help page and the page of keys in the documentation."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from backends.model import Key, Kind
+from tests.unit.tui.actions.support import DB, WEB, on, services_table
+from tui.actions.docs import docs
+from tui.actions.keys.footer import MAX_HINTS, footer, footer_actions
+from tui.actions.keys.help import help_page
+from tui.actions.keys.help_rows import help_groups
+from tui.actions.keys.keymap import Keymap
+from tui.actions.registry import actions_for
+from tui.actions.views import VIEWS
+from tui.text.fit import line_width
+from tui.text.span import joined, plain
+
+KEYMAP = Keymap(actions_for({"services": services_table()}))
+TASK = Key(Kind.TASK, "task-web-1")
+WIDTHS = (20, 40, 60, 80, 100, 120, 160, 200)
+
+
+def test_the_footer_shows_the_keys_of_the_list() -> None:
+    # GIVEN a selected service WHEN the footer is drawn at 160 THEN its keys come first, help at the end
+    row = plain(footer(KEYMAP, on(WEB), 160, kind=Kind.SERVICE))
+    assert (
+        row
+        == (" enter tasks   x shell   s scale   n new   l logs   w why   i image   r restart").ljust(
+            160 - len(": command  ? help ")
+        )
+        + ": command  ? help "
+    )
+
+
+def test_the_footer_of_a_narrow_screen_is_shorter() -> None:
+    # GIVEN 80 columns WHEN the footer is drawn THEN the first keys that fit are there, closer together
+    row = plain(footer(KEYMAP, on(WEB), 80, kind=Kind.SERVICE))
+    assert row.startswith(" enter tasks  x shell  s scale  n new  l logs  w why")
+    assert row.endswith(": command  ? help ")
+
+
+@pytest.mark.parametrize("width", WIDTHS)
+@pytest.mark.parametrize("view", VIEWS)
+def test_the_footer_fits_and_has_eight_keys_at_most(view: str, width: int) -> None:
+    # GIVEN any view and width WHEN the footer is drawn THEN it is exactly as wide, with few keys
+    kind = next(iter(VIEWS[view].kinds), None)
+    row = footer(KEYMAP, on(view=view), width, kind=kind)
+    assert line_width(row) <= width
+    assert sum(style in ("strong bold", "faint") and not text.startswith(" ") for text, style in row) <= MAX_HINTS + 2
+
+
+def test_unavailable_keys_are_dimmed() -> None:
+    # GIVEN a service whose replica runs elsewhere WHEN the footer is drawn THEN the shell is faint, its place kept
+    row = footer(KEYMAP, on(DB), 160, kind=Kind.SERVICE)
+    assert ("x", "faint") in row
+    assert ("l", "strong bold") in row
+
+
+def test_esc_is_shown_where_it_leads_somewhere() -> None:
+    # GIVEN the tasks of a service, and a list at the top WHEN drawn THEN only the first has `esc back`
+    inside = plain(footer(KEYMAP, on(TASK, view="tasks", scope=(WEB,)), 160, kind=Kind.TASK))
+    top = plain(footer(KEYMAP, on(TASK, view="tasks"), 160, kind=Kind.TASK))
+    assert ("esc back" in inside, "esc back" in top) == (True, False)
+
+
+def test_the_footer_follows_the_users_keys() -> None:
+    # GIVEN logs put on m WHEN the footer is drawn THEN it says m
+    moved = Keymap(actions_for({}), {"logs": ["m"]})
+    assert " m logs " in plain(footer(moved, on(WEB), 160, kind=Kind.SERVICE))
+
+
+def test_the_detail_has_its_own_copy() -> None:
+    # GIVEN the detail focused WHEN its footer is made THEN c copies the command
+    titles = [action.title for action in footer_actions(KEYMAP, on(WEB), kind=Kind.SERVICE, pane="detail")]
+    assert "copy command" in titles
+    assert "copy" not in titles
+
+
+def test_help_starts_with_the_focused_list() -> None:
+    # GIVEN services focused WHEN help is made THEN its group is first, then what works everywhere
+    groups = help_groups(KEYMAP, on(WEB), kind=Kind.SERVICE)
+    assert [group.title for group in groups] == [
+        "Services",
+        "Everywhere",
+        "Views",
+        "Panes",
+        "List",
+        "Program",
+        "Replay",
+        "Filter",
+        "Dock, after ^]",
+        "Symbols",
+    ]
+    assert [(row.key, row.text) for row in groups[0].rows[:4]] == [
+        ("enter", "tasks"),
+        ("o", "stack"),
+        ("u", "networks"),
+        ("w", "why"),
+    ]
+
+
+def test_help_says_why_a_key_does_not_apply() -> None:
+    # GIVEN a healthy service WHEN help is drawn THEN why is dimmed and has its reason
+    rows = help_page(KEYMAP, on(DB), 160, kind=Kind.SERVICE)
+    assert "why  (db has all replicas, 1" in joined(rows)
+    assert any(text.startswith("w ") and style == "faint" for row in rows for text, style in row)
+
+
+@pytest.mark.parametrize("width", WIDTHS)
+@pytest.mark.parametrize("view", ["services", "logs", "overview", "yaml", "contexts"])
+def test_help_fits_its_width(view: str, width: int) -> None:
+    # GIVEN any width WHEN help is drawn THEN no row is wider
+    rows = help_page(KEYMAP, on(WEB, view=view), width, kind=Kind.SERVICE)
+    assert max(line_width(row) for row in rows) <= width
+
+
+def test_every_row_of_help_is_on_the_page_at_any_width() -> None:
+    # GIVEN all groups WHEN laid out in one or in four columns THEN nothing is lost
+    for group in help_groups(KEYMAP, on(WEB), kind=Kind.SERVICE):
+        for width in (40, 160):
+            text = joined(help_page(KEYMAP, on(WEB), width, kind=Kind.SERVICE))
+            assert group.title in text
+            for row in group.rows:
+                assert row.key in text
+
+
+def test_help_can_be_searched() -> None:
+    text = joined(help_page(KEYMAP, on(WEB), 100, kind=Kind.SERVICE, search="logs follow"))
+    assert "Follows the log; for a service, the logs of all its tasks.  :logs :log [NAME]" in text
+    assert "Symbols" not in text
+
+
+def test_search_without_matches_shows_a_message() -> None:
+    assert joined(help_page(KEYMAP, on(WEB), 100, search="xyzzy")) == "No key or text matches.\nesc clears the search"
+
+
+def test_help_uses_ascii_symbols_in_ascii_mode() -> None:
+    groups = help_groups(KEYMAP, on(WEB), kind=Kind.SERVICE, ascii=True)
+    assert next(row.key for row in groups[-1].rows) == "o"
+
+
+def test_keys_doc_is_up_to_date() -> None:
+    # `python -m tui.actions.docs` regenerates docs/keys.md.
+    from tui.views.tables.registry import TABLES
+
+    path = Path(__file__).parents[4] / "docs" / "keys.md"
+    assert path.read_text(encoding="utf-8") == docs(TABLES)
+
+
+def test_keys_doc_lists_every_action() -> None:
+    # GIVEN the page WHEN read THEN each action's id is on it, sort keys by list
+    tables = {"services": services_table()}
+    text = docs(tables)
+    for action in actions_for(tables):
+        if not action.id.startswith("sort.services."):
+            assert f"`{action.id}`" in text
+    assert "| Services | `N` name, `C` replicas |" in text
+
+
+def test_page_keys_come_first_and_shadowed_keys_are_hidden() -> None:
+    # GIVEN the page of tokens, where c copies a line and j joins
+    groups = help_groups(KEYMAP, on(view="tokens"))
+    # THEN its own keys come first
+    assert [group.title for group in groups[:3]] == ["Tokens", "With autolock", "Secret revealed"]
+    assert ("w", "worker token") in [(row.key, row.text) for row in groups[0].rows]
+    # AND global keys that the page shadows are not shown
+    rest = {row.key for group in groups[3:] for row in group.rows}
+    assert "c" not in rest
+    assert not any(key.split()[0] == "j" for key in rest if key)
+
+
+def test_help_of_an_input_page_lists_only_usable_keys() -> None:
+    # GIVEN the page that prompts for the unlock key
+    groups = help_groups(KEYMAP, on(view="unlock"))
+    # THEN help is on F9, and neither views nor filters are there
+    assert [group.title for group in groups] == ["Unlock", "Typing", "Everywhere", "Symbols"]
+    everywhere = next(group for group in groups if group.title == "Everywhere")
+    assert {row.key for row in everywhere.rows} == {"^p", "F9", "F6", "esc", "^q"}
