@@ -7,10 +7,10 @@ from dataclasses import replace
 from textual.app import ComposeResult
 from textual.geometry import Region
 
-from backends.change.rollouts.recent import rollback_start
 from backends.change.rollouts.rollout import Phase, ReplicaStep, Rollout, rollout
 from backends.model import Key, Snapshot
 from backends.model.api import Interest
+from backends.state.recent_rollouts import rollback_start
 from backends.util.errors import BackendError
 from tui.screens.pages.list import ListPage
 from tui.screens.panes import regions_of

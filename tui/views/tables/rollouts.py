@@ -8,9 +8,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 from weakref import ref
 
-from backends.change.rollouts.recent import is_recent, recent
 from backends.model import Key, Kind, Service, Snapshot
 from backends.state.grouping import Memo
+from backends.state.recent_rollouts import is_recent, recent
 from backends.util.wording import count_of
 from tui.text.span import Line, line, plain
 from tui.text.symbols import gauge

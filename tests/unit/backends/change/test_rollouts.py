@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from backends.change.rollouts.recent import RECENT_WINDOW, ROLLBACK_WINDOW, is_recent, recent, rollback_start
 from backends.change.rollouts.rollout import Phase, ReplicaStep, Rollout, rollout
 from backends.change.rollouts.timeline import IntervalKind, intervals, span
 from backends.model import Event, RolloutConfig, Service, Snapshot, UpdateStatus
+from backends.state.recent_rollouts import RECENT_WINDOW, ROLLBACK_WINDOW, is_recent, recent, rollback_start
 from tests.unit.backends.change.rollout_world import (
     NOW,
     POLICY,
