@@ -19,7 +19,7 @@ SUITES := tests/hygiene tests/unit tests/tui tests/fidelity $(filter-out tests/w
 $(shell $(BIN)/python -c 'import msgspec' 2>/dev/null || rm -f $(STAMP) $(DEV))
 
 .NOTPARALLEL:
-.PHONY: run demo quick test test-all test-simulated test-lab newest lock check lint types bench lab dist image test-dist screenshots clean help
+.PHONY: run demo quick test test-all test-simulated test-lab newest lock check lint types bench lab dist image test-dist docs screenshots clean help
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -87,6 +87,9 @@ image: dist ## build the container image with Docker, and save it in dist/ for `
 
 test-dist: dist ## test the tarball, .deb and image on minimal Debian root filesystems and in the lab (needs root)
 	DNET_LAB=require DNET_SLOW=1 $(BIN)/python -m pytest tests/package $(ARGS)
+
+docs: $(STAMP) ## regenerate docs/reference/ from the declarations
+	$(BIN)/python -m scripts.reference
 
 screenshots: $(DEV) ## regenerate screenshots/ by running dnet-tui on the demo cluster, and in the lab (needs root) for the tutorial
 	$(BIN)/python -m screenshots.make
