@@ -24,7 +24,7 @@ from backends.change.request import Request, knowing, redacted_line, render
 from backends.change.service.logins import with_matching_logins
 from backends.change.service.missing_placement import with_placements
 from backends.change.steps import ApiCall, Compiled, Lookup, Recorder
-from backends.change.verb import CheckContext
+from backends.change.verb import CheckContext, PreflightCheck
 from backends.change.verbs import verb_of
 from backends.model import Snapshot
 from backends.model.api import Json
@@ -171,11 +171,12 @@ async def plan(
     env: CommandEnvironment | None = None,
     engine_of: EngineOf | None = None,
     other_tasks: OtherTasks | None = None,
+    preflight: PreflightCheck | None = None,
 ) -> Plan | tuple[FlagError, ...]:
     """Works out what a docker command would do, without changing anything.
 
     Returns errors instead of a plan if the docker CLI would reject the command. Raises ``BackendError`` if the engine
-    cannot be queried.
+    cannot be queried. ``preflight`` replaces the verb's own.
     """
     env, complete = env or CommandEnvironment(), verb_of(request).fetch_inputs
     if complete is not None:
@@ -190,7 +191,7 @@ async def plan(
     custom_steps = verb_of(request).steps
     if custom_steps is not None:
         compiled = replace(compiled, steps=custom_steps(request, snapshot))
-    inspector, preflight = Inspector(snapshot, lookup, engine_of, other_tasks), verb_of(request).preflight
+    inspector, preflight = Inspector(snapshot, lookup, engine_of, other_tasks), preflight or verb_of(request).preflight
     if preflight is not None and not request.options.flag("skip-checks"):
         try:
             compiled = await preflight(compiled, inspector)

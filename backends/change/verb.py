@@ -23,6 +23,7 @@ from backends.model import Kind, Snapshot
 from backends.model.ip_routes import SubnetRoute
 
 R = TypeVar("R", bound=Request)
+PreflightCheck = Callable[[Compiled, Inspector], Awaitable[Compiled]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +78,7 @@ class Verb(Generic[R]):
     """Returns the command with the local files that it needs, such as Compose files, loaded into it. Runs before
     anything is fetched from the engine. Raises ``BadCommand``.
     """
-    preflight: Callable[[Compiled, Inspector], Awaitable[Compiled]] | None = None
+    preflight: PreflightCheck | None = None
     """Checks whether the nodes can run what the API calls ask for, and returns the calls with warnings added. Raises
     ``BadCommand`` or ``BackendError``.
     """

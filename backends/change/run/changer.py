@@ -56,6 +56,7 @@ from backends.change.run.unfinished import Operation, Tracker, folder_of
 from backends.change.run.watch import Goal, NodeWatch, is_watched, progress_text, watch_all, watches
 from backends.change.service.convergence import Convergence, ConvergenceState
 from backends.change.steps import Compiled, segment
+from backends.change.verb import PreflightCheck
 from backends.change.verbs import verb_of
 from backends.model import Key, Kind, LinkState, Node, Service, Snapshot, Value
 from backends.model.api import Engine, Filters
@@ -287,6 +288,7 @@ class Changer:
         *,
         expected: Collection[Key],
         alongside: Sequence[Request] = (),
+        preflight: PreflightCheck | None = None,
     ) -> Prepared | tuple[FlagError, ...]:
         """Builds a docker command's preview and API requests, without running the command.
 
@@ -319,6 +321,7 @@ class Changer:
                 env=env,
                 engine_of=self.cluster.engine_at,
                 other_tasks=self._with_other_tasks,
+                preflight=preflight,
             )
         except NotFound as error:
             return (FlagError(str(error), suggestion=error.hint),)

@@ -13,7 +13,7 @@ from itertools import groupby
 from pathlib import Path
 
 from backends.change.cli.environment import CommandEnvironment
-from backends.change.cli.flag_error import BadCommand, FlagError
+from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.diagnostic import Severity, format_diagnostic
 from backends.change.line import parse_line
 from backends.change.plan_summary import AtomicSequence, PlanSummary
@@ -38,11 +38,11 @@ from backends.change.run.unfinished import (
     abandoned,
     folder_of,
 )
-from backends.change.service.images import check_images
+from backends.change.service.images import check_images, warned
 from backends.change.service.requests import is_rollback
 from backends.change.stack.lock import remove_dead_locks
 from backends.change.stack.requests import StackDeploy
-from backends.change.steps import inspect
+from backends.change.steps import Compiled, inspect
 from backends.model import Key, Kind, Service
 from backends.model.spec import Spec, nested
 from backends.model.wire import rfc3339
@@ -288,11 +288,16 @@ async def _conflict(changer: Changer, recovery: Recovery, command: RecoveryComma
                 same = digest(current.get("Spec")) == step.before
             if not same:
                 return f"{step.name} was changed again afterwards: a rollback would not restore its earlier version"
-            inspector = Inspector(prepared.snapshot, changer.engine, changer.cluster.engine_at)
-            _, problems = await check_images(prepared.compiled, inspector, restores=True, looks_up=True)
-            if errors := [problem for _, problem in problems if problem.severity is Severity.ERROR]:
-                return f"{step.name} is not rolled back: {format_diagnostic(errors[0])}"
     return ""
+
+
+async def _require_images(compiled: Compiled, inspector: Inspector) -> Compiled:
+    """Refuses a rollback that would stop tasks for an image that the nodes cannot get."""
+    checked, problems = await check_images(compiled, inspector, restores=True, looks_up=True)
+    for name, problem in problems:
+        if problem.severity is Severity.ERROR:
+            raise refuse(f"{name} is not rolled back: {format_diagnostic(problem)}")
+    return warned(checked, problems)
 
 
 def _changed_since(record: ChangeRecord, parts: Sequence[Part]) -> list[str]:
@@ -321,7 +326,8 @@ async def _plan(changer: Changer, recovery: Recovery, command: RecoveryCommand, 
         request = replace(request, node=step.node if step.node in changer.cluster.snapshot.nodes else request.node)
         node_changer = await changer.for_request(request)
         env = _in_folder(node_changer.environment, recovery.unfinished.record.folder)
-        prepared = await node_changer.prepare(request, env, expected=expected)
+        preflight = _require_images if is_rollback(request) else None
+        prepared = await node_changer.prepare(request, env, expected=expected, preflight=preflight)
         if not isinstance(prepared, Prepared):
             return format_diagnostic(prepared[0])
         return await _conflict(changer, recovery, command, prepared) or (node_changer, prepared)

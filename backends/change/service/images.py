@@ -99,16 +99,16 @@ async def with_image_warnings(compiled: Compiled, inspector: Inspector) -> Compi
 
 async def with_restart_warnings(compiled: Compiled, inspector: Inspector) -> Compiled:
     """Warns if a restarted task may move to a node that cannot pull its image. Asks each registry once."""
-    idle, recorder = Snapshot(nodes=inspector.snapshot.nodes), Recorder(inspector.engine)
+    idle = Snapshot(nodes=inspector.snapshot.nodes)
     specs = (as_object(target.after) for target in compiled.targets if "@" in image_of(target.after))
     images = [image_of(spec) for spec in specs if len(placement(checked_service(spec).service, idle).fitting) > 1]
     samples = {registry_of(image): image for image in images}
-    await asyncio.gather(*(look_up(recorder, image, None, _SHORT_TIMEOUT) for image in samples.values()))
+    sampled = await _failed_lookups(dict.fromkeys(samples.values()), inspector, _SHORT_TIMEOUT)
     # The other causes may concern only the sample, or only a lookup without the stored login.
     failures = {
         image: failure
         for image in images
-        if (failure := recorder.unresolved.get(samples[registry_of(image)]))
+        if (failure := sampled.get(samples[registry_of(image)]))
         and LookupFailure.of(failure) not in (LookupFailure.DENIED, LookupFailure.MISSING, LookupFailure.OTHER)
     }
     return await with_image_warnings(replace(compiled, unresolved=failures), inspector) if failures else compiled
@@ -200,7 +200,6 @@ async def _looked_up(uses: Sequence[_ImageUse], answers: _Answers, inspector: In
 
     An image without a digest may be a local build, whose name must not be sent to a registry needlessly.
     """
-    recorder = Recorder(inspector.engine)
     pulled = {
         use.image: use.headers
         for use in uses
@@ -208,9 +207,16 @@ async def _looked_up(uses: Sequence[_ImageUse], answers: _Answers, inspector: In
         and (use.lacking(answers) or ("@" in use.image and any((n.id, use.path) not in answers for n in use.nodes)))
     }
     may_refuse = any(use.stops_first and len(use.lacking(answers)) == len(use.nodes) for use in uses)
-    timeout = LOOKUP_TIMEOUT if may_refuse else _SHORT_TIMEOUT
-    await asyncio.gather(*(look_up(recorder, image, headers, timeout) for image, headers in pulled.items()))
-    return [replace(use, failure=recorder.unresolved.get(use.image)) for use in uses]
+    failures = await _failed_lookups(pulled, inspector, LOOKUP_TIMEOUT if may_refuse else _SHORT_TIMEOUT)
+    return [replace(use, failure=failures.get(use.image)) for use in uses]
+
+
+async def _failed_lookups(
+    headers_by_image: Mapping[str, Mapping[str, str] | None], inspector: Inspector, timeout: float
+) -> Mapping[str, BackendError]:
+    recorder = Recorder(inspector.engine)
+    await asyncio.gather(*(look_up(recorder, image, headers, timeout) for image, headers in headers_by_image.items()))
+    return recorder.unresolved
 
 
 def _runs_tag(task: Task, use: _ImageUse, answers: _Answers) -> bool | None:
