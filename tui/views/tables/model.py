@@ -60,13 +60,8 @@ class TableModel(Generic[R]):
 
         No row is selected until that row reappears or the user moves the cursor.
         """
-        self._last_cursor: Key | None = None
-        """Key of the row that was selected when a filter hid all rows.
-
-        As soon as the table shows rows again, that row is reselected if it is one of them.
-        """
         self._displaced: dict[Key | None, Key | None] = {}
-        """Maps the row to which the filter has moved the cursor to the row that the user had selected.
+        """Maps where the filter has moved the cursor (``None``: no rows) to the row that the user had selected.
 
         A half-typed filter can hide that row: ``no`` matches other rows than ``node=w1``.
         """
@@ -281,7 +276,7 @@ class TableModel(Generic[R]):
             changed = self._set_order([one for one in self._ranks if self._shows(rows[one[-1]], ctx)], by_user=True)
         if predicate is not None and self.cursor is not None and chosen in self._rank_of:
             self.cursor = chosen
-        self._displaced = {} if predicate is None else {self.cursor: chosen}
+        self._displaced = {} if predicate is None and self.order else {self.cursor: chosen}
         return changed
 
     def faults_only(self, on: bool) -> bool:
@@ -314,7 +309,7 @@ class TableModel(Generic[R]):
         if self.lost is not None and self.lost[0] in self._rank_of:
             self._select(self.lost[0])
         if self.cursor is not None and self.cursor in self._rank_of:
-            self._last_cursor = None
+            self._displaced.pop(None, None)
             return
         if self.cursor is not None and not by_user and self.spec.reports_lost_row:
             self.lost = (self.cursor, before.index(self.cursor) if self.cursor in before else 0)
@@ -327,10 +322,10 @@ class TableModel(Generic[R]):
             return
         if not self.order:
             if self.cursor is not None:
-                self._last_cursor = self.cursor
+                self._displaced[None] = self.cursor
             self.cursor = None
             return
-        left, self._last_cursor = self._last_cursor, None
+        left = self._displaced.pop(None, None)
         if left is not None and left in self._rank_of:
             self.cursor = left
             return
@@ -343,7 +338,8 @@ class TableModel(Generic[R]):
         self.cursor = self.order[0]
 
     def _select(self, key: Key) -> None:
-        self.cursor, self.pending_cursor, self.lost, self._last_cursor = key, None, None, None
+        self.cursor, self.pending_cursor, self.lost = key, None, None
+        self._displaced.pop(None, None)
 
     @property
     def cursor_to_restore(self) -> Key | None:
