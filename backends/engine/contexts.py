@@ -252,15 +252,19 @@ def _is_socket(path: Path) -> bool:
         return False
 
 
+def meta_path(store: Path, name: str) -> Path:
+    import hashlib
+
+    return store / "meta" / hashlib.sha256(name.encode("utf-8", "surrogatepass")).hexdigest() / "meta.json"
+
+
 def _from_name(name: str, origin: str, env: Mapping[str, str], home: Path) -> EndpointSpec:
     if name == DEFAULT_CONTEXT:
         return _default(env, home)
     store = docker_config.folder(env, home) / "contexts"
-    import hashlib
-
-    digest = hashlib.sha256(name.encode("utf-8", "surrogatepass")).hexdigest()
+    meta = meta_path(store, name)
     try:
-        data = _read_meta(store / "meta" / digest / "meta.json")
+        data = _read_meta(meta)
     except FileNotFoundError as error:
         known = ", ".join(sorted(_stored(store))) or "default (no others are defined)"
         raise BadAddress(
@@ -274,7 +278,7 @@ def _from_name(name: str, origin: str, env: Mapping[str, str], home: Path) -> En
     if not isinstance(endpoint, dict) or not isinstance(address, str) or not address:
         raise BadAddress(f"The docker context {name!r} has no Docker endpoint.")
     skip = docker_config.fields(endpoint).get("skiptlsverify") is True
-    folder = store / "tls" / digest / "docker"
+    folder = store / "tls" / meta.parent.name / "docker"
     tls = _material(folder, skip_verify=skip) if skip or _may_exist(folder) else None
     # In a context, the default port is that of HTTP or HTTPS, not 2375 or 2376.
     url = parse_host(address, origin, port=443 if tls is not None else 80)

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import hashlib
 import json
 import re
 import shutil
@@ -17,8 +16,9 @@ from pathlib import Path
 
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.engine import docker_config
+from backends.engine.contexts import meta_path
 from backends.model.api import Json
-from backends.nodes.transport.private import PrivateDirectory
+from backends.nodes.transport.private import CLI_CONFIG, PrivateDirectory
 from backends.util import folders
 from backends.util.errors import ApiError, BackendError
 
@@ -118,12 +118,13 @@ def _connection_flags(socket: Path, env: CommandEnvironment) -> list[str]:
     if not (env.environ.get("DOCKER_TLS") or env.environ.get("DOCKER_TLS_VERIFY")):
         return [f"--host=unix://{socket}"]
     config = docker_config.folder(env.environ, Path(folders.home(env.environ))) / "config.json"
-    socket.with_name(config.name).symlink_to(env.absolute(str(config)))
-    context = socket.parent / "contexts" / "meta" / hashlib.sha256(_CONTEXT.encode()).hexdigest()
-    context.mkdir(parents=True)
+    folder = socket.with_name(CLI_CONFIG)
+    context = meta_path(folder / "contexts", _CONTEXT)
+    context.parent.mkdir(parents=True)
+    (folder / config.name).symlink_to(env.absolute(str(config)))
     meta = {"Name": _CONTEXT, "Metadata": {}, "Endpoints": {"docker": {"Host": f"unix://{socket}"}}}
-    (context / "meta.json").write_text(json.dumps(meta))
-    return [f"--config={socket.parent}", f"--context={_CONTEXT}"]
+    context.write_text(json.dumps(meta))
+    return [f"--config={folder}", f"--context={_CONTEXT}"]
 
 
 async def _reply(

@@ -14,6 +14,8 @@ from backends.util.errors import Unreachable
 
 #: Longest path that fits into ``sockaddr_un.sun_path`` with its terminating NUL (unix(7)).
 MAX_SOCKET_PATH = 107
+#: The only entry besides sockets that ``sweep`` removes: a temporary configuration for the docker CLI.
+CLI_CONFIG = "cli-config"
 
 _PREFIX = "dnet-"
 #: Directories younger than this many seconds are not removed, since their sockets may not have been created yet.
@@ -68,10 +70,11 @@ def _remove_dead(folder: os.DirEntry[str]) -> None:
     private = stat.S_ISDIR(info.st_mode) and info.st_uid == os.geteuid() and not info.st_mode & 0o077
     if not private or time.time() - info.st_mtime < _MIN_AGE:
         return
-    paths = [os.path.join(folder.path, name) for name in os.listdir(folder.path)]
+    paths = [os.path.join(folder.path, name) for name in os.listdir(folder.path) if name != CLI_CONFIG]
     if all(_is_dead(path) for path in paths):
         for path in paths:
             os.unlink(path)
+        shutil.rmtree(os.path.join(folder.path, CLI_CONFIG), ignore_errors=True)
         os.rmdir(folder.path)
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from backends.nodes.transport.private import PrivateDirectory, sweep
+from backends.nodes.transport.private import CLI_CONFIG, PrivateDirectory, sweep
 
 HOUR_AGO = 1_000_000.0
 
@@ -40,6 +40,16 @@ def test_sweep_removes_stale_directories(base: Path) -> None:
     sweep(str(base))
     assert not dead.exists()
     assert not empty.exists()
+
+
+def test_sweep_removes_a_temporary_cli_configuration_but_not_the_logins(base: Path) -> None:
+    dead, logins = leftover(base, "dnet-dead", "engine.sock"), base / "config.json"
+    logins.write_text("{}")
+    (dead / CLI_CONFIG).mkdir()
+    (dead / CLI_CONFIG / logins.name).symlink_to(logins)
+    os.utime(dead, (HOUR_AGO, HOUR_AGO))
+    sweep(str(base))
+    assert list(base.iterdir()) == [logins]
 
 
 def test_sweep_keeps_live_recent_and_foreign_directories(base: Path) -> None:
