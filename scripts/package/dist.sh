@@ -65,7 +65,7 @@ make_share() {
   printed doc/dnet-tui/examples/config.toml config --sample
   cp -r LICENSE README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md docs "$doc/"
   # Only the pictures that the manual shows.
-  grep -ohP '\]\((\.\./)?\Kscreenshots/[^)]+' README.md docs/*.md | sort -u | xargs cp --parents -t "$doc"
+  grep -rohP '\]\((\.\./)*\Kscreenshots/[^)]+' README.md docs | sort -u | xargs cp --parents -t "$doc"
   mv "$folder/licenses.txt" "$doc/"
   chmod -R u=rwX,go=rX "$folder"
 }

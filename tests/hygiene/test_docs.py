@@ -1,4 +1,4 @@
-"""The manual: its generated pages, links and size."""
+"""The manual: its generated pages and size."""
 
 from __future__ import annotations
 

@@ -9,7 +9,7 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 PRODUCT = sorted(path for package in ("backends", "tui") for path in (ROOT / package).rglob("*.py"))
-PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/*.md")])
+PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")])
 TOOLS = sorted(path for folder in ("tests", "scripts", "screenshots") for path in (ROOT / folder).rglob("*.py"))
 
 #: Pattern → the term to use instead.
