@@ -134,6 +134,11 @@ def _subnets(
                 "use several networks, or --endpoint-mode dnsrr",
             )
         yield from _overlaps(subnet, request, overlay, snapshot, used)
+        # Only forms read the routing tables. The nodes' addresses are always known.
+        is_private = options.text("driver", "bridge") in ("bridge", "overlay") and not options.flag("config-only")
+        if is_private and not routes and (nodes := _nodes_in(subnet, snapshot)):
+            message = f"{subnet} contains the address of {listing(nodes, 3)}, which may become unreachable."
+            yield warning(message, "subnet", "use a subnet outside the nodes' network")
     for flag, example in (("gateway", "10.20.0.1"), ("ip-range", "10.20.0.128/25")):
         for text in request.list_values(flag):
             if subnets.read_address(text.partition("/")[0]) is None:
@@ -185,7 +190,7 @@ def _overlapped(
                 continue  # a macvlan or ipvlan network is meant to share its parent interface's subnet
             # A bridge network exists only on this node, so it overrides the existing route only here.
             affects_swarm = overlay or any(route.node_id == snapshot.node_id for route in other.routes)
-            if affects_swarm and _holds_nodes(other, snapshot):
+            if affects_swarm and _nodes_in(other.subnet, snapshot):
                 yield error(f"{overlap}: nodes would lose contact with each other.", "subnet", offered)
             else:
                 yield warning(f"{overlap}: hosts in that subnet would become unreachable.", "subnet", offered)
@@ -197,10 +202,9 @@ def _overlapped(
             yield warning(f"{overlap}: a container attached to both networks could reach only one.", "subnet", offered)
 
 
-def _holds_nodes(other: subnets.UsedSubnet, snapshot: Snapshot) -> bool:
-    """Returns whether a subnet contains the IP address of a swarm node."""
-    addresses = (subnets.read_address(node.address) for node in snapshot.nodes.values())
-    return any(address is not None and address in other.subnet for address in addresses)
+def _nodes_in(subnet: Subnet, snapshot: Snapshot) -> list[str]:
+    addresses = ((node.name, subnets.read_address(node.address)) for node in snapshot.nodes.values())
+    return sorted(name for name, address in addresses if address is not None and address in subnet)
 
 
 def parent_of(request: NetworkCreate) -> str:

@@ -17,7 +17,7 @@ from backends.change.plan import check
 from backends.change.request import Request
 from backends.model import EngineInfo, Kind, Snapshot, SwarmMembership
 from backends.model.ip_routes import SubnetRoute
-from tests.unit.backends.change.world import by_id, network, world
+from tests.unit.backends.change.world import by_id, network, node, world
 
 ROUTES = (
     SubnetRoute("10.77.0.0/16", "w1", "eth0"),
@@ -364,3 +364,13 @@ def test_findings_are_sorted_by_severity() -> None:
     assert order == sorted(order, reverse=True)
     assert set(order) == {Severity.ERROR, Severity.WARNING, Severity.NOTE}
     assert Kind.TASK in world().listed
+
+
+@pytest.mark.parametrize(
+    ("flags", "warns"),
+    [("", True), ("-d overlay", True), ("-d macvlan -o parent=eth0", False), ("--config-only", False)],
+)
+def test_subnet_of_the_nodes_is_noticed_without_their_routes(flags: str, warns: bool) -> None:
+    snapshot = world(nodes=by_id(node("w1", address="192.0.2.7"), node("w2", address="198.51.100.7")))
+    findings = _findings(f"network create {flags} --subnet 192.0.2.0/24 lan", snapshot)
+    assert any("address of w1," in message for _, _, message in findings) is warns
