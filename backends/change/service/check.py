@@ -18,7 +18,7 @@ from backends.change.diagnostic import Diagnostic, Severity, as_diagnostic, choo
 from backends.change.names import check_name, find_service, found, unknown
 from backends.change.request import Request
 from backends.change.service.compile import new_spec
-from backends.change.service.defaults import SINCE
+from backends.change.service.defaults import POINTERS, SINCE
 from backends.change.service.mounts import MOUNT_TYPES, check_versions
 from backends.change.service.parts import CONTAINER, RESOURCES, Path
 from backends.change.service.requests import ServiceCreate, ServiceRemove, ServiceRollback, ServiceScale, ServiceUpdate
@@ -368,10 +368,14 @@ def ignored_settings(spec: Spec, service: Service, snapshot: Snapshot) -> Iterat
             yield f"{setting}{whose} needs Docker {release}: tasks on {listing(old)} run without it."
 
 
-def _is_set(value: Any, path: Path) -> bool:
+def _is_set(spec: Spec, path: Path) -> bool:
+    return nested(spec, *path) is not None if path in POINTERS else _has_value(spec, path)
+
+
+def _has_value(value: Any, path: Path) -> bool:
     if isinstance(value, list) and path:
-        return any(_is_set(member, path) for member in value)
-    return bool(value) and (not path or _is_set(value.get(path[0]), path[1:]))
+        return any(_has_value(member, path) for member in value)
+    return bool(value) and (not path or _has_value(value.get(path[0]), path[1:]))
 
 
 def _is_older(node: Node, release: str) -> bool:

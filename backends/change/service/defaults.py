@@ -25,7 +25,7 @@ _JOB = ("Mode", "ReplicatedJob")
 #: String maps, in which an empty value is significant. ``Options`` is a map wherever it is an object.
 _STRING_MAPS = frozenset({"Labels", "Sysctls", "Options", "DriverOpts"})
 #: Go pointers, for which zero or false differs from unset.
-_POINTERS = frozenset(
+POINTERS = frozenset(
     {
         (*CONTAINER, "Init"),
         (*CONTAINER, "StopGracePeriod"),
@@ -100,7 +100,7 @@ def _normalized(path: Path, value: Any, api_version: str) -> Any:
         if field in _DROPPED or (field in SINCE and requires_newer_api(SINCE[field], api_version)):
             continue
         stored = _normalized(field, member, api_version)
-        if stored or isinstance(stored, dict) or (stored is not None and field in _POINTERS):
+        if stored or isinstance(stored, dict) or (stored is not None and field in POINTERS):
             result[key] = stored
     return _CONVERSIONS[path](result) if path in _CONVERSIONS else result
 

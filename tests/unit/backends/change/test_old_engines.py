@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 from msgspec.structs import replace as changed
 
-from backends.change.service.check import _RELEASES
+from backends.change.service.check import _RELEASES, checked_service, ignored_settings
 from backends.change.service.defaults import SINCE
 from tests.unit.backends.change.test_checks import _findings
 from tests.unit.backends.change.world import world
@@ -32,6 +32,13 @@ def test_setting_ignored_by_an_eligible_node_is_a_warning(version: str, flags: s
     findings = _findings(f"service create --name new {flags} nginx", replace(world(), nodes=nodes))
     warnings = [message for _, _, message in findings if "needs Docker" in message]
     assert warnings == ([f"{expected}: tasks on {nodes['w1'].name} run without it."] if expected else [])
+
+
+def test_swappiness_of_zero_is_a_setting() -> None:
+    spec = {"TaskTemplate": {"ContainerSpec": {"Image": "a", "OomScoreAdj": 0}, "Resources": {"MemorySwappiness": 0}}}
+    nodes = {id: changed(node, engine_version="26.1.0") for id, node in world().nodes.items()}
+    (text,) = ignored_settings(spec, checked_service(spec).service, replace(world(), nodes=nodes))
+    assert text.startswith("--memory-swappiness")
 
 
 def test_every_api_version_has_its_release() -> None:
