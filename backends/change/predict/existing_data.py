@@ -34,12 +34,26 @@ async def with_missed_data(
         return effects
     old = snapshot.services.get(service.id)
     in_use = volumes_in_use(old, effects, snapshot) if old is not None else ()
+    if old is not None and (new := await _new_volumes(old, effects, inspector)):
+        effects = [e for e in effects if not (_leaves_volume(e, old) and e.name in new)]
     missed = await _missed_data(service, in_use, snapshot, inspector)
     starts = any(effect.starts_task and effect.certain and effect.owner == service.name for effect in effects)
     if missed and not starts and not placement(service, snapshot).fitting:
         missed = [replace(effect, certain=False) for effect in missed]
     replaced = {(effect.action, effect.kind, effect.name, service.name) for effect in missed}
     return [*(e for e in effects if (e.action, e.kind, e.name, e.owner.partition(".")[0]) not in replaced), *missed]
+
+
+def _leaves_volume(effect: PredictedEffect, service: Service) -> bool:
+    return (effect.action, effect.kind, effect.owner.partition(".")[0]) == (Action.ABANDON, "volume", service.name)
+
+
+async def _new_volumes(old: Service, effects: list[PredictedEffect], inspector: Inspector) -> set[str]:
+    """Returns the volumes that an update adds and that no node has; none if a node cannot be queried."""
+    added = {effect.name for effect in effects if _leaves_volume(effect, old)} - {mount.source for mount in old.mounts}
+    if not added or await inspector.read_volumes(inspector.snapshot.nodes):
+        return set()
+    return added - {volume.name for volume in inspector.snapshot.volumes.values()}
 
 
 async def _missed_data(

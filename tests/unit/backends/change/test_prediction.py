@@ -14,6 +14,7 @@ from backends.change.effects import Action, RiskLevel, danger_of
 from backends.change.plan import ConfirmationLevel, preview
 from backends.change.predict import containers, tasks
 from backends.change.predict.capacity import with_capacity
+from backends.change.predict.existing_data import with_missed_data
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.summary import lost_volumes, warnings
 from backends.change.prediction import predicted
@@ -369,3 +370,20 @@ def test_pending_replica_may_start_without_its_bind_mount_data() -> None:
     past = task("t1", "s-db", 1, "w1", "shutdown", desired_state="shutdown", container_id="c", created=1.0)
     effects = list(tasks.data_of_pending(db, world(tasks=by_id(past, task("t2", "s-db", 1, "", "pending")))))
     assert list(warnings(effects)) == ["db.1 may start on another node, without the data in /srv/db."]
+
+
+@pytest.mark.parametrize(("on_w1", "warns"), [([], False), ([{"Name": "cache"}], True), (None, True)])
+async def test_added_volume_has_data_only_if_a_node_may_have_it(on_w1, warns) -> None:
+    async def engine_of(node_id):
+        if on_w1 is None:
+            raise Unreachable("no key")
+        return Node(on_w1 if node_id == "w1" else [])
+
+    snapshot = world()
+    old = snapshot.services["s-web"]
+    new = changed(old, mounts=(MountSpec(source="cache", target="/cache"),))
+    effects = list(
+        tasks.updated(old, new, tasks.SpecUpdate({}, {"TaskTemplate": {"ForceUpdate": 1}}, {}, {}), snapshot)
+    )
+    effects = await with_missed_data(new, effects, snapshot, Inspector(snapshot, Node([]), engine_of))
+    assert any(effect.action is Action.ABANDON for effect in effects) is warns
