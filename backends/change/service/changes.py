@@ -241,6 +241,8 @@ def path_label(path: Path, networks: Mapping[str, str] | None = None) -> str:
         noun = _LABELS.get(path[:length])
         if noun is not None:
             rest = ("." if noun.endswith("label") else " ").join(path[length:])
+            if noun in ("config", "secret"):  # the key is "NAME TARGET", and the target defaults to the name
+                rest = " ".join(dict.fromkeys(rest.split(" ")))
             rest = (networks or {}).get(rest, rest) if noun == "network" else rest
             rest = _spaced(rest) if noun in ("", "update", "rollback", "restart", "health") else rest
             return f"{noun} {rest}".strip()

@@ -122,8 +122,11 @@ def _task_lines(service: Service | None, name: str, compiled: Compiled, snapshot
     if service.is_job:
         return [f"Runs the job {name} again: {task_summary(counts) or 'no task starts'}."]
     if restarted := counts[Action.REPLACE]:
-        config = next(e.rollout for e in compiled.effects if e.action is Action.REPLACE and e.owner == service.name)
-        lines.append(_restart_line(config, name, restarted, task_count(service, snapshot)))
+        replaced = [e for e in compiled.effects if e.action is Action.REPLACE and e.owner == service.name]
+        if all(e.id in snapshot.tasks and snapshot.tasks[e.id].state in ("new", "pending") for e in replaced):
+            lines.append(f"Replaces {plural(restarted, 'pending task')} of {name}.")
+        else:
+            lines.append(_restart_line(replaced[0].rollout, name, restarted, task_count(service, snapshot)))
         target = next(target for target in compiled.targets if service.name in (target.name, name))
         if strongest_effect(changes(as_object(target.before), as_object(target.after))) is not Effect.RESTARTS:
             unfinished = service.update is not None and not service.update.state.endswith("completed")

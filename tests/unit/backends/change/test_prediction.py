@@ -18,6 +18,7 @@ from backends.change.predict.existing_data import with_missed_data
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.summary import lost_volumes, warnings
 from backends.change.prediction import predicted
+from backends.change.service.changes import path_label
 from backends.change.steps import ApiCall, Compiled
 from backends.model import Mode, MountSpec, Resources, RolloutConfig, UpdateStatus, Volume
 from backends.util.errors import NotFound, Unreachable
@@ -387,3 +388,13 @@ async def test_added_volume_has_data_only_if_a_node_may_have_it(on_w1, warns) ->
     )
     effects = await with_missed_data(new, effects, snapshot, Inspector(snapshot, Node([]), engine_of))
     assert any(effect.action is Action.ABANDON for effect in effects) is warns
+
+
+def test_pending_task_is_replaced_not_restarted() -> None:
+    snapshot = world(tasks=by_id(task("t1", "s-web", 1, "", "pending")))
+    assert planned("service update --env-add NEW=1 web", snapshot).main[0] == "Replaces 1 pending task of web."
+
+
+@pytest.mark.parametrize(("key", "label"), [("c1 c1", "config c1"), ("c1 /etc/c1", "config c1 /etc/c1")])
+def test_config_at_its_default_target_is_named_once(key, label) -> None:
+    assert path_label(("TaskTemplate", "ContainerSpec", "Configs", key)) == label
