@@ -90,10 +90,9 @@ def _paused(service: Service) -> ServiceUpdate:
 
 
 def _published(service: Service) -> ServiceUpdate:
-    removed = _targets(service)
     ports = [
         f"published={port.published},target={port.target},protocol={port.protocol},mode={port.mode}"
         for port in service.ports
-        if f"{port.target}/{port.protocol}" in removed
+        if port.mode == "ingress"
     ]
     return ServiceUpdate(name=service.name, options=OptionSet.of(ServiceUpdate.flags, {"publish-add": ports}))

@@ -156,7 +156,9 @@ def after_update(request: ServiceUpdate, snapshot: Snapshot) -> Snapshot:
     service, removed = find_service(snapshot, request.name), set(request.options.values("publish-rm"))
     if service is None or not removed:
         return snapshot
-    ports = tuple(port for port in service.ports if f"{port.target}/{port.protocol}" not in removed)
+    ports = tuple(
+        port for port in service.ports if port.mode == "host" or f"{port.target}/{port.protocol}" not in removed
+    )
     mesh = {network.id for network in snapshot.networks.values() if network.ingress}
     in_mesh = any(port.mode == "ingress" for port in ports)
     addresses = tuple(vip for vip in service.virtual_ips if in_mesh or vip.network_id not in mesh)

@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from msgspec.structs import replace as changed
 
 from backends.change.effects import Action, RiskLevel, danger_of
+from backends.change.network.mesh import replace_ingress
 from backends.change.plan import ConfirmationLevel, preview
 from backends.change.predict import containers, tasks
 from backends.change.predict.capacity import with_capacity
@@ -19,8 +20,9 @@ from backends.change.predict.inspector import Inspector
 from backends.change.predict.summary import lost_volumes, warnings
 from backends.change.prediction import predicted
 from backends.change.service.changes import path_label
+from backends.change.service.plan import after_update
 from backends.change.steps import ApiCall, Compiled
-from backends.model import Mode, MountSpec, Resources, RolloutConfig, UpdateStatus, Volume
+from backends.model import Mode, MountSpec, PublishedPort, Resources, RolloutConfig, UpdateStatus, Volume
 from backends.util.errors import NotFound, Unreachable
 from backends.util.wording import truncate_at_difference
 from tests.unit.backends.change.planned import planned, request_of
@@ -398,3 +400,11 @@ def test_pending_task_is_replaced_not_restarted() -> None:
 @pytest.mark.parametrize(("key", "label"), [("c1 c1", "config c1"), ("c1 /etc/c1", "config c1 /etc/c1")])
 def test_config_at_its_default_target_is_named_once(key, label) -> None:
     assert path_label(("TaskTemplate", "ContainerSpec", "Configs", key)) == label
+
+
+def test_new_ingress_network_leaves_host_ports_alone() -> None:
+    host, mesh = PublishedPort(target=80, published=81, mode="host"), PublishedPort(target=80, published=8080)
+    snapshot = world(services=by_id(changed(world().services["s-web"], ports=(host, mesh))))
+    sequence = replace_ingress(request_of("network create -d overlay --ingress ingress"), snapshot)
+    assert after_update(sequence.parts[0], snapshot).services["s-web"].ports == (host,)
+    assert len(sequence.last[0].options.values("publish-add")) == 1
