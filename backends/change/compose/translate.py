@@ -22,6 +22,7 @@ from backends.change.compose.dependencies import read_dependencies
 from backends.change.compose.project import LoadedProject, StackFile
 from backends.change.compose.section import ModelSection, TranslationLog
 from backends.change.compose.service_keys import translate_service
+from backends.change.network.driver_options import encrypts_anyway
 from backends.change.stack.interpolation import estimated
 from backends.change.stack.order import COMPLETED
 from backends.change.stack.yaml_tree import entries, text_of
@@ -197,7 +198,7 @@ def _network(section: ModelSection, joined: bool) -> Spec:
     if given := options.take(*options.values):
         network["driver_opts"] = given
     for key, value in given.items() if network.get("driver", "overlay") == "overlay" else ():
-        if key == "encrypted" and str(value).lower() in ("false", "0", "no", "off"):
+        if encrypts_anyway(key, value):
             message = "encrypts even if set to false; remove the option"
             options.note(key, message, serious=True, label=key)
         elif key.startswith("com.docker.network.bridge."):

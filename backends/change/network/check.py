@@ -17,6 +17,7 @@ from backends.change.network.driver_options import (
     MTU,
     PARENT,
     SINGLE,
+    encrypts_anyway,
     option_of,
     options_of,
     value_problem,
@@ -253,7 +254,7 @@ def _options(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
             if problem:
                 expected = option.accepts if option.key != MTU else "a number from 68 to 65535, such as 1400"
                 yield error(problem, "opt", f"use {expected}", key)
-            elif key == ENCRYPTED and value in ("false", "0"):
+            elif encrypts_anyway(key, value):
                 yield warning(f"Docker encrypts the network even with {key}={value}.", "opt", "omit encrypted", key)
         elif key == ENCRYPTED:
             yield warning("Only overlays can be encrypted.", "opt", "omit encrypted", key)

@@ -112,3 +112,8 @@ def value_problem(option: DriverOption, value: str) -> str:
     if option.values and value not in option.values and not (option.key == ENCRYPTED and value in ("", "1", "0")):
         return f"{option.key.rpartition('.')[2]} takes {option.accepts}, not {value or 'an empty value'}."
     return ""
+
+
+def encrypts_anyway(key: object, value: object) -> bool:
+    """Returns whether an overlay option tries to turn encryption off. Docker only checks that the key exists."""
+    return key == ENCRYPTED and str(value).lower() in ("false", "0", "no", "off")

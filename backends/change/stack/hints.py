@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FilePosition, FlagError
+from backends.change.network.driver_options import encrypts_anyway
 from backends.change.stack.compose_file import (
     ComposeFile,
     blame_missing_variables,
@@ -23,7 +24,7 @@ from backends.change.stack.env_file import read_env_file
 from backends.change.stack.interpolation import nested_substitutions
 from backends.change.stack.invisible import invisible_cause, invisible_warnings
 from backends.change.stack.requests import StackDeploy
-from backends.change.stack.yaml_tree import entry_at, scalars
+from backends.change.stack.yaml_tree import entry_at, scalars, walk
 from backends.util.quoting import command_line
 from backends.util.redaction import redacted_text
 from backends.util.wording import listing
@@ -66,6 +67,7 @@ class DeployHints:
         for file in self.files:
             yield from variable_warnings(file, self.env.environ)
             yield from invisible_warnings(file)
+            yield from _encryption_warnings(file)
             yield from (
                 f"{text} To have it interpreted as docker compose does, {self._offer()}."
                 for text in misread_features(file)
@@ -163,3 +165,11 @@ def _used(file: ComposeFile) -> Iterator[str]:
     for node in scalars(file.root):
         yield from (use.name for use in nested_substitutions(node.value))
     yield from (name for _, name, node in empty_variables(file.root) if "=" not in node.value)
+
+
+def _encryption_warnings(file: ComposeFile) -> Iterator[str]:
+    for path, node in walk(file.root) if "encrypted" in file.text else ():
+        match path:
+            case ("networks", name, "driver_opts", key) if encrypts_anyway(key, node.value):
+                line = node.start_mark.line + 1
+                yield f"Line {line}: Docker encrypts {name} even with encrypted: {node.value}; remove the option."

@@ -152,3 +152,9 @@ def test_a_service_that_the_engine_would_refuse(body, key):
 )
 def test_a_valid_template_is_accepted(value):
     assert list(violations("service", spec({"Env": [f"A={value}"]}))) == []
+
+
+@pytest.mark.parametrize(("value", "lines"), [('"false"', ["Line 7"]), ('"true"', []), ('""', [])])
+def test_encryption_cannot_be_turned_off_by_a_value(tmp_path, value, lines):
+    text = f"{SERVICE}\nnetworks:\n  back:\n    driver_opts: {{encrypted: {value}}}"
+    assert [warning.partition(":")[0] for warning in hints(tmp_path, text).warnings()] == lines
