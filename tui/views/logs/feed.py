@@ -240,7 +240,7 @@ class LogFeed:
         self._on_change()
 
     def _end(self, why: str, *, marked: bool = False) -> None:
-        self._outages.connected(self)
+        self._outages.ended(self)
         self.waiting = self.lost = False
         self.ended = why
         if self._at_end != self._received and not marked:

@@ -45,14 +45,14 @@ class Outages:
         self._lost.add(feed)
 
     def connected(self, feed: object) -> None:
-        """Records that a log stream has either reconnected or ended.
-
-        Adds a "reconnected" note to the log view if this was the last disconnected stream.
-        """
+        """Adds a "reconnected" note to the log view if this was the last disconnected stream."""
         if feed in self._lost:
             self._lost.discard(feed)
             if not self._lost:
                 self._buffer.add_note("reconnected")
+
+    def ended(self, feed: object) -> None:
+        self._lost.discard(feed)
 
     def mark_unreadable(self, node_id: str, since: float | None) -> None:
         """Adds a ``logs missing`` note to the log view, because a node's logs cannot be read.

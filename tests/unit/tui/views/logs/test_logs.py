@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from backends.model import Changes, Key, Kind, Snapshot
 from backends.model.api import Json, LogBatch, LogLine, LogOptions
 from backends.nodes.cluster_api import Cluster
-from backends.util.errors import Disconnected
+from backends.util.errors import Disconnected, NotFound
 from tui.text.fit import width
 from tui.text.span import plain
 from tui.views.logs.ansi import spans, strip
@@ -331,3 +331,17 @@ def test_hits_follow_reordered_lines() -> None:
     buffer.append(timed("d", 2.5))
     assert buffer.sort_by_time(2, 3) == (3, 4)
     assert shown(buffer) == ["a1", "b2", "d2.5", "a3", "c1"]
+
+
+async def test_log_that_ends_while_disconnected_has_not_reconnected() -> None:
+    class Removed(Replay):
+        def logs(self, key: Key, options: LogOptions) -> Any:
+            if self.requests:
+                self.finished.set()
+                raise NotFound("No such service", status=404)
+            return super().logs(key, options)
+
+    buffer = await followed(Removed((timed("a", 1),), ()))
+    lost, ended = (entry.text for at in range(len(buffer)) if isinstance(entry := buffer[at], LogNote))
+    assert "connection lost" in lost
+    assert ended != "reconnected"
