@@ -28,6 +28,7 @@ from backends.nodes import socket_owner
 from backends.nodes.cluster_api import Cluster
 from backends.on_node.procfs import socket_rows
 from backends.on_node.tables import parse_endpoint
+from backends.state.relations import relations
 from backends.util import own_container
 from backends.util.errors import BackendError, NotFound, TimedOut, Unreachable
 from backends.util.wording import listing
@@ -165,7 +166,11 @@ class Dialer:
         snapshot, node_id = self._cluster.snapshot, self.container.node_id
         if (link := snapshot.links.get(node_id)) is not None and link.state is not LinkState.LIVE:
             raise Unreachable(f"{snapshot.node_name(node_id)} is not connected.", hint=link.problem)
-        inspected = await self._cluster.inspect(self.container.key)
+        try:
+            inspected = await self._cluster.inspect(self.container.key)
+        except TimedOut as error:
+            hint = "Docker locks a container during a file copy. If none is running, the engine may be hung."
+            raise TimedOut("Inspecting the container timed out.", hint=hint, original=error.original) from error
         state = inspected.get("State") if isinstance(inspected, dict) else None
         if not isinstance(inspected, dict) or not isinstance(state, dict) or not state.get("Running"):
             raise NotFound("The container is not running, so its port cannot be forwarded.", status=409)
@@ -377,9 +382,7 @@ class Forwards:
         async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             await self._serve(id, dialer, reader, writer)
 
-        server = await _listen(
-            serve, address, (local,) if local else (port if port >= _FIRST_UNPRIVILEGED_PORT else port + 8000, 0)
-        )
+        server = await _listen(serve, address, (local,) if local else _default_ports(port, self._cluster))
         self._servers[id] = server
         bound = [listener.getsockname() for listener in server.sockets]
         loopback = all(ip_address(host).is_loopback for host, *_ in bound)
@@ -466,6 +469,14 @@ class Forwards:
             writer.close()
             if pipe is not None:
                 pipe.close()
+
+
+def _default_ports(port: int, cluster: Cluster) -> tuple[int, ...]:
+    """Returns the local ports to try. A published port may have no listener, but NAT rules take its traffic."""
+    default = port if port >= _FIRST_UNPRIVILEGED_PORT else port + 8000
+    snapshot, on_node = cluster.snapshot, cluster.nodes is not None and cluster.nodes.local
+    here = (each for each in relations(snapshot).ports if each.mode == "ingress" or snapshot.node_id in each.node_ids)
+    return (0,) if on_node and any((each.port, each.protocol) == (default, "tcp") for each in here) else (default, 0)
 
 
 def _reset(writer: asyncio.StreamWriter) -> None:

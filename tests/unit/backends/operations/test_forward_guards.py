@@ -17,6 +17,7 @@ from backends.operations import port_forwards as module
 from backends.operations.port_forwards import Dialer, Forward, Forwards, PortsSwapped
 from backends.util.errors import TimedOut, Unreachable
 from tests.fake import FakeServer
+from tests.unit.backends.change.world import world
 from tests.unit.backends.cluster.test_on_fake import cluster_on
 from tui.actions.network.forwarding import explicit_ports
 
@@ -192,3 +193,17 @@ def test_explicit_ports(ports: tuple[str, str, str]) -> None:
 def test_contradicting_ports_are_refused(ports: tuple[str, str, str], error: str) -> None:
     with pytest.raises(ValueError, match=error):
         explicit_ports(*ports)
+
+
+@pytest.mark.parametrize(
+    ("port", "on_node", "tried"), [(80, True, (0,)), (80, False, (8080, 0)), (81, True, (8081, 0))]
+)
+def test_default_port_avoids_ports_published_on_this_machine(port: int, on_node: bool, tried: tuple[int, ...]) -> None:
+    assert module._default_ports(port, Mock(snapshot=world(), nodes=Mock(local=on_node))) == tried
+
+
+async def test_timeout_names_a_copy_as_a_possible_cause() -> None:
+    cluster = Mock(snapshot=EMPTY, inspect=AsyncMock(side_effect=TimedOut("no response")))
+    with pytest.raises(TimedOut) as raised:
+        await Dialer(cluster, Container(id="c", name="web"), 80).dial()
+    assert "copy" in raised.value.hint
