@@ -75,7 +75,7 @@ def _detail(entry: JournalEntry, ctx: RenderContext, cells: int) -> Detail:
     sheet.fact("object", entry.what)
     sheet.quote("Outcome", entry.detail if sent else "", "err" if entry.outcome in ("failing", "refused") else "")
     sheet.section("Warnings", *(line((text, "warn")) for text in entry.warnings))
-    sheet.section("Plan", *entry.told[:12])
+    sheet.section("Plan", *entry.told)
     sheet.section("Requests", *entry.sent, hang=2)
     if entry.undo and sent:
         sheet.head("Undo", ctx.key_hint("u", "undo"))

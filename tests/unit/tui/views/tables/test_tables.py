@@ -379,3 +379,11 @@ def test_the_journal_names_what_was_changed_in_80_columns(line: str) -> None:
     # WHEN the row is drawn in 80 columns THEN the name is in it
     block = render(JOURNAL, entry, render_context(), place_columns(JOURNAL, 80, wide=False), 80)
     assert "shop_web" in "".join(text for cell in block.cells for text, _ in cell)
+
+
+def test_journal_detail_has_the_whole_plan() -> None:
+    from backends.change.run.journal import JournalEntry
+    from tui.views.tables.journal import JOURNAL
+
+    entry = JournalEntry(0.0, "prod", "docker stack rm shop", "done", told=tuple(f"step-{n}" for n in range(30)))
+    assert "step-29" in "".join(text for row in JOURNAL.detail(entry, render_context(), 80).lines for text, _ in row)
