@@ -51,6 +51,10 @@ class NoServer(Unreachable):
     """No SSH server responds at the address."""
 
 
+class NoRouteToHost(Unreachable):
+    """The network reports that the address cannot be reached."""
+
+
 class LoginRefused(AuthRefused):
     """Raised if an SSH login fails. ``obstacle`` holds the cause and how to fix it."""
 
@@ -196,8 +200,15 @@ def of_error(error: BackendError, keyless: SshObstacle | None, *, logged_in: boo
         return SshObstacle(SshStep.OTHER, "host key is not trusted", error.hint)
     if logged_in:
         return SshObstacle(SshStep.OTHER, "no engine responds over SSH", error.hint)
-    if isinstance(error, (NoServer, TimedOut)):
+    if isinstance(error, NoServer):
         return _NO_SERVER
+    if isinstance(error, (NoRouteToHost, TimedOut)):
+        return SshObstacle(
+            SshStep.NETWORK,
+            "SSH timed out" if isinstance(error, TimedOut) else "no route to host",
+            "Check the network path to the node and open its SSH port to this machine, "
+            f"or set another host, port or jump host ({_SETTINGS}).",
+        )
     return SshObstacle(SshStep.OTHER, "SSH cannot connect", error.hint or f"Check the SSH settings ({_SETTINGS}).")
 
 

@@ -87,7 +87,8 @@ def explain(
         message, hint = _closed_by_peer(target, login, proxy_stderr)
         original = proxy_stderr or original
     elif isinstance(error, OSError) and error.errno in (errno.EHOSTUNREACH, errno.ENETUNREACH):
-        message, hint = f"There is no route to {where}.", "Are the machine and the network path to it up?"
+        hint = "Are the machine and the network path to it up?"
+        return obstacles.NoRouteToHost(f"There is no route to {where}.", hint=hint, original=original)
     elif isinstance(error, OSError):
         message, hint = f"{where} cannot be reached: {error.strerror or original}.", ""
     elif isinstance(error, asyncssh.Error):

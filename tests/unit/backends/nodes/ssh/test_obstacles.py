@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import errno
 import socket
 from collections.abc import AsyncIterator
 from dataclasses import replace
@@ -19,6 +20,7 @@ from backends.nodes.ssh.config import SshConfig, local_user
 from backends.nodes.ssh.obstacles import Environment
 from backends.nodes.ssh.offers import LoginRecord
 from backends.nodes.ssh.pool import SshPool
+from backends.nodes.ssh.problems import explain
 from backends.nodes.ssh.resolve import Resolution, TargetResolver
 from backends.nodes.transport.ssh import SshNodeLink
 from backends.util.errors import BackendError, HostKeyUnknown
@@ -264,3 +266,17 @@ async def test_the_managers_user_is_the_default_for_nodes(tmp_path: Path) -> Non
     expected = {"plain": "swarm", "port": "swarm", "other": "deploy", "same": local_user(), "mapped": "admin"}
     for name, user in expected.items():
         assert {target.user for target in (await resolver.node(name, "10.0.0.2", via=via)).targets} == {user}
+
+
+@pytest.mark.parametrize(
+    ("number", "reason"),
+    [
+        (errno.ECONNREFUSED, "no sshd responds"),
+        (errno.EHOSTUNREACH, "no route to host"),
+        (errno.ETIMEDOUT, "SSH timed out"),
+    ],
+)
+def test_cut_link_is_not_blamed_on_sshd(number: int, reason: str) -> None:
+    error = explain(SshTarget(host="w1", user="ops"), OSError(number, "failed"), None, 5.0)
+    obstacle = obstacles.of_error(error, None, logged_in=False)
+    assert (obstacle.step, obstacle.reason) == (SshStep.NETWORK, reason)
