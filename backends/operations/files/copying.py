@@ -9,6 +9,8 @@ from __future__ import annotations
 import asyncio
 import os
 import posixpath
+import stat
+import sys
 from pathlib import Path
 
 from backends.model import Container
@@ -97,8 +99,10 @@ async def copy_out(
 
 
 def _overwrite_of(file: Path, mode: int) -> Overwrite:
-    old = permissions_of(file)
-    change = (str(file), old, old._replace(uid=os.geteuid(), mode=mode))
+    old, folder = permissions_of(file), file.parent.stat()
+    inherits_group = folder.st_mode & stat.S_ISGID or sys.platform != "linux"
+    gid = folder.st_gid if inherits_group else os.getegid()
+    change = (str(file), old, old._replace(uid=os.geteuid(), gid=gid, mode=mode))
     return Overwrite((str(file),), permissions=describe_changes([change], done=False), local=True)
 
 

@@ -249,15 +249,9 @@ class StagedCopy:
             raise BackendError("The source contains nothing that can be copied.")
         return tuple(str(path) for _, path in _moves(self._part, self._target, merge=self._merge) if path.exists())
 
-    def permission_changes(self, *, done: bool = False) -> str:
-        """Returns a warning that lists the local files that get a different owner or mode by being overwritten.
-
-        Returns an empty string if there are no such files. With ``done=True``, the warning says "now has" instead of
-        "will have".
-        """
-        moves = _moves(self._part, self._target, merge=self._merge)
-        files = [(str(path), permissions_of(path), permissions_of(part)) for part, path in moves if path.exists()]
-        return describe_changes(files, done)
+    def permission_changes(self) -> str:
+        """Returns a warning about the local files whose owner or mode ``commit`` changes; empty if there are none."""
+        return _permission_changes(_moves(self._part, self._target, merge=self._merge), done=False)
 
     def commit(self) -> None:
         """Moves the copied files from the temporary directory to their destination.
@@ -272,7 +266,7 @@ class StagedCopy:
         # Set directory modes last, because a read-only directory could be neither moved nor removed.
         modes = {self._target / path.relative_to(self._part): member for path, member in self._folders.items()}
         modes = {path: member for path, member in modes.items() if not os.path.lexists(path)}
-        warning = self.permission_changes(done=True)
+        warning = _permission_changes(moves, done=True)
         _move(moves)
         self._progress.warning = warning
         self._progress.skipped += self._skipped
@@ -350,6 +344,11 @@ def _set_metadata(path: Path, member: tarfile.TarInfo) -> None:
     with contextlib.suppress(OverflowError, ValueError):
         os.utime(path, (member.mtime, member.mtime))
     path.chmod(member.mode & 0o1777)  # setuid and setgid would let an untrusted program run as us
+
+
+def _permission_changes(moves: Iterable[tuple[Path, Path]], *, done: bool) -> str:
+    files = [(str(path), permissions_of(path), permissions_of(part)) for part, path in moves if path.exists()]
+    return describe_changes(files, done)
 
 
 def _moves(part: Path, target: Path, *, merge: bool) -> list[tuple[Path, Path]]:
