@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
+from typing import Literal
 
 from backends.model import Event, Key, Kind, LinkState, Snapshot
 from backends.model.service import ONE_OFF_LABEL
@@ -45,6 +46,8 @@ class Rule:
     """The health check whose problems trigger this rule, such as ``replicas`` (see ``Finding.check``). Empty if an
     event, such as an OOM kill, triggers the rule.
     """
+    needs: Literal["", "containers", "metrics"] = ""
+    """What a cluster in the background must fetch for this rule. Metrics include the containers."""
     wait: float = 0.0
     """Seconds for which the condition must last before the alarm fires."""
     severe: bool = False
@@ -81,11 +84,23 @@ RULES: tuple[Rule, ...] = (
     Rule(id="quorum", when="the swarm has no quorum", check="quorum", wait=10.0, severe=True, only_errors=True),
     Rule(id="leader", when="another manager becomes leader"),
     Rule(id="memory", when="a container is OOM-killed", severe=True),
-    Rule(id="unhealthy", when="a container is unhealthy, or keeps restarting", check="health", wait=30),
+    Rule(
+        id="unhealthy",
+        when="a container is unhealthy, or keeps restarting",
+        check="health",
+        needs="containers",
+        wait=30,
+    ),
     Rule(id="update", when="a service update is paused", check="updates"),
     Rule(id="network-full", when="under 10 % of a network's addresses are left", check="networks"),
-    Rule(id="disk-full", when="under 10 % of a node's disk is free", check="disk", wait=30),
-    Rule(id="load", when="a container is near its memory limit, throttled or OOM-killed", check="load", notify=()),
+    Rule(id="disk-full", when="under 10 % of a node's disk is free", check="disk", needs="metrics", wait=30),
+    Rule(
+        id="load",
+        when="a container is near its memory limit, throttled or OOM-killed",
+        check="load",
+        needs="metrics",
+        notify=(),
+    ),
     Rule(id="certificate", when="the root certificate expires within 30 days", check="certificate"),
 )
 

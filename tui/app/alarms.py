@@ -74,9 +74,9 @@ class AlarmWatcher:
         rule uses them. For the cluster on screen, the container list is only kept up to date if it has already been
         loaded.
         """
-        checks = set() if self._workspace.on_screen else {rule.check for rule in self.state.rules if not rule.is_off}
-        metrics = not checks.isdisjoint({"disk", "load"})
-        if metrics or "health" in checks or Kind.CONTAINER in self._session.cluster.snapshot.listed:
+        needs = set() if self._workspace.on_screen else {rule.needs for rule in self.state.rules if not rule.is_off}
+        metrics = "metrics" in needs
+        if metrics or "containers" in needs or Kind.CONTAINER in self._session.cluster.snapshot.listed:
             return replace(interest, kinds=interest.kinds | {Kind.CONTAINER}, alarm_load=interest.alarm_load or metrics)
         return interest
 
