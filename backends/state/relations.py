@@ -74,6 +74,10 @@ class Relations(Struct, frozen=True):
         """Returns the task that owns a container, if that task is in the snapshot."""
         return self.snapshot.tasks.get(container.task_id)
 
+    def task_with_container(self, container_id: str) -> Task | None:
+        """Like ``task_of``, but the container need not be in the snapshot."""
+        return next(iter(_TASKS_BY_CONTAINER.of(self.snapshot, container_id)), None)
+
     def task_name(self, task: Task) -> str:
         """Returns a task's name as the docker CLI shows it: ``service.slot``, or ``service.node`` for global services.
 
@@ -335,6 +339,7 @@ _TASKS_BY_NODE: Grouping[Task] = Grouping(
     "tasks", lambda t: (t.node_id,) if t.node_id else (), lambda t: (t.service_id, *_by_slot(t))
 )
 _TASKS_BY_NETWORK: Grouping[Task] = Grouping("tasks", lambda t: {a.network_id for a in t.networks}, _by_slot)
+_TASKS_BY_CONTAINER: Grouping[Task] = Grouping("tasks", lambda t: (t.container_id,) if t.container_id else (), _by_slot)
 _LIVE_TASKS: Grouping[Task] = Grouping(
     "tasks", lambda t: () if t.is_over else [a.network_id for a in t.networks], _by_slot
 )
@@ -362,5 +367,5 @@ def node_of(snapshot: Snapshot, key: Key) -> str:
     A container that is not in the snapshot yet is found through its task.
     """
     item = snapshot.containers.get(key.id) or snapshot.tasks.get(key.id)
-    item = item or next((task for task in snapshot.tasks.values() if task.container_id == key.id), None)
+    item = item or relations(snapshot).task_with_container(key.id)
     return item.node_id if item is not None else ""

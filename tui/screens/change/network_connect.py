@@ -14,6 +14,7 @@ from backends.change.network.users import name_of, seen_from
 from backends.change.network_survey import Survey, survey
 from backends.change.request import Request
 from backends.model import Endpoint, Key, Kind, Snapshot
+from backends.state.relations import relations
 from backends.util.errors import BackendError
 from backends.util.quoting import command_line
 from tui.forms.draw import field_rows
@@ -347,7 +348,7 @@ def disconnect(ui: ChangeDialogUi, network_key: Key, holder: Key) -> None:
             return
         request, node_id = parsed, end.node_id
     else:
-        task = next((t for t in snapshot.tasks.values() if t.container_id == holder_id), None)
+        task = relations(snapshot).task_with_container(holder_id)
         request = NetworkDisconnect(network=network_name, container=holder_id)
         node_id = task.node_id if task is not None else ""
     targets = (network.key, *((container.key,) if container is not None else ()))

@@ -10,7 +10,7 @@ from typing import Any
 from backends.model import Container, Key, Kind
 from backends.model.api import Interest, Json
 from backends.model.spec import as_object
-from backends.state.relations import node_of
+from backends.state.relations import node_of, relations
 from backends.state.secrets import service_secrets
 from backends.util.errors import BackendError
 from backends.util.redaction import redacted_text
@@ -85,7 +85,7 @@ class ContainerProcessesPage(InspectPage):
     def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
         container = ctx.snapshot.containers.get(self.location.scope[-1].id)
         if container is None:
-            expected = any(task.container_id == self.location.scope[-1].id for task in ctx.snapshot.tasks.values())
+            expected = relations(ctx.snapshot).task_with_container(self.location.scope[-1].id) is not None
             return (((f"{sym('changing')} querying its node", "chg"),),) if expected else GONE
         sheet = Sheet(ctx, width, full=True)
         load_block(sheet, container.key)

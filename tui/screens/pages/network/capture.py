@@ -13,6 +13,7 @@ from backends.diagnosis.capture.packet_log import Packet
 from backends.diagnosis.capture.pcap import PcapFile
 from backends.model import Key
 from backends.model.api import Interest
+from backends.state.relations import relations
 from backends.util.errors import BackendError
 from backends.util.folders import expand
 from backends.util.wording import listing
@@ -263,7 +264,7 @@ class CapturePage(ListPage):
         if head.source_port < head.target_port:
             caller, to, port = packet.receiver_id, packet.source, head.source_port
         snapshot = self.ui.cluster.snapshot
-        task = next((task for task in snapshot.tasks.values() if caller and task.container_id == caller), None)
+        task = relations(snapshot).task_with_container(caller)
         source = task or snapshot.containers.get(caller)
         if source is None:
             self.ui.hint("cannot trace: the client is not a captured container")
