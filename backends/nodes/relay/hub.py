@@ -22,7 +22,7 @@ from backends.nodes.probe import helper
 from backends.nodes.relay import specs, tunnel
 from backends.nodes.relay.guard import guarded
 from backends.nodes.relay.planning import RelayFailed, RouteFailed
-from backends.nodes.ssh.channels import BufferedChannel, channel_options
+from backends.nodes.ssh.channels import BufferedChannel
 from backends.util.errors import Unreachable
 
 #: Limits for unauthenticated clients: seconds to send a name, length of the name, and number of concurrent clients.
@@ -145,7 +145,7 @@ class Hub:
         """
         accept: Any = self._accept
         try:
-            options = channel_options(self.connection, tunnel.PACKET)
+            options = tunnel.tunnel_options(self.connection)
             listener = await self.connection.create_server(accept, address, 0, **options)
         except (asyncssh.Error, asyncssh.ChannelListenError) as error:
             raise RouteFailed(f"the manager cannot listen on {address}") from error

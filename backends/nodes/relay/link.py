@@ -32,8 +32,8 @@ from backends.model.spec import as_object
 from backends.nodes.probe import helper
 from backends.nodes.relay import leftovers, specs
 from backends.nodes.relay.hub import Hub
-from backends.nodes.relay.tunnel import PACKET
-from backends.nodes.ssh.channels import CHANNEL_TIMEOUT, TcpChannel, channel_options
+from backends.nodes.relay.tunnel import tunnel_options
+from backends.nodes.ssh.channels import CHANNEL_TIMEOUT, TcpChannel
 from backends.nodes.ssh.sessions import Sessions
 from backends.nodes.ssh.shell import Collector
 from backends.nodes.ssh.streams import ChannelStream
@@ -95,7 +95,7 @@ class RelayNodeLink(NodeLink):
         stream: Any = ChannelStream(self._sessions)
         stream.on_hangup = self._on_hangup
         try:
-            options = channel_options(self._connection, PACKET)
+            options = tunnel_options(self._connection)
             opening = self._connection.create_unix_connection(lambda: stream, specs.SOCKET, **options)
             await _open_channel(opening, lambda _: stream.close())
         except asyncssh.Error as error:
@@ -139,7 +139,7 @@ class RelayNodeLink(NodeLink):
         pipe = TcpChannel()
         handler: Any = pipe
         try:
-            opening = connection.create_connection(lambda: handler, host, port, **channel_options(connection, PACKET))
+            opening = connection.create_connection(lambda: handler, host, port, **tunnel_options(connection))
             await _open_channel(opening, lambda _: pipe.close())
         except TimeoutError as error:
             raise TimedOut(f"{self._node.name} could not reach {host}:{port} within {CHANNEL_TIMEOUT:g} s.") from error

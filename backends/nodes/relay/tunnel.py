@@ -10,10 +10,11 @@ from typing import Any
 import asyncssh
 from asyncssh import SSHClientConnection, SSHKey
 
+from backends.nodes.ssh.channels import channel_options
 from backends.util.errors import BackendError
 
 #: Maximum packet size of channels. Each packet is decrypted twice in Python, so it is larger than on a plain SSH link.
-PACKET = 128 << 10
+_TUNNEL_PACKET = 128 << 10
 _LOGIN_TIMEOUT = 20.0
 
 
@@ -110,3 +111,7 @@ async def log_in(
         if isinstance(error, Exception):  # data from an untrusted peer may cause any exception
             raise ConnectionError(str(error)) from error
         raise
+
+
+def tunnel_options(connection: SSHClientConnection) -> dict[str, Any]:
+    return channel_options(connection, _TUNNEL_PACKET)
