@@ -9,7 +9,6 @@ import contextlib
 import ipaddress
 from collections.abc import Sequence
 from typing import Any
-from urllib.parse import unquote
 
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.cli.flag_error import refuse
@@ -169,7 +168,7 @@ async def verify_write(step: ApiCall, engine: Lookup) -> WriteResult:
 
     Used when the request was sent but no response arrived.
     """
-    _, _, network, action = map(unquote, step.path.split("/"))
+    network, action = step.parsed.name, step.parsed.action
     try:
         inspected = await engine.call("GET", f"/containers/{segment(str(nested(step.body, 'Container')))}/json")
     except ApiError:

@@ -137,7 +137,7 @@ def _outcomes(request: SingleTargetRequest, snapshot: Snapshot, compiled: Compil
     """Yields what a deploy does to each service of the stack: remove, change, create or leave unchanged."""
     remaining = {s.id: s for s in snapshot.services.values() if s.stack == request.name}
     for step in compiled.writes:
-        service = remaining.pop(step.path.split("/")[2], None) if step.method == "DELETE" else None
+        service = remaining.pop(step.parsed.name, None) if step.method == "DELETE" else None
         if service is not None:
             counts = task_counts(step.effects)
             yield ServiceChange(
@@ -176,7 +176,7 @@ def _name(step: ApiCall) -> str:
 
 
 def _object_name(step: ApiCall) -> str:
-    return f"{step.path.split('/')[1].removesuffix('s')} {_name(step)}"
+    return f"{step.parsed.collection.removesuffix('s')} {_name(step)}"
 
 
 def undo_deploy(request: StackDeploy, compiled: Compiled, snapshot: Snapshot) -> Undo:
