@@ -118,10 +118,11 @@ def address_use(
         # Every node of the swarm has a sandbox on the ingress network, with or without tasks.
         node_ids |= {n.id for n in nodes.values() if n.state == "ready"}
     balancers = len(node_ids) if network.driver == "overlay" else 0
+    wanted, size = virtual + task_count + balancers + standalone, pool_size(network.ipam.configs)
     return AddressUse(
         subnet,
-        virtual + task_count + balancers + standalone,
-        pool_size(network.ipam.configs),
+        min(wanted, size or wanted),  # on a full network, the other tasks wait for an address
+        size,
         virtual,
         task_count,
         balancers,

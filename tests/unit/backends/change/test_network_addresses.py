@@ -28,6 +28,7 @@ from backends.model import (
     Snapshot,
     TaskAttachment,
 )
+from backends.state.addresses import address_use
 from tests.unit.backends.change.world import by_id, network, task, world
 
 
@@ -196,3 +197,9 @@ def test_driver_options_validate_their_values() -> None:
     # THEN older names of the MTU are the same option, and plugins have none that are known
     assert option_of("bridge", "com.docker.network.mtu") is option_of("bridge", "com.docker.network.driver.mtu")
     assert option_of("weave", "anything") is None
+
+
+def test_waiting_tasks_do_not_overfill_a_network() -> None:
+    tasks = [task(f"t{slot}", "s-web", slot, "", "new") for slot in range(7)]
+    use = address_use(network("n-small", "10.9.0.0/29"), (), tasks, (), {})
+    assert (use.used, use.size) == (5, 5)
