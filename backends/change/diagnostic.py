@@ -31,6 +31,8 @@ class Diagnostic:
     """For a repeatable ``KEY=VALUE`` flag such as ``--opt``, the key that the message is about."""
     miss: Miss | None = None
     """Set if the error is that a named object was not found."""
+    unschedulable: str = ""
+    """The name of the service, if the warning is that no node can run its tasks."""
 
 
 def error(message: str, flag: str = "", suggestion: str = "", key: str = "") -> Diagnostic:

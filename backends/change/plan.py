@@ -237,6 +237,8 @@ def preview(
     if undo.request is not None and description.quorum is not None and not description.quorum.after.has_quorum:
         undo = Undo(note="none: without quorum nothing can be changed")
     effects = compiled.effects if compiled is not None else ()
+    explained = summary.unschedulable(effects)
+    findings = [finding for finding in findings if finding.unschedulable not in explained]
     undo = _limit_undo(undo, effects)
     if undo.request is not None and request.node:
         undo = replace(undo, request=replace(undo.request, node=request.node))

@@ -163,6 +163,12 @@ def _left_behind(effects: Sequence[PredictedEffect]) -> Iterator[str]:
                 yield f"{owners} may start on another node, without the data in {names}.{advice}"
 
 
+def unschedulable(effects: Sequence[PredictedEffect]) -> set[str]:
+    """Returns the services for which ``warnings`` says why no node can run a new task."""
+    blocked = (e for e in effects if e.action in (Action.EVICT, Action.STALL) and e.certain and e.note)
+    return {effect.name if effect.action is Action.STALL else effect.owner for effect in blocked}
+
+
 def _pending(evicted: Sequence[PredictedEffect]) -> Iterator[str]:
     for owner, reason, certain in dict.fromkeys((e.owner, e.note, e.certain) for e in evicted if e.note):
         cause = f"No node can run a new task of {owner}" if certain else f"A new task of {owner} may not be schedulable"

@@ -268,7 +268,8 @@ def _placement(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnost
         return
     where = placement(checked.service, snapshot)
     if not where.fitting:
-        yield warning(f"No node can run a task now: {where.summary}.", flag if constraints else "")
+        message = f"No node can run a task now: {where.summary}."
+        yield Diagnostic(message, flag if constraints else "", Severity.WARNING, unschedulable=checked.service.name)
 
 
 def create(request: ServiceCreate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:

@@ -408,3 +408,9 @@ def test_new_ingress_network_leaves_host_ports_alone() -> None:
     sequence = replace_ingress(request_of("network create -d overlay --ingress ingress"), snapshot)
     assert after_update(sequence.parts[0], snapshot).services["s-web"].ports == (host,)
     assert len(sequence.last[0].options.values("publish-add")) == 1
+
+
+@pytest.mark.parametrize("order", ["stop-first", "start-first"])
+def test_update_that_fits_no_node_warns_once(order) -> None:
+    plan = planned(f"service update --reserve-memory 512t --update-order {order} web")
+    assert sum("No node can run" in text for text in plan.all_warnings) == 1
