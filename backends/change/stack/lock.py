@@ -24,8 +24,7 @@ from backends.model.wire import rfc3339
 from backends.util.errors import BackendError, Conflict, NotFound
 from backends.util.wording import duration
 
-#: Seconds between renewals, and seconds without a renewal after which others may take the lock.
-_RENEW_INTERVAL, EXPIRY = 15.0, LOCK_EXPIRY
+_RENEW_INTERVAL = 15.0
 _RELEASE_TIMEOUT = 5.0
 _USER, _PROCESS, _RENEWAL = (f"{LOCK_LABEL}.{name}" for name in ("user", "process", "renewal"))
 
@@ -110,11 +109,11 @@ class StackLock:
             # All three times are from managers' clocks.
             now = rfc3339.parse(nested(await self._engine.call("GET", "/info"), "SystemTime")) or time.time()
             created, renewed = (rfc3339.parse(other.get(key)) or now for key in ("CreatedAt", "UpdatedAt"))
-            if now - renewed < EXPIRY:
+            if now - renewed < LOCK_EXPIRY:
                 held = duration(max(1, round(now - created)))
                 raise LockUnavailable(
                     f"{labels.get(_USER)} has been changing {self._stack} for {held}.",
-                    hint=f"Try again when that has finished. An abandoned lock expires after {EXPIRY:g} s.",
+                    hint=f"Try again when that has finished. An abandoned lock expires after {LOCK_EXPIRY:g} s.",
                 )
         self.was_abandoned = True
         with contextlib.suppress(NotFound):

@@ -17,6 +17,7 @@ from backends.change.cli.image_reference import reference_error
 from backends.change.diagnostic import choose_from
 from backends.change.names import check_data_name, check_name
 from backends.change.service.parts import CONTAINER, RESOURCES
+from backends.change.stack.stopping import is_job
 from backends.model.spec import DATA_LIMITS, Spec, as_object, nested
 from backends.state.constraints import parse_constraint
 from backends.util.wording import listing
@@ -113,7 +114,7 @@ def _policies(spec: Spec) -> Iterator[Violation]:
             durations += [(f"{key}.{field.lower()}", config.get(field)) for field in ("Delay", "Monitor")]
             if not 0 <= (config.get("MaxFailureRatio") or 0) <= 1:
                 yield Violation(f"{key}.max_failure_ratio", "max_failure_ratio is out of range", "use 0 to 1")
-            if config and any(mode.endswith("Job") for mode in as_object(spec.get("Mode"))):
+            if config and is_job(spec):
                 yield Violation(key, "a job cannot have an update_config", "remove it")
     for index, mount in enumerate(nested(spec, *CONTAINER, "Mounts") or ()):
         choices.append(

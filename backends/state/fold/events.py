@@ -12,7 +12,7 @@ from backends.state.describe import base_action, describe, exit_code
 from backends.state.event_times import leader_of, stamped_by
 from backends.state.fold.draft import TOMBSTONE_TTL, SnapshotDraft
 from backends.state.fold.inputs import Dirty
-from backends.state.fold.relays import as_logged, is_relay_noise, put_relay
+from backends.state.fold.relays import as_logged, is_relay_noise, put_own_object
 
 
 def fold_events(draft: SnapshotDraft, events: Sequence[Event], *, replay: bool = False) -> None:
@@ -53,7 +53,7 @@ def _remove(draft: SnapshotDraft, event: Event, kind: Kind, id: str) -> None:
 
     Use this only for objects whose IDs are never reused.
     """
-    if not put_relay(draft, Key(kind, id), None) and draft.get(kind, id) is None:
+    if not put_own_object(draft, Key(kind, id), None) and draft.get(kind, id) is None:
         base = draft.listed(kind, event.node_id) or draft.listed(kind, "", swarm=True)
         if base is not None and event.time <= base:
             return

@@ -55,7 +55,7 @@ def _store(draft: SnapshotDraft, listing: Listing, relays: dict[str, Service | N
         key, item = Key(kind, id), relays.get(id)
         if (scope is not None and id not in scope.ids) or (draft.reported_at(key) or at) > at:
             continue
-        put_relay(draft, key, _relay(item) if isinstance(item, Service) else item)
+        put_own_object(draft, key, _relay(item) if isinstance(item, Service) else item)
         if scope is not None:
             draft.mark(key, at)
 
@@ -74,7 +74,7 @@ def _relay(service: Service) -> RelayService:
     )
 
 
-def put_relay(draft: SnapshotDraft, key: Key, value: RelayService | Network | Config | None) -> bool:
+def put_own_object(draft: SnapshotDraft, key: Key, value: RelayService | Network | Config | None) -> bool:
     """Stores a service, network or config that dnet-tui created for its own use, separately from the user's objects.
 
     If ``value`` is ``None``, removes the object instead. Returns whether anything changed.
@@ -103,7 +103,7 @@ def put_relay(draft: SnapshotDraft, key: Key, value: RelayService | Network | Co
 def forget_relays(draft: SnapshotDraft) -> None:
     for kind, field in _FIELDS.items():
         for id in list(draft.field(field)):
-            put_relay(draft, Key(kind, id), None)
+            put_own_object(draft, Key(kind, id), None)
 
 
 def is_relay_noise(draft: SnapshotDraft, event: Event) -> bool:

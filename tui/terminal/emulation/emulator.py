@@ -84,7 +84,6 @@ class Emulator:
         return Modes(
             alternate_screen=self._screen.alternate,
             application_cursor=_APPLICATION_CURSOR in private,
-            application_keypad=_KEYPAD in private,
             bracketed_paste=_PASTE in private,
             mouse=MouseTracking(max(private & _TRACKING, default=0)),
             sgr_mouse=_SGR_MOUSE in private,

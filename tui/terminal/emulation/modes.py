@@ -20,7 +20,6 @@ class MouseTracking(IntEnum):
 class Modes(Struct, frozen=True, kw_only=True):
     alternate_screen: bool = False
     application_cursor: bool = False
-    application_keypad: bool = False
     bracketed_paste: bool = False
     mouse: MouseTracking = MouseTracking.OFF
     sgr_mouse: bool = False

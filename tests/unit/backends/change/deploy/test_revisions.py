@@ -14,6 +14,7 @@ from backends.change.run.unfinished import abandoned, folder_of
 from backends.change.stack import history, lock
 from backends.change.stack.lock import LockUnavailable, StackLock
 from backends.change.stack.revisions import object_name, revision_of
+from backends.model.own_configs import LOCK_EXPIRY
 from backends.util.errors import ApiError
 from tests.contract.test_recover import Interruption
 from tests.needs import needs_compose
@@ -182,12 +183,12 @@ async def test_an_abandoned_lock_expires_and_its_holder_notices(shop, monkeypatc
     with pytest.raises(LockUnavailable, match="has been changing s for"):
         await ours.acquire()
     monkeypatch.setattr(lock, "_RENEW_INTERVAL", 0.0)
-    shop.world.find("config", "dnet-tui.s.lock")["UpdatedAt"] = shop.world.stamp(lock.EXPIRY + 1)
+    shop.world.find("config", "dnet-tui.s.lock")["UpdatedAt"] = shop.world.stamp(LOCK_EXPIRY + 1)
     await theirs.confirm()
     with pytest.raises(LockUnavailable):
         await ours.acquire()
     monkeypatch.undo()
-    shop.world.find("config", "dnet-tui.s.lock")["UpdatedAt"] = shop.world.stamp(lock.EXPIRY + 1)
+    shop.world.find("config", "dnet-tui.s.lock")["UpdatedAt"] = shop.world.stamp(LOCK_EXPIRY + 1)
     await ours.acquire()
     await ours.release()
     monkeypatch.setattr(lock, "_RENEW_INTERVAL", 0.0)
@@ -274,7 +275,7 @@ async def test_the_state_that_a_killed_deploy_left_is_no_default_target(shop):
     await shop.harness.cluster.engine.call(
         "POST", "/configs/create", body={"Name": "dnet-tui.s.lock", "Labels": labels}
     )
-    shop.world.find("config", "dnet-tui.s.lock")["UpdatedAt"] = shop.world.stamp(lock.EXPIRY + 1)
+    shop.world.find("config", "dnet-tui.s.lock")["UpdatedAt"] = shop.world.stamp(LOCK_EXPIRY + 1)
     shop.write({"web": {"image": "httpd"}})
     await shop.send()
     assert (await shop.history())[1] == (2, "baseline", "left by an interrupted change")

@@ -85,7 +85,6 @@ def test_modes_are_tracked_until_a_reset() -> None:
     assert emulator.modes == Modes(
         alternate_screen=True,
         application_cursor=True,
-        application_keypad=True,
         bracketed_paste=True,
         mouse=MouseTracking.DRAG,
         sgr_mouse=True,
