@@ -133,7 +133,7 @@ class StackRun:
             if not self._has_sent and (failure := await self._wait_for_removal()):
                 return failure
             await self._lock.confirm()
-            if self.change.baseline and not self._has_sent:
+            if not self._has_sent:
                 await history.record_baseline(self.engine, self.change, after_crash=self._lock.was_abandoned)
         except BackendError as error:
             return f"{len(so_far.done)} of {len(compiled.writes)} done, then stopped: {error}"

@@ -7,13 +7,10 @@ from __future__ import annotations
 
 import base64
 import getpass
-import gzip
 import os
 import socket
 from collections.abc import Collection, Container, Iterable, Mapping
 from dataclasses import replace
-
-import msgspec
 
 from backends.change.cli.flag_error import refuse
 from backends.change.effects import Action, PredictedEffect
@@ -127,7 +124,7 @@ def plan_revision(
     if len(encoded(RevisionData(services=specs | {name: as_object(b) for name, b in planned.items()}))) > MAX_BYTES:
         message = f"The service specs of {state.name} take more than {MAX_BYTES >> 10} KiB when compressed"
         raise refuse(message, "STACK", "put large values into configs, or split the stack")
-    number, baseline = state.newest.number + 1 if state.newest else 1, b""
+    number, baseline = state.next_number, b""
     has_failed = state.newest is not None and state.newest.status == RevisionStatus.FAILED
     good = next((revision for revision in reversed(state.revisions) if revision.is_usable), None)
     same = (each for each in (good, state.newest) if each and specs and not differences(each.data.services, specs))
@@ -199,16 +196,20 @@ async def _write(engine: Lookup, stack: str, number: int, status: RevisionStatus
 
 
 async def record_baseline(engine: Lookup, change: StackChange, *, after_crash: bool) -> None:
-    """Saves a stack's state before a change is applied, so that the change can be rolled back.
+    """Saves a stack's state before a change, if that is needed. Raises ``BackendError``.
 
-    The state is saved as a revision in the stack's history. Set ``after_crash`` if the previous change to the stack was
-    interrupted. The revision is then marked as possibly broken. Raises ``BackendError``.
+    The state that an interrupted change left (``after_crash``) is marked as possibly broken. A stop or restart saves it
+    too, because it has removed the abandoned lock, which was the only sign of the interruption.
     """
-    data = change.baseline
-    if after_crash:
-        planned = msgspec.json.decode(gzip.decompress(data), type=RevisionData)
-        data = encoded(msgspec.structs.replace(planned, action="left by an interrupted change", suspect=True))
-    await _write(engine, change.name, change.undo, RevisionStatus.BASELINE, data)
+    if change.baseline and not after_crash:
+        await _write(engine, change.name, change.undo, RevisionStatus.BASELINE, change.baseline)
+    elif after_crash and (change.baseline or not change.number):
+        state = await read_stack(engine, change.name)
+        data = _data(
+            state, "left by an interrupted change", "", state.data.depends_on, state.data.declared, suspect=True
+        )
+        if change.baseline or (state.services and state.drift != () and len(data) <= MAX_BYTES):
+            await _write(engine, change.name, state.next_number, RevisionStatus.BASELINE, data)
 
 
 async def record(engine: Lookup, change: StackChange, command: str, unsent: Collection[str] | None) -> str:

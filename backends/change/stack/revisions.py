@@ -111,6 +111,10 @@ class StackState:
         return self.revisions[-1] if self.revisions else None
 
     @property
+    def next_number(self) -> int:
+        return self.revisions[-1].number + 1 if self.revisions else 1
+
+    @property
     def data(self) -> RevisionData:
         """The content of the newest revision; empty if there is none."""
         return self.revisions[-1].data if self.revisions else RevisionData()

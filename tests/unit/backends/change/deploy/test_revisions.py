@@ -267,7 +267,8 @@ async def test_a_deploy_that_is_stopped_before_it_converges_has_not_succeeded(sh
     assert await shop.history() == [(1, "failed", "deploy")]
 
 
-async def test_the_state_that_a_killed_deploy_left_is_no_default_target(shop):
+@pytest.mark.parametrize("first", ["", "stop", "restart"])
+async def test_the_state_that_a_killed_deploy_left_is_no_default_target(shop, first):
     shop.write({"web": {}})
     await shop.send()
     await shop.send("docker service update --replicas 2 s_web")
@@ -276,6 +277,8 @@ async def test_the_state_that_a_killed_deploy_left_is_no_default_target(shop):
         "POST", "/configs/create", body={"Name": "dnet-tui.s.lock", "Labels": labels}
     )
     shop.world.find("config", "dnet-tui.s.lock")["UpdatedAt"] = shop.world.stamp(LOCK_EXPIRY + 1)
+    if first:
+        await shop.send(f"dnet-tui {first} s")
     shop.write({"web": {"image": "httpd"}})
     await shop.send()
     assert (await shop.history())[1] == (2, "baseline", "left by an interrupted change")
