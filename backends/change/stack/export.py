@@ -44,7 +44,6 @@ _COMPOSE_KEYS: Mapping[str, str] = {
     "CapabilityAdd": "cap_add",
     "CapabilityDrop": "cap_drop",
     "Init": "init",
-    "OomScoreAdj": "oom_score_adj",
 }
 _MODES = {"Replicated": None, "Global": "global", "ReplicatedJob": "replicated-job", "GlobalJob": "global-job"}
 #: Networks on which a service has no alias.
@@ -295,7 +294,6 @@ class _Writer:
             "logging": _take(task.get("LogDriver"), driver="Name", options="Options"),
             "deploy": _deploy(spec, task),
         }
-        self.version = max(self.version, 13 if "oom_score_adj" in service else 0)
         self.sections["services"][key] = _without_empty(service) | ({"init": False} if init is False else {})
         self.lost += [f"{path} of {key}" for path in _remaining(spec)]
 

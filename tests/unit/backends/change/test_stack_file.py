@@ -396,3 +396,10 @@ def test_the_content_of_a_secret_is_not_quoted() -> None:
     text = "secrets:\n  a: {content: hunter2}\n  b:\n    content: |\n      hunter3\nconfigs:\n  c: {content: shown}\n"
     lines = "\n".join(ComposeFile("a.yaml", text).at(2).text)
     assert ("hunter" in lines, "shown" in lines) == (False, True)
+
+
+@pytest.mark.parametrize(("value", "named"), [(0, []), (5, ["OomScoreAdj of web"])])
+def test_an_oom_score_is_not_exported_because_the_cli_drops_it(value: int, named: list[str]) -> None:
+    exported = _export_with(OomScoreAdj=value)
+    assert "oom_score_adj" not in exported.text
+    assert list(exported.not_exported) == named
