@@ -57,3 +57,16 @@ async def test_neither_the_old_nor_the_new_value_is_shown(shop, capsys):
         described=[describe(each.key, RenderContext(cluster.snapshot, 0), 110, None) for each in objects()],
         printed=capsys.readouterr(),
     )
+
+
+async def test_revisions_and_rollbacks_hide_a_secret_that_is_a_bare_argument(shop):
+    shop.write({"web": {"command": ["serve", "${ADMIN_PASSWORD}"]}})
+    for value in ("first", "second"):
+        (shop.folder / ".env").write_text(f"ADMIN_PASSWORD={MARK}{value}")
+        await shop.send()
+    plan, state = await shop.send("dnet-tui rollback s"), await shop.state()
+    assert_clean(
+        plan=(plan_rows(plan), plan.requests),
+        journal=shop.harness.path.read_text(),
+        revisions=[*map(state.changes_of, state.revisions)],
+    )
