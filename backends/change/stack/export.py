@@ -261,6 +261,8 @@ class _Writer:
         task = as_object(spec.get("TaskTemplate"))
         container, dns = as_object(task.get("ContainerSpec")), as_object(nested(task, "ContainerSpec", "DNSConfig"))
         task.pop("ForceUpdate", None)  # a deploy leaves this field unchanged
+        if container.get("OomScoreAdj") == 0:  # other values are reported: the docker CLI drops oom_score_adj
+            del container["OomScoreAdj"]
         if task.get("Runtime") == "container":
             del task["Runtime"]
         reference, label = container.pop("Image", ""), as_object(spec.get("Labels")).pop(IMAGE_LABEL, None)
