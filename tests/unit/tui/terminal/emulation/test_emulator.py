@@ -89,8 +89,10 @@ def test_modes_are_tracked_until_a_reset() -> None:
         mouse=MouseTracking.DRAG,
         sgr_mouse=True,
     )
+    assert "\x1b=" in fed(emulator.restore()).restore()
     emulator.feed(b"\x1bc")
     assert emulator.modes == Modes()
+    assert "\x1b=" not in emulator.restore()
 
 
 def test_only_a_bell_outside_a_string_rings() -> None:
