@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from backends.change.cli.flag_error import refuse
+from backends.util import folders
 
 #: A function that returns the ``X-Registry-Auth`` header value (registry credentials) for an image reference.
 Credentials = Callable[[str], str]
@@ -88,6 +89,10 @@ class CommandEnvironment:
             return self.file(path, flag).decode("utf-8-sig")
         except UnicodeDecodeError:
             raise refuse(f"{path} is not a text file (UTF-8).", flag) from None
+
+    def input_path(self, path: str) -> str:
+        """Expands ``~`` and makes the path absolute. ``-``, standard input, stays as it is."""
+        return path if path == "-" else self.absolute(folders.expand(path, self.environ))
 
     def absolute(self, path: str) -> str:
         """Resolves a path against the working directory."""

@@ -10,7 +10,6 @@ from pathlib import Path
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.stack.env_file import EnvFile, estimated_values, read_env_file
-from backends.util import folders
 
 _NAMES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
 _OVERRIDES = tuple(f"{stem}.override.{ending}" for stem in ("compose", "docker-compose") for ending in ("yml", "yaml"))
@@ -36,7 +35,7 @@ def choose_files(
     earlier ones.
     """
     cwd = env.absolute(".")
-    paths = tuple(_absolute(path, env) for path in files)
+    paths = tuple(env.input_path(path) for path in files)
     is_discovered = not paths
     if paths and not env_files and "COMPOSE_FILE" not in env.environ:
         # The deploy form passes automatically found files as if the user had named them. If COMPOSE_FILE in ./.env
@@ -61,7 +60,7 @@ def choose_files(
 def _default_files(values: Mapping[str, str], env: CommandEnvironment) -> tuple[str, ...]:
     if named := values.get("COMPOSE_FILE"):
         paths = named.split(values.get("COMPOSE_PATH_SEPARATOR") or os.pathsep)
-        return tuple(_absolute(path, env) for path in paths if path)
+        return tuple(env.input_path(path) for path in paths if path)
     cwd = Path(env.absolute("."))
     for folder in (cwd, *cwd.parents):
         main, override = (
@@ -77,7 +76,7 @@ def _env_files(given: Sequence[str], places: Sequence[str], env: CommandEnvironm
     paths = list(given) or [path for path in env.environ.get("COMPOSE_ENV_FILES", "").split(",") if path]
     if not paths and env.environ.get("COMPOSE_DISABLE_ENV_FILE", "").lower() not in ("1", "t", "true"):
         paths = [path for place in places if is_env_file(path := os.path.join(place, ".env"))]
-    return tuple(read_env_file(_absolute(path, env), env) for path in paths)
+    return tuple(read_env_file(env.input_path(path), env) for path in paths)
 
 
 def is_env_file(path: str) -> bool:
@@ -86,7 +85,3 @@ def is_env_file(path: str) -> bool:
     A directory named ``.env`` is usually a Python virtual environment, and Compose ignores it.
     """
     return os.path.exists(path) and not os.path.isdir(path)
-
-
-def _absolute(path: str, env: CommandEnvironment) -> str:
-    return path if path == "-" else env.absolute(folders.expand(path, env.environ))

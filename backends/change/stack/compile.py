@@ -43,7 +43,6 @@ from backends.change.steps import ApiCall, Lookup, Recorder, filters, query, seg
 from backends.model import STACK_LABEL
 from backends.model.api import Json
 from backends.model.spec import Spec, as_object, image_of, nested, replicas
-from backends.util import folders
 from backends.util.errors import ApiError, BackendError, NotFound
 from backends.util.quoting import command_line
 from backends.util.redaction import redacted_text
@@ -179,8 +178,7 @@ def placeholder_id(call: CliRequest) -> str:
 
 def compose_paths(request: StackDeploy, env: CommandEnvironment) -> tuple[str, ...]:
     """Returns the absolute paths of a deploy's compose files; ``-`` is standard input."""
-    texts = request.list_values("compose-file")
-    return tuple(text if text == "-" else env.absolute(folders.expand(text, env.environ)) for text in texts)
+    return tuple(map(env.input_path, request.list_values("compose-file")))
 
 
 async def deploy(request: StackDeploy, recorder: Recorder, env: CommandEnvironment) -> None:
