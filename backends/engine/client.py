@@ -314,8 +314,14 @@ class SdkEngine:
     async def exec(self, container_id: str, request: ExecRequest) -> HijackedExec:
         from backends.engine import exec as execs
 
-        try:
+        with self._naming_saturation():
             return self._track(await execs.start(self, container_id, request))
+
+    @contextlib.contextmanager
+    def _naming_saturation(self) -> Iterator[None]:
+        """Keeps a stream that timed out waiting for an SSH session from blaming the engine."""
+        try:
+            yield
         except TimedOut as error:
             if self.shared is None or not (reason := self.shared.saturation_reason):
                 raise
@@ -325,7 +331,8 @@ class SdkEngine:
     async def attach(self, container_id: str, *, kill: bool = True) -> HijackedExec:
         from backends.engine import exec as execs
 
-        return self._track(await execs.attach(self, container_id, kill=kill))
+        with self._naming_saturation():
+            return self._track(await execs.attach(self, container_id, kill=kill))
 
     def _track(self, session: HijackedExec) -> HijackedExec:
         """Registers an exec session so that ``aclose`` closes it if it is still open."""
@@ -438,7 +445,7 @@ class SdkEngine:
     ) -> OpenResponse:
         await self._wait_for_first_paint()
         self._counter.request(method, paths.unversioned(path))
-        with log_request(method, path):
+        with log_request(method, path), self._naming_saturation():
             return await self.http.open(method, self._target(path, params), limit, headers)
 
     async def _open_with_sdk(self, path: str, headers: Mapping[str, str] | None) -> OpenResponse:

@@ -12,10 +12,10 @@ from unittest.mock import MagicMock
 import pytest
 
 from backends.cluster.combined import EngineCluster
-from backends.engine.client import SdkEngine
+from backends.engine.client import SdkEngine, Timeouts
 from backends.engine.paths import stream_use
 from backends.model import EventSource, Kind, LinkState
-from backends.model.api import Interest, StreamUse
+from backends.model.api import Interest, LogOptions, StreamUse
 from backends.nodes.ssh.pool import SshPool
 from backends.nodes.ssh.resolve import Resolution
 from backends.nodes.ssh.sessions import Sessions
@@ -25,7 +25,7 @@ from backends.nodes.transport.ssh import SshNodeLink
 from backends.state.feed import watchdog
 from backends.state.feed.fetcher import Fetcher
 from backends.state.feed.watchdog import EngineWatchdog
-from backends.util.errors import Unreachable
+from backends.util.errors import TimedOut, Unreachable
 from tests.fake import FakeServer
 from tests.unit.backends.cluster.scripted import ManualClock, ScriptedEngine
 from tests.unit.backends.nodes.ssh.ssh_double import Rules, SshHost, dial_stdio, ssh_host, until
@@ -270,3 +270,14 @@ async def test_data_received_before_the_first_read_is_kept() -> None:
     stream.data_received(b"200", None)
     stream.connection_lost(None)
     assert (await stream.read(), await stream.read()) == (b"HTTP/1.1 200", b"")
+
+
+async def test_log_without_a_free_session_does_not_blame_the_engine(tmp_path: Path) -> None:
+    async with narrow(tmp_path) as (cluster, host, _, pool):
+        shell = await open_shell(pool, host.target(tmp_path), command="hold", term="")
+        cluster.engine._timeouts = Timeouts(stream=0.1)
+        key = next(iter(cluster.snapshot.containers.values())).key
+        with pytest.raises(TimedOut, match="no free SSH session"):
+            async with cluster.engine.logs(key, LogOptions(follow=True)):
+                pass
+        await shell.close()
