@@ -18,11 +18,13 @@ async def wait_until(cluster: ChangeSource, condition: Callable[[], bool], timeo
     updated = asyncio.Event()
     unsubscribe = cluster.subscribe(lambda _: updated.set())
     try:
-        async with asyncio.timeout(timeout):
+        async with asyncio.timeout(timeout) as limit:
             while not condition():
                 updated.clear()
                 await updated.wait()
     except TimeoutError:
+        if not limit.expired():
+            raise
         return False
     finally:
         unsubscribe()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import given
@@ -12,6 +13,7 @@ from backends.model import Changes, Container, Event, EventSource, Key, Kind
 from backends.model.api import EventLog
 from backends.state.fold.inputs import EngineEvents, Listing
 from backends.state.store import EventRing, Store
+from backends.state.waiting import wait_until
 
 N = "node-1"
 
@@ -117,3 +119,9 @@ def test_a_swarm_event_asks_for_a_query_even_if_another_manager_reported_it_firs
 
     assert {(dirty.kind, dirty.id) for dirty in folded.dirty} == {(Kind.NODE, "w")}
     assert store.events.total == 1
+
+
+async def test_waiting_hides_only_its_own_timeout() -> None:
+    assert not await wait_until(Mock(), lambda: False, 0)
+    with pytest.raises(TimeoutError):
+        await wait_until(Mock(), Mock(side_effect=TimeoutError), None)
