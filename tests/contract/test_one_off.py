@@ -223,3 +223,17 @@ def test_script_removes_its_copy_however_it_ends(server: ThreadedFakeServer, end
         else:
             program.send_signal(ending)
         assert (program.wait(DEADLINE), server.call(copies)) == (128 + ending, [])
+
+
+@pytest.mark.parametrize("is_removed", [True, False])
+def test_script_says_if_its_copy_was_removed(server: ThreadedFakeServer, is_removed: bool) -> None:
+    url, pipe = f"unix://{server.socket_path}", subprocess.PIPE
+    command = argv(url, "run", "-yi", "--node", _HERE, "observe_node-exporter", "sh")
+    with subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, bufsize=0) as program:
+        program.stdin.write(b"echo up\n")
+        assert program.stdout.readline() == b"up\n"
+        if is_removed:
+            name = server.call(copies)[0]["Name"]
+            assert run(url, "do", "--yes", "--", "docker", "service", "rm", name).returncode == 0
+        _, errors = program.communicate(b"exit 137\n", DEADLINE)
+        assert (program.returncode, b"was removed while" in errors) == (137, is_removed)

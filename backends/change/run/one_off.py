@@ -181,6 +181,13 @@ class OneOff:
         self._output = _MainProcess(self, request, engine.output(self._container_id))
         return self._output
 
+    async def is_gone(self) -> bool:
+        """Returns whether the temporary service is known to have been removed."""
+        try:
+            return await self._task() is None
+        except BackendError as error:
+            return isinstance(error, ContainerGone)
+
     async def exit_code(self) -> int:
         """Waits for the temporary service's task to end, and returns the exit code of its main process."""
         while (task := await self._task()) is not None and not task.is_over:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import signal
 
 from backends.change.run.changer import Changer
 from backends.change.run.journal import ChangeStatus
@@ -45,7 +46,10 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         plain.print_error(error)
         return exit_code_for(error)
     try:
-        return await attach(session, request, f"the {copy.name}", outlives=False)
+        code = await attach(session, request, f"the {copy.name}", outlives=False)
+        if code == 128 + signal.SIGKILL and await copy.is_gone():
+            plain.print_message(f"the {copy.name} was removed while the command was running")
+        return code
     finally:
         await _remove(copy)
         await session.close()
