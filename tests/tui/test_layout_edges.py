@@ -237,3 +237,14 @@ async def test_a_toast_stays_on_screen_when_the_terminal_shrinks() -> None:
         await s.pilot.resize_terminal(60, 16)
         await s.until(lambda: s.app.main.toast.region.bottom <= 16, "the toast on screen")
         await s.see("still readable")
+
+
+async def test_a_toast_leaves_the_buttons_of_a_dialog_visible() -> None:
+    async with stage() as s:
+        await s.line("docker stack rm shop")
+        await s.see("Cancel")
+        s.app.workspace.show_toast("a long warning " * 10, "warn")
+        await s.pilot.resize_terminal(70, 24)
+        await s.until(lambda: s.app.main.toast.region.right <= 70, "the toast on screen")
+        await s.see("a long warning")
+        await s.see("Cancel")

@@ -99,7 +99,7 @@ class Toast(Widget):
             self.hide()
 
     def fit(self) -> None:
-        """Lays out the toast above the footer and any open command line or prompt."""
+        """Lays out the toast above the footer and any open command line or prompt, and clear of a dialog's buttons."""
         if not self.messages or not self.is_attached:
             return
         workspace = self._main.workspace
@@ -113,7 +113,10 @@ class Toast(Widget):
         self._rows = [(), *(((text, ""),) for text in texts), ()]
         self.styles.width = min(width, cells)
         self.styles.height = len(self._rows)
-        self.styles.offset = (max(0, width - cells - 1), max(0, height - len(self._rows) - 1))
+        bottom, controls = height - 1, workspace.dialog.control_rows
+        if controls and bottom - len(self._rows) < controls.stop:
+            bottom = min(bottom, controls.start)
+        self.styles.offset = (max(0, width - cells - 1), max(0, bottom - len(self._rows)))
         self.refresh(layout=True)
 
     def on_click(self) -> None:

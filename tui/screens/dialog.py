@@ -249,6 +249,8 @@ class DialogWidget(Widget):
         """Whether the dialog has the keyboard focus."""
         self._rows: list[Line] = []
         self._tail: list[Line] = []
+        self.control_rows = range(0)
+        """The screen rows from the dialog's input and buttons to its lower edge."""
         self._top = 0
 
     @property
@@ -266,7 +268,7 @@ class DialogWidget(Widget):
         """Hides the dialog and returns the keyboard focus to the page behind it."""
         if self.content is not None:
             self.content, self.active = None, False
-            self._rows = []
+            self._rows, self.control_rows = [], range(0)
             self.display = False
             self._ui.redraw_footer()
 
@@ -358,6 +360,7 @@ class DialogWidget(Widget):
         rows = max_rows if self._full_screen else min(max_rows, needed)
         y = top if self._full_screen or content.docked else max(top, (height - rows) // 2)
         room = rows - 2 - len(self._tail)
+        self.control_rows = range(y + 1 + room, y + rows)
         if content.cursor >= 0:
             self._top = max(min(self._top, content.cursor), content.cursor - room + 1)
         self._top = max(0, min(self._top, len(self._rows) - room))
