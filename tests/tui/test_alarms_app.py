@@ -41,7 +41,7 @@ class Stage:
 
     @property
     def watch(self) -> AlarmWatcher:
-        return self.app.workspace.alarms
+        return self.app.workspace.parts.alarms
 
     async def at(self, seconds: float, state: str) -> None:
         """Sets the time and the worker's state, then evaluates the alarms."""
@@ -77,7 +77,7 @@ async def stage(
     app.session_factory.alarms = AlarmSettings(command=command, rules=rules)  # type: ignore[misc]
     async with app.run_test(size=size) as pilot:
         await pilot.pause()
-        app.workspace.alarms.check()
+        app.workspace.parts.alarms.check()
         yield Stage(app, pilot, time)
 
 
@@ -238,5 +238,5 @@ async def test_each_session_has_its_own_alarms() -> None:
         # WHEN the context is switched THEN it has its own alarms
         s.app.clusters.open_context("prod-eu")
         await s.pilot.pause(0.1)
-        assert s.app.workspace.alarms is not old
-        assert s.app.workspace.alarms.state.listed != old.state.listed
+        assert s.app.workspace.parts.alarms is not old
+        assert s.app.workspace.parts.alarms.state.listed != old.state.listed

@@ -112,7 +112,7 @@ async def test_updates_and_timers_that_fire_during_exit_do_not_crash(monkeypatch
         async def close_then_fire() -> None:
             await close_screens()
             app.workspace.bridge.flush(whole=True)
-            app.main._next_callbacks.append(Callback(app.workspace._watch_now))
+            app.main._next_callbacks.append(Callback(app.workspace.subscriptions._watch_now))
             await app.main._flush_next_callbacks()
 
         monkeypatch.setattr(app, "_close_all", close_then_fire)

@@ -74,7 +74,7 @@ class Stage:
 
     @property
     def outcomes(self) -> list[str]:
-        return [entry.outcome for entry in self.app.workspace.change_flow.changer.journal.tail()]
+        return [entry.outcome for entry in self.app.workspace.parts.change_flow.changer.journal.tail()]
 
 
 #: Text that shows that a view has loaded, for views that list no node names.
@@ -230,7 +230,7 @@ async def test_journal_records_the_time_of_confirmation() -> None:
         confirmed_at = time.time()
         await s.pilot.press("y")
         await s.until(lambda: s.outcomes == ["done"], "its end")
-        assert s.app.workspace.change_flow.changer.journal.tail()[0].time >= confirmed_at - 0.001
+        assert s.app.workspace.parts.change_flow.changer.journal.tail()[0].time >= confirmed_at - 0.001
 
 
 async def test_converging_service_is_watched_on_any_page() -> None:
@@ -243,7 +243,7 @@ async def test_converging_service_is_watched_on_any_page() -> None:
         services = s.app.workspace.session.cluster.snapshot.services
         id = next(service.id for service in services.values() if service.name == "webapp1")
         seen = replace(s.app.workspace.page.interest, load=True, traffic=True, processes="a", visible=frozenset("b"))
-        read = s.app.workspace.change_flow.with_running_changes(seen)
+        read = s.app.workspace.parts.change_flow.with_running_changes(seen)
         assert id in read.services
         # AND all that is on screen
         assert replace(read, kinds=seen.kinds, services=seen.services) == seen
@@ -486,7 +486,7 @@ class FormRecorder:
     def submit(self, s: Stage, line: str) -> None:
         request = parse_line(line)
         assert isinstance(request, Request), request
-        s.app.workspace.change_flow.request(
+        s.app.workspace.parts.change_flow.request(
             request,
             targets=(),
             on=ChangeCallbacks(

@@ -209,7 +209,7 @@ async def test_alarm_in_the_background_names_its_cluster_and_leads_to_it() -> No
     async with two_swarms() as s:
         dev = s.app.workspace
         await s.open("prod")
-        dev.alarms.send_test()
+        dev.parts.alarms.send_test()
         await s.see("dev: test: this is a test alarm")
         await s.pilot.press("exclamation_mark")
         assert (s.app.workspace, dev.location.view) == (dev, "alarms")
@@ -247,11 +247,11 @@ async def test_disk_and_load_alarms_fire_in_the_background(monkeypatch) -> None:
         load = NodeLoad(containers=usage, under_pressure=tuple(usage), at=5.0, disk=100 << 30, disk_free=1 << 30)
         now[0] += 60
         cluster.change(replace(cluster.snapshot, containers={full.id: full}, load={node: load}), Changes(load=True))
-        await s.until(lambda: ("disk-full", node) in prod.alarms.state.current, "the pending alarm")
+        await s.until(lambda: ("disk-full", node) in prod.parts.alarms.state.current, "the pending alarm")
         now[0] += 60
-        prod.alarms.check()
+        prod.parts.alarms.check()
         # THEN both fire, and the message names the cluster
-        assert {"disk-full", "load"} <= {one.rule for one in prod.alarms.state.listed}
+        assert {"disk-full", "load"} <= {one.rule for one in prod.parts.alarms.state.listed}
         assert app.main.toast.text.startswith("prod-eu: ")
         assert "its disk is nearly full" in app.main.toast.text
 
@@ -309,14 +309,14 @@ async def test_quit_asks_about_a_port_forward_in_the_background() -> None:
         await s.line("containers toolbox")
         await s.see("▌ toolbox")
         await s.pilot.press("F", *"80", "enter")
-        await s.until(lambda: dev.forwards.open, "the forward")
+        await s.until(lambda: dev.parts.forwards.open, "the forward")
         # WHEN the user quits THEN that asks first, and declining keeps the forward
         await s.pilot.press("f6", "ctrl+q")
         await s.see("dev: 1 port forward will be stopped.")
         await s.pilot.press("n")
         assert s.app.is_running
-        assert dev.forwards.open
-        dev.forwards.close()
+        assert dev.parts.forwards.open
+        dev.parts.forwards.close()
 
 
 async def test_objects_are_frozen_again_after_a_close(monkeypatch) -> None:
@@ -412,9 +412,9 @@ async def test_switching_withdraws_a_prompt_to_quit_or_close(line, title) -> Non
 async def test_same_alarm_in_clusters_with_similar_names_leads_to_the_right_one() -> None:
     async with two_swarms(others=["prod"], dev={"context": "preprod"}) as s:
         prod, preprod = s.app.clusters.all
-        prod.alarms.send_test()
+        prod.parts.alarms.send_test()
         await s.pilot.press("escape", "f6")
-        preprod.alarms.send_test()
+        preprod.parts.alarms.send_test()
         await s.pilot.press("exclamation_mark")
         assert s.app.workspace is preprod
 

@@ -73,7 +73,7 @@ async def dialogs(s: Stage) -> list[Callable[[], Dialog | YesNo]]:
     workspace = s.app.workspace
     request = parse_line("docker service rm webapp1")
     assert isinstance(request, Request)
-    prepared = await workspace.change_flow.changer.prepare(request, expected=())
+    prepared = await workspace.parts.change_flow.changer.prepare(request, expected=())
     assert isinstance(prepared, Prepared)
     networks = await survey(workspace.cluster)
     snapshot = networks.snapshot

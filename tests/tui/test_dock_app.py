@@ -68,7 +68,7 @@ async def test_every_key_but_the_prefix_goes_to_the_shell(monkeypatch: pytest.Mo
         written.clear()
         await s.pilot.press(PREFIX, "right_square_bracket", PREFIX, PREFIX, "j")
         await s.until(lambda: written == b"\x1d", "the prefix")
-        assert s.app.workspace.dock.focus is Focus.PAGE
+        assert s.app.workspace.parts.dock.focus is Focus.PAGE
 
 
 async def test_focus_shows_without_colour() -> None:
@@ -125,7 +125,7 @@ async def test_keys_at_an_ended_shell_go_nowhere() -> None:
         await run(s, "echo af''ter")
         await s.see("\nafter")
         assert "\nbefore" in screen_text(s.app)
-        assert len(s.app.workspace.dock.tabs) == 1
+        assert len(s.app.workspace.parts.dock.tabs) == 1
 
 
 async def test_questions_wait_while_a_shell_has_the_keyboard() -> None:
@@ -187,7 +187,7 @@ async def test_log_follows_the_cursor_until_it_is_pinned() -> None:
     async with stage() as s:
         workspace = s.app.workspace
         await s.pilot.press("underscore")
-        (tab,) = workspace.dock.tabs
+        (tab,) = workspace.parts.dock.tabs
         first = tab.page.targets
         await s.pilot.press("down")
         await s.until(lambda: first != tab.page.targets == workspace.pages.page.targets, "the next log")
@@ -206,7 +206,7 @@ async def test_full_size_page_moves_to_the_dock_and_keeps_running() -> None:
         buffer = page.buffer
         await s.pilot.press("underscore")
         await s.see("[1 logs webapp1]")
-        assert (workspace.location.view, workspace.dock.current.page, page.buffer) == ("services", page, buffer)
+        assert (workspace.location.view, workspace.parts.dock.current.page, page.buffer) == ("services", page, buffer)
         # AND its keys act on it, not on the list
         await s.pilot.press(PREFIX, "slash", *"GET", "enter")
         assert (page.location.filter, workspace.pages.location.filter) == ("GET", "")
@@ -219,7 +219,7 @@ async def test_hidden_tabs_are_marked() -> None:
     async with docked() as s:
         await open_shell(s)
         await s.pilot.press(PREFIX, "E", PREFIX, "escape")
-        dock = s.app.workspace.dock
+        dock = s.app.workspace.parts.dock
         (shell,), (terminal, event_list) = s.app.workspace.shells.open, dock.tabs
         for command, news in ((b"pwd\r", News.OUTPUT), (b"exit 1\r", News.ERROR)):
             shell.send(command)
@@ -234,7 +234,7 @@ async def test_mouse_focuses_resizes_zooms_and_closes() -> None:
     async with docked((160, 48)) as s:
         await open_shell(s)
         await s.pilot.press(PREFIX, "E")
-        workspace, dock = s.app.workspace, s.app.workspace.dock
+        workspace, dock = s.app.workspace, s.app.workspace.parts.dock
         await s.until(lambda: len(dock.visible) == 2 and dock.tabs[1].page.ready, "two panes")
 
         async def click(x: int, y: int) -> None:
@@ -339,7 +339,7 @@ async def test_hidden_tab_marks_the_exit_of_its_shell(code: int, news: News, sho
         await s.pilot.press(PREFIX, "E")
         workspace = s.app.workspace
         workspace.shells.open[0].send(b"exit %d\r" % code)
-        await s.until(lambda: workspace.dock.tabs[0].news is news, "the mark")
+        await s.until(lambda: workspace.parts.dock.tabs[0].news is news, "the mark")
         await s.see(f" 1 webapp1.1 manager-1 {shown}")
 
 
@@ -382,11 +382,11 @@ async def test_typing_after_a_new_shell_failed_goes_nowhere(monkeypatch: pytest.
 async def test_hidden_log_and_rollout_report_their_news() -> None:
     async with docked() as s:
         await s.line("logs webapp1")
-        s.app.workspace.go(Location("rollout", s.app.workspace.dock.current.page.targets))
+        s.app.workspace.go(Location("rollout", s.app.workspace.parts.dock.current.page.targets))
         await s.see("update")
         await s.pilot.press("underscore", PREFIX, PREFIX, "underscore")
-        log, rollout = s.app.workspace.dock.tabs
-        assert s.app.workspace.dock.visible == []
+        log, rollout = s.app.workspace.parts.dock.tabs
+        assert s.app.workspace.parts.dock.visible == []
         log.page.buffer.append(LogBatch((LogLine(None, "stderr", "ERROR the disk is full"),)))
         await s.until(lambda: log.news is News.ERROR, "the log's mark")
         await s.line("scale webapp1=4")

@@ -24,7 +24,7 @@ async def test_a_port_is_forwarded_listed_and_closed() -> None:
         await s.see(":forward --port")
         await s.pilot.press(*"80", "enter")
         await s.see("→ port 80 of toolbox")
-        (forward,) = s.app.workspace.forwards.open.values()
+        (forward,) = s.app.workspace.parts.forwards.open.values()
         # THEN it works, and the list counts what passes
         reader, writer = await asyncio.open_connection("127.0.0.1", forward.local)
         writer.write(b"GET / HTTP/1.1\r\n\r\n")
@@ -35,7 +35,7 @@ async def test_a_port_is_forwarded_listed_and_closed() -> None:
         # WHEN it is closed there THEN it is gone
         await s.pilot.press("ctrl+d")
         await s.see("No port forwards.")
-        assert not s.app.workspace.forwards.open
+        assert not s.app.workspace.parts.forwards.open
 
 
 async def test_invalid_port_is_rejected_while_typing() -> None:

@@ -69,7 +69,7 @@ def staged(**session: Any) -> tuple[DnetApp, Sender]:
     app = make_app(live(world()), view="services", **session)
     cluster_of(app).engine = cast(Any, Engine(STORED))
     changes = Sender()
-    app.workspace.change_flow = cast(Any, changes)
+    app.workspace.parts.change_flow = cast(Any, changes)
     return app, changes
 
 

@@ -21,10 +21,10 @@ async def test_reversed_ports_prompt_to_swap_them(monkeypatch: pytest.MonkeyPatc
         await s.see("toolbox")
         await s.line(f"forward toolbox {free}:80 --all-users")
         await s.see("Swap the ports?")
-        assert not s.app.workspace.forwards.open
+        assert not s.app.workspace.parts.forwards.open
         await s.pilot.press("y")
         await s.see(f"local 127.0.0.1:{free} → port 80 of toolbox")
-        (opened,) = s.app.workspace.forwards.open.values()
+        (opened,) = s.app.workspace.parts.forwards.open.values()
         assert opened.users is None
 
 

@@ -87,7 +87,7 @@ class Stage:
         return endpoints
 
     def journal(self) -> list[tuple[str, str, str]]:
-        entries = self.app.workspace.change_flow.changer.journal.tail()
+        entries = self.app.workspace.parts.change_flow.changer.journal.tail()
         return [(entry.line, entry.what, entry.outcome) for entry in entries]
 
 
@@ -250,7 +250,7 @@ async def test_unused_network_is_removed_after_its_plan_with_an_undo() -> None:
         await s.press("tab", "enter")
         await s.until(lambda: s.network("lonely", "manager-1") is None, "its end")
         # THEN the journal has the line that makes it again
-        undo = s.app.workspace.change_flow.changer.journal.tail()[-1].undo
+        undo = s.app.workspace.parts.change_flow.changer.journal.tail()[-1].undo
         assert "docker network create" in undo
         assert "--subnet 172.30.0.0/16" in undo
 

@@ -382,11 +382,11 @@ async def test_a_name_on_an_unreached_node_is_looked_up_there_after_a_yes() -> N
         await pilot.press("y")
         await fake.shows(pilot, "Connecting to worker-1")
         fake.up("n1")
-        assert fake.app.workspace.searched == NODE_LOCAL
+        assert fake.app.workspace.subscriptions.searched == NODE_LOCAL
         solo = Container(id="ctr-solo", name="solo", node_id="n1", state="running")
         fake.update(containers=by_id(solo), listed_on={(kind, "n1"): 1.0 for kind in NODE_LOCAL})
         await fake.shows(pilot, "the shell was requested")
-        assert (fake.shells, fake.app.workspace.searched) == ([solo.key], frozenset())
+        assert (fake.shells, fake.app.workspace.subscriptions.searched) == ([solo.key], frozenset())
 
 
 async def test_a_name_is_looked_up_once_a_slow_link_has_started() -> None:
@@ -422,7 +422,7 @@ async def test_a_forward_says_that_its_node_is_disconnected() -> None:
     fake = Swarm(view="nodes")
     fake.up("n1")
     async with fake.running() as pilot:
-        fake.app.workspace.forwards.open[1] = Forward(1, "web.9", "n1", 80, "127.0.0.1", 8080)
+        fake.app.workspace.parts.forwards.open[1] = Forward(1, "web.9", "n1", 80, "127.0.0.1", 8080)
         await pilot.press(":", *"forwards", "enter")
         await fake.shows(pilot, "━━ Forwards", "idle")
         fake.set("n1", LinkState.DENIED, obstacle=NO_KEY)
@@ -436,8 +436,8 @@ async def test_ending_the_link_warns_about_the_forwards_and_copies_that_use_it()
     async with fake.running() as pilot:
         workspace = fake.app.workspace
         for number, node_id in enumerate(("n1", "n2")):
-            workspace.forwards.open[number] = Forward(number, "web.9", node_id, 80, "127.0.0.1", 8080 + number)
-        workspace.copies.all += [
+            workspace.parts.forwards.open[number] = Forward(number, "web.9", node_id, 80, "127.0.0.1", 8080 + number)
+        workspace.parts.copies.all += [
             Copy("a", 0, "n1"),
             Copy("b", 0, "n1"),
             Copy("c", 0, "n2"),
@@ -452,8 +452,8 @@ async def test_ending_the_link_warns_about_the_forwards_and_copies_that_use_it()
         await pilot.press("y")
         await fake.shows(pilot, "the relay service has ended")
         assert not fake.served
-        workspace.forwards.open.clear()
-        workspace.copies.all.clear()
+        workspace.parts.forwards.open.clear()
+        workspace.parts.copies.all.clear()
 
 
 async def test_marks_in_events_name_their_node() -> None:
@@ -521,7 +521,7 @@ async def test_shell_waits_for_the_replicas_and_asks_only_if_there_are_several(s
         await pilot.press("enter")
         # THEN only a real choice is offered
         await until(pilot, app, "6 replicas running" if asks else "the shell was requested")
-        assert (app.workspace.dialog.content is not None, app.workspace.located) == (asks, frozenset())
+        assert (app.workspace.dialog.content is not None, app.workspace.subscriptions.located) == (asks, frozenset())
 
 
 async def test_events_strip_says_why_nodes_are_missing() -> None:

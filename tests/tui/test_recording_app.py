@@ -40,7 +40,7 @@ async def test_the_ui_records_once_the_other_recorder_has_ended(monkeypatch: pyt
             with RecordingWriter(path, "other"):
                 await until(lambda: len(attempts) > 2, "several attempts")
                 assert "record" not in screen_text(app)
-                assert Kind.SECRET not in app.workspace.recorded.kinds
+                assert Kind.SECRET not in app.workspace.subscriptions.recorded.kinds
             # WHEN it ends, THEN the UI records, also what is not on screen
             await until(lambda: recorded(lambda file: file.state_at(time.time()).secrets), "the recording")
             quitting = time.time()

@@ -157,7 +157,7 @@ async def test_at_opens_the_same_row_steps_through_time_and_returns(night: Night
         # WHEN returning THEN the replay is closed
         await s.pilot.press("escape", "2", "at")
         assert (s.app.clusters.all, live.location.view) == ([live], "nodes")
-        await s.until(lambda: not live.compared)
+        await s.until(lambda: not live.subscriptions.compared)
 
 
 async def test_unrecorded_times_are_named_and_never_shown(night: Night) -> None:

@@ -142,5 +142,7 @@ async def test_a_failed_read_is_shown_and_repeated(monkeypatch):
 
 async def test_the_removal_of_a_stack_names_its_revisions():
     async with stage("stacks") as s:
-        prepared = await s.app.workspace.change_flow.changer.prepare(request_of("docker stack rm shop"), expected=())
+        prepared = await s.app.workspace.parts.change_flow.changer.prepare(
+            request_of("docker stack rm shop"), expected=()
+        )
         assert "dnet-tui.shop.revision-3" in {effect.name for effect in prepared.plan.effects}

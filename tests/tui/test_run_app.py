@@ -34,7 +34,7 @@ def staged() -> tuple[DnetApp, Sender]:
     link = Link(endpoint="ssh://w1", state=LinkState.LIVE, since=NOW, fresh=NOW)
     app = make_app(replace(live(world()), links=MappingProxyType({"w1": link})), view="containers")
     changes = Sender()
-    app.workspace.change_flow = cast(Any, changes)
+    app.workspace.parts.change_flow = cast(Any, changes)
     return app, changes
 
 

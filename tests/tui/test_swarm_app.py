@@ -281,7 +281,7 @@ async def test_locked_manager_prompts_for_its_key_and_never_stores_it() -> None:
 
 
 def _entries(s: Stage) -> Any:
-    return s.app.workspace.change_flow.changer.journal.tail()
+    return s.app.workspace.parts.change_flow.changer.journal.tail()
 
 
 async def test_last_manager_leaves_only_after_typed_confirmation() -> None:

@@ -98,7 +98,7 @@ async def test_it_opens_on_recent_incidents_and_offers_no_replay_without_a_recor
 
         # WHEN the selected evidence is forgotten THEN the cursor moves to the next
         history.timeline = replace(history.timeline, incidents=(replace(failure, evidence=failure.evidence[1:]),))
-        reader = app.workspace.timeline
+        reader = app.workspace.parts.timeline
         reader.follow(app.workspace.page._on_reading, reader.since)
         await until(pilot, shows(app, "1 observation"))
         assert "no longer exists" not in screen_text(app)

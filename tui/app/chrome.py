@@ -97,7 +97,7 @@ class Chrome:
     def _draw_status(self) -> None:
         self._tabs()
         if self._app.workspace.has_dock:
-            self._app.workspace.dock.show_strip()
+            self._app.workspace.parts.dock.show_strip()
         if self._app.workspace.dialog.has_keys:
             self.footer()
 
@@ -117,7 +117,7 @@ class Chrome:
         workspace = self._app.workspace
         self._app.main.update_raw_keys()
         if workspace.shell_with_keys is not None or workspace.in_dock_menu:
-            self.footer_bar.show([BarItem(workspace.dock.footer(workspace.size.width))], base="on_surf")
+            self.footer_bar.show([BarItem(workspace.parts.dock.footer(workspace.size.width))], base="on_surf")
             return
         if workspace.command.is_open:
             workspace.command.show_line(self.footer_bar)

@@ -102,13 +102,15 @@ class OpenClusters:
                 self.show(live)
             self._close(earlier)
         workspace = self._mount(session, self.all.index(live) + 1, start)
-        assert workspace.replay is not None
-        workspace.replay.live = live
+        assert workspace.parts.replay is not None
+        workspace.parts.replay.live = live
         if live.on_screen:
             self.show(workspace)
 
     def replay_of(self, live: Workspace) -> Workspace | None:
-        return next((other for other in self.all if other.replay is not None and other.replay.live is live), None)
+        return next(
+            (other for other in self.all if other.parts.replay is not None and other.parts.replay.live is live), None
+        )
 
     def close_replay(self, workspace: Workspace, live: Workspace) -> None:
         self.show(live)
@@ -201,8 +203,8 @@ class OpenClusters:
             self._close(workspace)
             self.current.show_message(f"closed {workspace.session.context}")
 
-        if workspace.replay is not None and workspace.replay.live is not None:
-            workspace.replay.leave()
+        if workspace.parts.replay is not None and workspace.parts.replay.live is not None:
+            workspace.parts.replay.leave()
         elif len(self.all) == 1 + (self.replay_of(workspace) is not None):
             workspace.hint(f"this is the only open cluster; {workspace.keymap.quit_hint()}")
         else:

@@ -39,7 +39,7 @@ def press(workspace: Workspace, key: str) -> None:
 def run_action(workspace: Workspace, action: ActionSpec, context: ActionContext) -> None:
     """Runs an action, or tells the user why it is not available. Errors are shown, never raised."""
     if (
-        workspace.replay is not None and workspace.replay.shows_last_lines(action, context)
+        workspace.parts.replay is not None and workspace.parts.replay.shows_last_lines(action, context)
     ) or workspace.refuses_in_replay(replay_refusal(action)):
         pass
     elif refusal := _refusal(workspace, action, context):
@@ -85,7 +85,7 @@ def call(workspace: Workspace, name: str, arguments: Sequence[str]) -> None:
         _HANDLERS[name](workspace, *arguments)
         return
     if name.startswith("dock."):
-        workspace.dock.act(name.removeprefix("dock."))
+        workspace.parts.dock.act(name.removeprefix("dock."))
         return
     if name not in CALLED:
         raise LookupError(f"unknown action {name}")
@@ -118,13 +118,13 @@ def _reach_all(workspace: Workspace) -> None:
 
 
 def _offer_link(workspace: Workspace, *_: str) -> None:
-    if workspace.node_reach is not None:
-        workspace.start_task(workspace.node_reach.offer(), "connect")
+    if workspace.parts.node_reach is not None:
+        workspace.start_task(workspace.parts.node_reach.offer(), "connect")
 
 
 def _end_link(workspace: Workspace, *_: str) -> None:
-    if workspace.node_reach is not None:
-        workspace.start_task(workspace.node_reach.end(), "end the relay service")
+    if workspace.parts.node_reach is not None:
+        workspace.start_task(workspace.parts.node_reach.end(), "end the relay service")
 
 
 def _host_keys(workspace: Workspace, node_id: str = "", *_: str) -> None:
@@ -141,7 +141,9 @@ def _copy_files(workspace: Workspace, *arguments: str) -> None:
     if into and workspace.defer_until_confirmed(lambda: _copy_files(workspace, *arguments)):
         return
     workspace.hint(f"copying {path if not into else local}")
-    workspace.copies.start(Key(Kind(kind), id), CopyLine(name, path, local, bool(into), "-L" in flags, "-a" in flags))
+    workspace.parts.copies.start(
+        Key(Kind(kind), id), CopyLine(name, path, local, bool(into), "-L" in flags, "-a" in flags)
+    )
 
 
 def _forward(workspace: Workspace, *arguments: str) -> None:
@@ -179,20 +181,20 @@ def _go_to_alarm(workspace: Workspace) -> None:
     announced = [message.alarms_of for message in workspace.screen.toast.dismissed]
     source = next((one for one in (workspace, *clusters.all) if one in announced), workspace)
     clusters.show(source)
-    source.alarms.go(announced=source in announced)
+    source.parts.alarms.go(announced=source in announced)
 
 
 def _session(workspace: Workspace, id: str, *, close: bool) -> None:
     """Focuses the shell with this ID, switching to its cluster if necessary. With ``close``, closes it instead."""
     for owner in workspace.app.clusters.all:
-        for tab in owner.dock.tabs if owner.has_dock else ():
+        for tab in owner.parts.dock.tabs if owner.has_dock else ():
             if tab.terminal is None or str(tab.terminal.shell.id) != id:
                 continue
             if close:
-                owner.dock.ask_to_close(tab, workspace)
+                owner.parts.dock.ask_to_close(tab, workspace)
             else:
                 workspace.app.clusters.show(owner)
-                owner.dock.enter(tab)
+                owner.parts.dock.enter(tab)
             return
 
 
@@ -201,22 +203,22 @@ def _replay_at(workspace: Workspace, *words: str) -> None:
         workspace.edit_command("at ")
     elif (at := workspace.resolve_time(" ".join(words))) is not None:
         workspace.replay_at(at, settle=False)
-    elif workspace.replay is not None:
-        workspace.replay.leave()
+    elif workspace.parts.replay is not None:
+        workspace.parts.replay.leave()
     else:
         workspace.hint("this is the live cluster")
 
 
 def _toggle_replay(workspace: Workspace) -> None:
-    if workspace.replay is None:
+    if workspace.parts.replay is None:
         workspace.edit_command("at ")
     else:
-        workspace.replay.leave()
+        workspace.parts.replay.leave()
 
 
 def _step(name: str, workspace: Workspace) -> None:
-    if workspace.replay is not None:
-        workspace.replay.step(name)
+    if workspace.parts.replay is not None:
+        workspace.parts.replay.step(name)
 
 
 #: Handlers that work on every page. Each takes the workspace and the action's arguments.

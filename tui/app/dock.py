@@ -533,7 +533,7 @@ class Dock:
         (self._news_timer.resume if len(visible) < len(self.tabs) else self._news_timer.pause)()
         self.show_strip()
         workspace.redraw_footer()
-        workspace.watch_soon()
+        workspace.subscriptions.watch_soon()
 
     def _prefix_presses(self, tab: Tab) -> int | None:
         """Returns how many presses of the tmux-style prefix key must precede a pane command, such as "close".

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from importlib import import_module
 from typing import TYPE_CHECKING
 
-from backends.model import Changes, Key, Kind, Snapshot, Stack
+from backends.model import Key, Kind, Snapshot, Stack
 
 if TYPE_CHECKING:
     from backends.change.stack.drift import StackDrift
@@ -82,5 +82,5 @@ class DriftReader:
             self._not_before.pop(name, None)
         else:
             self._not_before[name] = time.monotonic() + _RETRY
-        self._workspace.redraw_page(Changes(keys=frozenset({Key(Kind.STACK, name)})))
-        self._workspace.read_drift()
+        self._workspace.subscriptions.show_loaded(Key(Kind.STACK, name))
+        self._workspace.subscriptions.read_drift()

@@ -157,4 +157,4 @@ class FilterInput:
         self._edit = edit
         self._workspace.page.set_filter(edit.text, edit)
         self._workspace.redraw_footer()
-        self._workspace.watch_soon()
+        self._workspace.subscriptions.watch_soon()

@@ -120,10 +120,10 @@ class MainScreen(SteadyScreen):
     def focus_pane_at(self, x: int, y: int) -> None:
         """Moves the keyboard focus to the main page, shell or log pane under the mouse, unless a dialog is active."""
         if self.workspace.has_dock and not self.workspace.overlay_takes_keys:
-            self.workspace.dock.mouse_down(x, y)
+            self.workspace.parts.dock.mouse_down(x, y)
 
     def on_handle_dragged(self, message: Handle.Dragged) -> None:
-        self.workspace.dock.dragged(message.handle, message.x, message.y)
+        self.workspace.parts.dock.dragged(message.handle, message.x, message.y)
 
     # Keys
 
@@ -176,7 +176,7 @@ class MainScreen(SteadyScreen):
             else:
                 workspace.hint("key ignored: typed too soon after this prompt opened")
         elif workspace.in_dock_menu:
-            workspace.dock.menu_key(event)
+            workspace.parts.dock.menu_key(event)
         elif key == "ctrl+c" and not workspace.overlay_has_keys:
             workspace.hint(keymap.quit_hint(typing=workspace.page.typing or workspace.filter_input.active))
         elif not (any(target.key(event) for target in workspace.inputs) or workspace.page.consume_key(event)):
@@ -190,7 +190,7 @@ class MainScreen(SteadyScreen):
             return isinstance(event, events.Key) and event.key == "raw" and not workspace.typed_ahead.active
         self.toast.dismiss_on_input(event)
         if isinstance(event, events.Key) and self.keymap.is_prefix(event.key):
-            workspace.dock.act("prefix")
+            workspace.parts.dock.act("prefix")
         else:
             terminal.type(event)
         return True
@@ -262,13 +262,13 @@ class MainScreen(SteadyScreen):
             if pressed is not None:
                 workspace.press(pressed)
         elif name == "dock":
-            workspace.dock.clicked(rest)
+            workspace.parts.dock.clicked(rest)
         elif name == "cluster":
             self.dnet.clusters.show_named(rest)
         elif name == "tab" or name in VIEWS:
             view = rest or name
             if workspace.has_dock:
-                workspace.dock.leave()
+                workspace.parts.dock.leave()
             if view == "more":
                 names, current = [name for name, _ in tabs.MORE], workspace.nav.location.view
                 view = names[(names.index(current) + 1) % len(names)] if current in names else names[0]

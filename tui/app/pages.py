@@ -123,8 +123,8 @@ class PageHost(PlannedWidget):
                 self._show_location()
             elif workspace.screen.toast.dismissed:
                 pass
-            elif workspace.replay is not None and workspace.replay.live is not None:
-                workspace.replay.leave()
+            elif workspace.parts.replay is not None and workspace.parts.replay.live is not None:
+                workspace.parts.replay.leave()
             else:
                 workspace.hint(f"already at the top level; {workspace.keymap.quit_hint()}")
 
@@ -194,8 +194,8 @@ class PageHost(PlannedWidget):
         # Include the changes that arrived while the page was mounting, so that they need no separate redraw.
         workspace.ctx = workspace.render_context()
         if workspace.has_dock:
-            workspace.dock.arrange()
-            workspace.dock.cursor_moved()
+            workspace.parts.dock.arrange()
+            workspace.parts.dock.cursor_moved()
         self.show_state()
         if self.page is page:
             page.display = True
@@ -206,7 +206,7 @@ class PageHost(PlannedWidget):
             if focused is None or page not in focused.ancestors:
                 page.focus_pane()
         workspace.screen.chrome.update()
-        workspace.watch_soon()
+        workspace.subscriptions.watch_soon()
 
     @property
     def shows_state(self) -> bool:

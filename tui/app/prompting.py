@@ -112,7 +112,7 @@ class PromptScheduler:
         snapshot = self.workspace.cluster.snapshot
         nodes = (snapshot.nodes.get(id) for id in dict.fromkeys(node_ids) if not is_connected(snapshot, id))
         missing = [node.id for node in nodes if node is not None and node.state != "down"]
-        if not missing or (reach := self.workspace.node_reach) is None:
+        if not missing or (reach := self.workspace.parts.node_reach) is None:
             return True
         return await reach.reach(missing, optional=optional, host=host, patient=patient, changes=changes)
 

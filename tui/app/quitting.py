@@ -39,8 +39,8 @@ def confirm_leaving(
                 fate = "will be closed" if shell.one_off is None else "will be closed, and the copy removed"
                 running.append(closing.labelled(f"The shell {shell.target.where} {fate}."))
         own_sent, own_dropped = _unfinished(closing)
-        if not (quitting and closing.on_screen) and closing.forward_count:
-            running.append(closing.labelled(f"{plural(closing.forward_count, 'port forward')} will be stopped."))
+        if not (quitting and closing.on_screen) and closing.parts.forward_count:
+            running.append(closing.labelled(f"{plural(closing.parts.forward_count, 'port forward')} will be stopped."))
         sent += map(closing.labelled, own_sent) if quitting else own_sent
         dropped += map(closing.labelled, own_dropped) if quitting else own_dropped
     if not (sent or dropped or running):
@@ -61,7 +61,7 @@ def _unfinished(workspace: Workspace) -> tuple[list[str], list[str]]:
     """
     sent, dropped = workspace.active_changes.messages(workspace.joining())
     dropped += filter(None, [workspace.pages.page.unsent_warning])
-    copies = workspace.running_copies
+    copies = workspace.parts.running_copies
     dropped += [f"{copy.label}: the copy will be cancelled and its partial data removed." for copy in copies]
     unanswered = [queued.question for queued in workspace.prompts.deferred]
     if not workspace.on_screen:

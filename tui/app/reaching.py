@@ -147,8 +147,8 @@ class NodeReach:
         Asks first if shells, port forwards or file copies are using it.
         """
         workspace, served = self._workspace, self._nodes.relay_service.served
-        forwards = sum(one.node_id in served for one in workspace.forwards.open.values())
-        copies = sum(one.node_id in served for one in workspace.running_copies)
+        forwards = sum(one.node_id in served for one in workspace.parts.forwards.open.values())
+        copies = sum(one.node_id in served for one in workspace.parts.running_copies)
         shells = sum(one.end is None and one.target.node_id in served for one in workspace.shells.open)
         used = [plural(shells, "shell")] if shells else []
         used += [plural(forwards, "port forward")] if forwards else []

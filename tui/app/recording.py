@@ -29,8 +29,8 @@ async def record_while_open(workspace: Workspace, settings: RecordSettings) -> N
     """
 
     def on_start(_: Path) -> None:
-        workspace.recorded = RECORDED
-        workspace.watch_soon()
+        workspace.subscriptions.recorded = RECORDED
+        workspace.subscriptions.watch_soon()
 
     while True:
         recorder = ClusterRecorder(

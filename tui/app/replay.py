@@ -247,7 +247,7 @@ class ReplayControls:
             before = self.cluster.clock()
             moment = await self.cluster.move(target[0] if target else before, steps, settle=bool(target and target[2]))
             workspace.seen_events = self.cluster.events.total
-            workspace.alarms.check()
+            workspace.parts.alarms.check()
             workspace.redraw()
             if steps:
                 workspace.hint(_describe_step(moment, before, steps[-1]))
@@ -301,13 +301,13 @@ class ReplayControls:
         def stop() -> None:
             unsubscribe()
             self._followers -= 1
-            live.compared = _COMPARED if self._followers else frozenset()
-            live.watch_soon()
+            live.subscriptions.compared = _COMPARED if self._followers else frozenset()
+            live.subscriptions.watch_soon()
 
         unsubscribe = live.cluster.subscribe(changed)
         self._followers += 1
-        live.compared = _COMPARED
-        live.watch_soon()
+        live.subscriptions.compared = _COMPARED
+        live.subscriptions.watch_soon()
         return stop
 
 

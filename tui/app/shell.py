@@ -181,7 +181,7 @@ async def _open(
     if request.tools is not None:
         image, tools_note = await _tools(workspace, target.node_id)
         request = replace(request, tools=image)
-    size = into.size if into is not None else workspace.dock.next_pane_size if docked else window(1)
+    size = into.size if into is not None else workspace.parts.dock.next_pane_size if docked else window(1)
     request = replace(request, env=request.env or ("TERM=xterm-256color",), size=size)
     workspace.hint(f"opening {target.title}")
     session = await (one_off.open(request) if one_off is not None else _start(workspace, key, request))
@@ -197,7 +197,7 @@ async def _open(
         workspace.hint("")
         typed, prefix, _ = workspace.typed_ahead.end().partition(workspace.keymap.prefix.encode())
         shell.send(typed)
-        workspace.dock.enter(workspace.dock.add_shell(shell, shell.emulator))
+        workspace.parts.dock.enter(workspace.parts.dock.add_shell(shell, shell.emulator))
         if prefix:
             workspace.hint(f"the shell was not ready, so {workspace.keymap.prefix_label} and later keys were ignored")
         return
@@ -250,7 +250,7 @@ async def _use_terminal(workspace: Workspace, shell: Shell, greeting: str) -> No
     Afterwards the shell is kept in a pane of the UI if it is still running, ended unexpectedly, or had a pane before.
     Otherwise it is closed, and a message says how it ended.
     """
-    tab = workspace.dock.tab_of(shell) if workspace.has_dock else None
+    tab = workspace.parts.dock.tab_of(shell) if workspace.has_dock else None
     try:
         await _run_in_terminal(workspace, shell, greeting)
     except BaseException:
@@ -258,8 +258,8 @@ async def _use_terminal(workspace: Workspace, shell: Shell, greeting: str) -> No
             workspace.shells.close(shell)
         raise
     if shell.emulator is not None and (shell.end is None or shell.end.unexpected or tab is not None):
-        workspace.dock.select(workspace.dock.add_shell(shell, shell.emulator))
-        workspace.dock.leave()
+        workspace.parts.dock.select(workspace.parts.dock.add_shell(shell, shell.emulator))
+        workspace.parts.dock.leave()
         if shell.end is None:
             workspace.hint(f"the shell is in the dock; {workspace.keymap.dock_key} returns to it")
         return

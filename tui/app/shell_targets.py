@@ -46,13 +46,13 @@ def shell_target(workspace: Workspace, key: Key, request: ExecRequest) -> ShellT
 
 @contextlib.contextmanager
 def _following_tasks(workspace: Workspace, service: Key) -> Iterator[None]:
-    workspace.located = frozenset({service.id})
-    workspace.watch_soon()
+    workspace.subscriptions.located = frozenset({service.id})
+    workspace.subscriptions.watch_soon()
     try:
         yield
     finally:
-        workspace.located = frozenset()
-        workspace.watch_soon()
+        workspace.subscriptions.located = frozenset()
+        workspace.subscriptions.watch_soon()
 
 
 async def load_replicas(workspace: Workspace, key: Key) -> tuple[ExecTarget, ...]:

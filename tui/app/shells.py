@@ -82,7 +82,7 @@ class Shells:
         if task is self._task:
             self._drop_typed_ahead()
             if self._workspace.has_dock and not task.cancelled() and task.exception() is not None:
-                self._workspace.dock.shell_failed()
+                self._workspace.parts.dock.shell_failed()
 
     def _drop_typed_ahead(self) -> None:
         if self._workspace.typed_ahead.end() and not self._workspace.is_closed:
@@ -118,8 +118,8 @@ class Shells:
         workspace = self._workspace
         self.open = [one for one in self.open if one is not shell]
         self._closing.add(shell)
-        if workspace.has_dock and (tab := workspace.dock.tab_of(shell)) is not None:
-            workspace.dock.remove(tab)
+        if workspace.has_dock and (tab := workspace.parts.dock.tab_of(shell)) is not None:
+            workspace.parts.dock.remove(tab)
         return workspace.start_task(close(), "close the shell")
 
     async def _remove_later(self, copy: OneOff) -> None:

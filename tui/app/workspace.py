@@ -9,15 +9,14 @@ import os
 import time
 from collections.abc import Callable, Coroutine, Iterator, Sequence
 from dataclasses import replace
-from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from textual.app import SuspendNotSupported
 from textual.geometry import Size
 from textual.timer import Timer
 
-from backends.model import Changes, Key, Kind, Snapshot, Task
-from backends.model.api import ExecRequest, Interest
+from backends.model import Changes, Key, Snapshot
+from backends.model.api import ExecRequest
 from backends.util import own_container
 from backends.util.errors import BackendError
 from tui.actions.replay.refusals import NO_CHANGES, VIEWS_REFUSED
@@ -26,8 +25,10 @@ from tui.app import dispatch
 from tui.app.command.pane import CommandPane
 from tui.app.filtering import FilterInput
 from tui.app.pages import PageHost
+from tui.app.parts import Parts
 from tui.app.prompting import PromptScheduler
 from tui.app.shells import Shells
+from tui.app.subscriptions import Subscriptions
 from tui.screens.change.active import ActiveChanges
 from tui.screens.dialog import Dialog, DialogWidget
 from tui.screens.page import Page
@@ -39,7 +40,6 @@ from tui.terminal.textual_internals.typeahead import TypedAhead
 from tui.views.bridge import Bridge, Frame
 from tui.views.locations import Location
 from tui.views.render import RenderContext
-from tui.views.tables.interest import ALWAYS
 from tui.widgets.frame import states
 from tui.widgets.frame.input_guard import KEY_ORIGIN
 from tui.widgets.frame.layout import Layout
@@ -47,27 +47,15 @@ from tui.widgets.frame.session import Session
 from tui.widgets.frame.tally import Tally
 
 if TYPE_CHECKING:
-    from backends.operations.port_forwards import Forwards
     from backends.state.traffic.flow import Traffic
     from tui.actions.exec_targets import ExecTarget
-    from tui.app.alarms import AlarmWatcher
     from tui.app.app import DnetApp
-    from tui.app.dock import Dock
-    from tui.app.drift import DriftReader
-    from tui.app.reaching import NodeReach
-    from tui.app.replay import ReplayControls
-    from tui.screens.change.flow import ChangeFlow
-    from tui.screens.copies import Copies, Copy
     from tui.screens.form.create_and_return import CreateAndReturn
     from tui.screens.pages.terminal import TerminalPage
-    from tui.screens.pages.timeline.reader import TimelineReader
     from tui.terminal.emulation.shell import Shell
-    from tui.views.logs.last_lines import LastLinesReader
 
 _log = logging.getLogger(__name__)
 
-#: Seconds that the screen must be idle before the backend is told which data to fetch for it.
-WATCH_DELAY = 0.15
 #: Seconds after connecting until alarms start, so that the first list is not delayed.
 STARTUP_DELAY = 2.0
 
@@ -90,6 +78,8 @@ class Workspace:
         """The cluster state that was drawn on the startup screen, before Textual loaded. It is shown until ``start`` is
         called.
         """
+        self.parts: Parts = Parts(self)
+        self.subscriptions: Subscriptions = Subscriptions(self)
         self.pages = PageHost(self, start)
         self.nav = self.pages.nav
         self.command, self.prompt_pane, self.dialog = CommandPane(self), PromptPane(self), DialogWidget(self)
@@ -110,26 +100,8 @@ class Workspace:
         self._started = self.is_closed = False
         self._tasks: set[asyncio.Task[None]] = set()
         self.shells: Shells = Shells(self)
-        self._dock: Dock | None = None
-        self._watch_timer: Timer | None = None
         self._start_timer: Timer | None = None
-        self._alarms: AlarmWatcher | None = None
         self._recording: asyncio.Task[None] | None = None
-        self.recorded = Interest()
-        """The data that must be fetched in the background because the cluster's history is being recorded."""
-        self._forwards: Forwards | None = None
-        self._copies: Copies | None = None
-        self._last_logs: LastLinesReader | None = None
-        self._drift: DriftReader | None = None
-        self.located: frozenset[str] = frozenset()
-        """IDs of the services whose tasks must be loaded because the user is opening a shell in one of them."""
-        self.searched: frozenset[Kind] = frozenset()
-        """Object types to list on all nodes, whichever page is shown, while a name typed in a ``:`` command is being
-        looked up.
-        """
-        self.compared: frozenset[Kind] = frozenset()
-        """Object types to keep loaded while this live cluster is being compared with a replay of its recorded history.
-        """
         self._opening_replay: asyncio.Task[None] | None = None
         self._failover = ""
         self._on_shown = session.on_shown
@@ -140,78 +112,6 @@ class Workspace:
     @property
     def readonly(self) -> bool | str:
         return self.session.refusal
-
-    # Parts that are created on first use
-
-    @cached_property
-    def change_flow(self) -> ChangeFlow:
-        from tui.screens.change.flow import ChangeFlow
-
-        return ChangeFlow(self, self.active_changes)
-
-    @cached_property
-    def timeline(self) -> TimelineReader:
-        from tui.screens.pages.timeline.reader import TimelineReader
-
-        return TimelineReader(self)
-
-    @cached_property
-    def node_reach(self) -> NodeReach | None:
-        from tui.app.reaching import NodeReach
-
-        return NodeReach(self, self.cluster.nodes) if self.cluster.nodes is not None else None
-
-    @cached_property
-    def replay(self) -> ReplayControls | None:
-        if self.session.replay is None:
-            return None
-        from tui.app.replay import ReplayControls
-
-        return ReplayControls(self, self.session.replay)
-
-    @property
-    def alarms(self) -> AlarmWatcher:
-        from tui.app.alarms import AlarmWatcher
-
-        if self._alarms is None and self.is_replay:
-            from tui.app.replay import RecordedAlarms
-
-            self._alarms = RecordedAlarms(self)
-        self._alarms = self._alarms or AlarmWatcher(self)
-        return self._alarms
-
-    @property
-    def forwards(self) -> Forwards:
-        from backends.operations.port_forwards import Forwards
-
-        self._forwards = self._forwards or Forwards(self.cluster)
-        return self._forwards
-
-    @property
-    def copies(self) -> Copies:
-        from tui.screens.copies import Copies
-
-        self._copies = self._copies or Copies(self)
-        return self._copies
-
-    @property
-    def dock(self) -> Dock:
-        from tui.app.dock import Dock
-
-        self._dock = self._dock or Dock(self)
-        return self._dock
-
-    @property
-    def has_dock(self) -> bool:
-        return self._dock is not None and bool(self._dock.tabs)
-
-    @property
-    def forward_count(self) -> int:
-        return len(self._forwards.open) if self._forwards else 0
-
-    @property
-    def running_copies(self) -> Sequence[Copy]:
-        return self._copies.running if self._copies else ()
 
     # Life cycle
 
@@ -229,9 +129,9 @@ class Workspace:
         self._start_timer = self.app.set_timer(STARTUP_DELAY, self._after_start)
         if reason := states.demo_reason(self.session):
             self.show_toast(reason, "warn")
-        if self.replay is not None:
+        if self.parts.replay is not None:
             self.seen_events = self.cluster.events.total
-            self.replay.report_miss()
+            self.parts.replay.report_miss()
 
     def _on_possible_guard_change(self, _: Changes) -> None:
         # This connection may have shown that another open cluster is the swarm of a guarded context.
@@ -266,13 +166,13 @@ class Workspace:
     def _after_start(self) -> None:
         from backends.change.run.shutdown import has_records
 
-        _ = self.alarms
+        _ = self.parts.alarms
         if self.session.record is not None and not self.is_closed:
             from tui.app.recording import record_while_open
 
             self._recording = self.start_task(record_while_open(self, self.session.record), "recording")
         if not self.on_screen:
-            self.watch_soon()
+            self.subscriptions.watch_soon()
         if self.session.journal is not None and has_records(self.session.journal.parent):
             from tui.screens.change.recover import offer_recovery
 
@@ -290,10 +190,10 @@ class Workspace:
         self.pages.hide()
         for overlay in self.overlays:
             overlay.display = False
-        if self._dock:
-            self._dock.leave()
-            self._dock.arrange()
-        self.watch_soon()
+        if dock := self.parts.existing_dock:
+            dock.leave()
+            dock.arrange()
+        self.subscriptions.watch_soon()
 
     def show(self) -> None:
         """Shows the pages and dialogs as the user left them, with current data."""
@@ -302,7 +202,7 @@ class Workspace:
         self.fit()
         self.bridge.resume()
         self.screen.chrome.update()
-        self.watch_soon()
+        self.subscriptions.watch_soon()
         self.prompts.on_questions_changed()
         if self.overlay_has_keys:
             self.input_guard.interrupt()
@@ -313,8 +213,8 @@ class Workspace:
             self.bridge.flush(whole=True)
 
     def fit(self) -> None:
-        if self._dock:
-            self._dock.arrange()
+        if dock := self.parts.existing_dock:
+            dock.arrange()
         self.pages.fit()
         for overlay in self.overlays:
             overlay.fit()
@@ -324,8 +224,7 @@ class Workspace:
         self.is_closed = True
         self.bridge.stop()
         await self.shells.aclose()
-        if self._copies:
-            await self._copies.close()
+        await self.parts.cancel_copies()
         if self._recording:
             self._recording.cancel()
             await asyncio.wait([self._recording])
@@ -341,14 +240,10 @@ class Workspace:
         self.prompts.discard_deferred()
         if self.pages.page.ready:
             self.pages.page.close()
-        for timer in filter(None, (self._watch_timer, self._start_timer)):
-            timer.stop()
-        if self._forwards:
-            self._forwards.close()
-        if self._alarms:
-            self._alarms.close()
-        if self._last_logs:
-            self._last_logs.stop()
+        if self._start_timer:
+            self._start_timer.stop()
+        self.parts.stop()
+        self.subscriptions.stop()
         await asyncio.sleep(0)  # lets changes whose prompts were just declined log that in the journal
         for task in self._tasks:
             task.cancel()
@@ -383,8 +278,8 @@ class Workspace:
             joining=self.joining(),
             pending_confirmations=tuple(one.question.title() for one in self.prompts.deferred),
             traffic=self.traffic,
-            last_logs=self._last_logs.by_task if self._last_logs else {},
-            drift=self._drift.by_stack if self._drift else {},
+            last_logs=self.subscriptions.last_logs,
+            drift=self.subscriptions.drift,
             replay=self.is_replay,
         )
 
@@ -405,15 +300,13 @@ class Workspace:
             self.pages.show_state()
         if self.pages.page.ready:
             self.pages.page.frame(frame)
-        if self._dock:
-            self._dock.frame(frame)
+        if dock := self.parts.existing_dock:
+            dock.frame(frame)
         self.screen.chrome.frame(frame)
         self.prompts.on_nodes_changed()
         self.dialog.redraw()
         self.prompt_pane.redraw()
-        if self._watch_timer is None:
-            self._read_last_logs()
-            self.read_drift()
+        self.subscriptions.read_details()
         paint_now(self.screen)
         if self._on_shown is not None and not states.is_loading(frame.ctx.snapshot, self.page.interest.kinds):
             self.app.call_after_refresh(self._on_shown)
@@ -424,78 +317,13 @@ class Workspace:
         if not self._can_draw:
             return False
         self.ctx = replace(self.ctx, now=now)
-        if self._drift:
-            self.read_drift()  # repeats a read that failed
+        self.subscriptions.retry_failed()
         moved = self.screen.chrome.tick()
         self.dialog.redraw()
         if self.pages.shows_state:
             self.pages.show_state()
-        moved = (self._dock is not None and self._dock.tick(now)) or moved
+        moved = ((dock := self.parts.existing_dock) is not None and dock.tick(now)) or moved
         return (self.pages.page.ready and self.pages.page.tick(now)) or moved
-
-    def watch_soon(self) -> None:
-        """Starts fetching the data that the current page needs, after a short debounce delay."""
-        if self._watch_timer is not None:
-            self._watch_timer.stop()
-        if not self.is_closed:
-            self._watch_timer = self.screen.set_timer(WATCH_DELAY, self._watch_now)
-
-    def _watch_now(self) -> None:
-        self._watch_timer = None
-        interest = self.pages.page.interest if self.on_screen else Interest(ALWAYS)
-        if self._dock and self.on_screen:
-            interest = self._dock.with_needs(interest)
-        # Port forwards need the container list, to switch to a container's replacement.
-        kinds = self.searched | self.compared | ({Kind.CONTAINER} if self.forward_count else set())
-        interest = interest.merged(Interest(kinds, self.located)).merged(self.recorded)
-        if self._alarms:
-            interest = self._alarms.with_needs(interest)
-        self.cluster.watch(self.change_flow.with_running_changes(interest) if self.active_changes.sent else interest)
-        if self.on_screen:
-            self._read_last_logs()
-            self.read_drift()
-
-    def read_drift(self) -> None:
-        """Starts comparing the stacks on screen with their last deploy, unless the cached results are still current."""
-        location, snapshot = self.nav.location, self.cluster.snapshot
-        if location.view in ("stacks", "revisions", "describe") and self.on_screen and not self.is_closed:
-            shown = [key.id for key in location.scope[-1:] if key.kind is Kind.STACK]
-            if self._drift is None and snapshot.own_configs and not self.is_replay:
-                from tui.app.drift import DriftReader
-
-                self._drift = DriftReader(self)
-            if self._drift is not None:
-                self._drift.request(snapshot.stacks if location.view == "stacks" else shown)
-
-    def _read_last_logs(self) -> None:
-        """Starts fetching the last log lines of the selected task, if it has failed.
-
-        If a service is selected, uses its most recently failed task.
-        """
-        page = self.pages.page
-        key = page.current_location.cursor or next(iter(page.targets), None)
-        if key is None or key.kind not in (Kind.SERVICE, Kind.TASK) or page.pane == "log":
-            return
-        from tui.views.details.errors import described_failure
-
-        if (task := described_failure(key, self.cluster.snapshot, in_slot=self.is_replay)) is not None:
-            from tui.views.logs.last_lines import LastLinesReader
-
-            fetch = self.replay.last_lines if self.replay is not None else None
-            self._last_logs = self._last_logs or LastLinesReader(self.cluster, self._on_last_logs, fetch)
-            self._last_logs.request(task)
-
-    def _on_last_logs(self, task: Task) -> None:
-        self.redraw_page(Changes(keys=frozenset({task.key})))
-
-    def redraw_page(self, changes: Changes) -> None:
-        """Redraws the page to show newly loaded data, such as a failed task's log lines.
-
-        Data that is not part of the cluster state needs this call, because it triggers no automatic redraw.
-        """
-        self.ctx = self.render_context()
-        if self.pages.page.ready and self.on_screen:
-            self.pages.page.frame(Frame(self.ctx, changes))
 
     # Layout and navigation
 
@@ -512,13 +340,17 @@ class Workspace:
         return self.screen.detail_size
 
     @property
+    def has_dock(self) -> bool:
+        return (dock := self.parts.existing_dock) is not None and bool(dock.tabs)
+
+    @property
     def page_layout(self) -> Layout:
         """The layout of the main page, in the space that any shell and log panes leave free."""
-        return self._dock.page_layout if self._dock else self.pane_layout
+        return dock.page_layout if (dock := self.parts.existing_dock) else self.pane_layout
 
     @property
     def _docked_page(self) -> Page | None:
-        return self._dock.focused_page if self._dock else None
+        return dock.focused_page if (dock := self.parts.existing_dock) else None
 
     @property
     def page(self) -> Page:
@@ -548,31 +380,31 @@ class Workspace:
             return
         docked = self._docked_page if self._user_navigates else None
         if docked is not None and replace and location.view == docked.location.view:
-            self.dock.show_in(self.dock.current, location)
+            self.parts.dock.show_in(self.parts.dock.current, location)
         elif location.view == "logs" and self.settings.dock and self._user_navigates:
-            tab = self.dock.open(location)
-            if tab not in self.dock.visible or docked is not None:
-                self.dock.enter(tab)
+            tab = self.parts.dock.open(location)
+            if tab not in self.parts.dock.visible or docked is not None:
+                self.parts.dock.enter(tab)
         else:
             if docked is not None:
-                self.dock.leave()
+                self.parts.dock.leave()
             self.pages.go(location, replace=replace)
 
     def back(self) -> None:
         if not self.shells.cancel():
-            (self.dock if self._docked_page and self._user_navigates else self.pages).back()
+            (self.parts.dock if self._docked_page and self._user_navigates else self.pages).back()
 
     def history(self, step: int) -> None:
-        if self._dock:
-            self._dock.leave()
+        if dock := self.parts.existing_dock:
+            dock.leave()
         self.pages.walk(step)
 
     def cursor_moved(self) -> None:
         self.nav.amend(self.pages.location)
-        if self._dock:
-            self._dock.cursor_moved()
+        if dock := self.parts.existing_dock:
+            dock.cursor_moved()
         self.redraw_footer()
-        self.watch_soon()
+        self.subscriptions.watch_soon()
 
     def redraw_footer(self) -> None:
         if self.on_screen:
@@ -591,15 +423,15 @@ class Workspace:
         """
         from tui.app.replay import open_replay
 
-        if self.replay is not None:
-            self.replay.go_to(at, key, settle=settle)
+        if self.parts.replay is not None:
+            self.parts.replay.go_to(at, key, settle=settle)
         elif self._opening_replay is None or self._opening_replay.done():
             self._opening_replay = self.start_task(open_replay(self, at, key, settle=settle), "Replay")
 
     def resolve_time(self, text: str) -> float | None:
         from backends.history.replay.periods import resolve_time
 
-        replay = self.replay
+        replay = self.parts.replay
         if text.strip().lower() == "now" and (replay is None or replay.live is not None):
             return None
         if replay is None:
@@ -644,12 +476,12 @@ class Workspace:
 
         That shell receives every key press, except for the one key that leaves the pane (the ``dock.prefix`` binding).
         """
-        terminal = self._dock.typed_into if self._dock else None
+        terminal = dock.typed_into if (dock := self.parts.existing_dock) else None
         return None if terminal is None or self.overlay_takes_keys else terminal
 
     @property
     def in_dock_menu(self) -> bool:
-        return self._dock is not None and self._dock.in_menu and not self.overlay_takes_keys
+        return (dock := self.parts.existing_dock) is not None and dock.in_menu and not self.overlay_takes_keys
 
     @property
     def input_has_focus(self) -> bool:
@@ -774,7 +606,7 @@ class Workspace:
 
     def change(self, *lines: str, targets: Sequence[Key], typed: str = "", dry: bool = False) -> None:
         if not self.refuses_in_replay(NO_CHANGES):
-            self.change_flow.lines(lines, targets, typed, dry)
+            self.parts.change_flow.lines(lines, targets, typed, dry)
 
     def prompt(self, what: str, *keys: Key, label: str = "") -> None:
         from tui.app.dialogs import open_prompt

@@ -118,7 +118,7 @@ class Copies:
                 raise Declined("The node was not connected.")
             container = await container_at(cluster, key)
             if copied.into:
-                changer = self._ui.change_flow.changer
+                changer = self._ui.parts.change_flow.changer
                 command = copy_line(changer, container, local, copied.path, *copied.flags)
                 options = {"follow_link": copied.follow_link, "archive": copied.archive}
                 work = copy_in(cluster, container, local, copied.path, copy.progress, confirm, **options)

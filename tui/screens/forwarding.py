@@ -11,9 +11,14 @@ from tui.screens.protocol import PageUi
 from tui.screens.yes_no import YesNo
 
 
-class ForwardsUi(PageUi, Protocol):
+class ForwardsParts(Protocol):
     @property
     def forwards(self) -> Forwards: ...
+
+
+class ForwardsUi(PageUi, Protocol):
+    @property
+    def parts(self) -> ForwardsParts: ...
 
 
 async def forward(ui: ForwardsUi, kind: str, id: str, name: str, port: str, local: str, all_users: str) -> None:
@@ -27,7 +32,9 @@ async def forward(ui: ForwardsUi, kind: str, id: str, name: str, port: str, loca
         return
     ui.hint(f"checking port {port} of {name}")
     try:
-        opened = await ui.forwards.add(Key(Kind(kind), id), name, int(port), int(local), all_users=bool(all_users))
+        opened = await ui.parts.forwards.add(
+            Key(Kind(kind), id), name, int(port), int(local), all_users=bool(all_users)
+        )
     except PortsSwapped as error:
         ui.hint("")
         messages = (
@@ -37,6 +44,6 @@ async def forward(ui: ForwardsUi, kind: str, id: str, name: str, port: str, loca
         if await YesNo.ask(ui, "Swap the ports?", messages, "swap"):
             await forward(ui, kind, id, name, local, port, all_users)
         return
-    ui.watch_soon()
+    ui.subscriptions.watch_soon()
     shared = f", open to {opened.access}" if opened.users is None else ""
     ui.show_message(f"local {opened.listen_address} → port {port} of {name}{shared}")

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     import asyncio
     from collections.abc import Callable, Coroutine, Iterable, Sequence, Sized
 
-    from backends.model import Key
+    from backends.model import Key, Kind
     from backends.nodes.cluster_api import Cluster
     from tui.actions.keys.keymap import Keymap
     from tui.screens.dialog import Dialog
@@ -102,6 +102,13 @@ class PromptQueue(Protocol):
         """
 
 
+class DataSubscriptions(Protocol):
+    searched: frozenset[Kind]
+
+    def watch_soon(self) -> None:
+        """After a short delay, starts fetching the data that ``Page.interest`` of the current page names."""
+
+
 class PageUi(Protocol):
     """The interface through which a page or dialog uses the app: its cluster connection, navigation, messages and
     dialogs.
@@ -119,6 +126,9 @@ class PageUi(Protocol):
 
     @property
     def prompts(self) -> PromptQueue: ...
+
+    @property
+    def subscriptions(self) -> DataSubscriptions: ...
 
     @property
     def detail_size(self) -> str: ...
@@ -158,8 +168,3 @@ class PageUi(Protocol):
     def cursor_moved(self) -> None: ...
 
     def redraw_footer(self) -> None: ...
-
-    def watch_soon(self) -> None:
-        """After a short delay, starts fetching the cluster data that the current page needs, as given by
-        ``Page.interest``.
-        """

@@ -38,14 +38,11 @@ if TYPE_CHECKING:
         """The parts of ``Workspace`` that the ``:`` command line uses."""
 
         settings: SessionFactory
-        searched: frozenset[Kind]
 
         @property
         def page(self) -> Page: ...
 
         def run_action_spec(self, action: ActionSpec, context: ActionContext) -> None: ...
-
-        def watch_soon(self) -> None: ...
 
 
 #: Seconds to wait for newly connected nodes to list their containers, volumes and other local objects.
@@ -274,8 +271,8 @@ class CommandPane(FooterPopup):
             return all((kind, node_id) in snapshot.listed_on for node_id in reached for kind in NODE_LOCAL)
 
         ui.prompts.set_origin()
-        ui.searched = NODE_LOCAL
-        ui.watch_soon()
+        ui.subscriptions.searched = NODE_LOCAL
+        ui.subscriptions.watch_soon()
         try:
             with contextlib.suppress(BackendError):  # the object may still be on a node that did connect
                 if not await ui.prompts.reach(node_ids, patient=False):
@@ -283,8 +280,8 @@ class CommandPane(FooterPopup):
                     return
             await wait_until(cluster, is_listed, _LISTING_TIMEOUT)
         finally:
-            ui.searched = frozenset()
-            ui.watch_soon()
+            ui.subscriptions.searched = frozenset()
+            ui.subscriptions.watch_soon()
         command = parse(text, replace(line_context, snapshot=cluster.snapshot))
         if isinstance(command, str):
             ui.prompts.reopen(text, command)

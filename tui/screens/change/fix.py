@@ -81,7 +81,7 @@ class FixOffer:
         if requests:
             on = ChangeCallbacks(ended=lambda: self._send(requests[1:]))
             dialog = partial(DockerFixDialog, self, requests[1:])
-            self.ui.change_flow.request(requests[0], (), on=on, dialog=dialog)
+            self.ui.parts.change_flow.request(requests[0], (), on=on, dialog=dialog)
         else:
             self.ui.start_task(self._sent(), "fix")
 
@@ -90,7 +90,7 @@ class FixOffer:
         self.on_changed(None)
 
     async def _in_shell(self, fix: ShellFix) -> None:
-        ui, changer = self.ui, self.ui.change_flow.changer
+        ui, changer = self.ui, self.ui.parts.change_flow.changer
         changer.require_writable()
         ui.hint(f"connecting to {fix.node}")
         goes_ahead = await prepare_node_access(ui, (fix.node_id,))
@@ -109,7 +109,7 @@ class FixOffer:
             ui.hint("cancelled, nothing was run")
             return
         ui.hint(f"running on {fix.node}")
-        with ui.change_flow.in_flight(f"Fix on {fix.node}"):
+        with ui.parts.change_flow.in_flight(f"Fix on {fix.node}"):
             result = await run_fix(changer, fix, method)
         if result.started and fix.stops_engine and not result.code:
             ui.hint(f"waiting for the engine of {fix.node}")

@@ -389,7 +389,7 @@ class ChangeFlow:
             waiting.cancel()
             if plan.command.startswith("docker swarm "):
                 ui.cluster.refresh()  # no event reports a change in the engine's own swarm membership
-            ui.watch_soon()
+            ui.subscriptions.watch_soon()
             warn(outcome)
             if on_done is not None:
                 on_done(outcome)
@@ -399,7 +399,7 @@ class ChangeFlow:
 
         def on_followed(outcome: Outcome, goals: Sequence[Goal]) -> None:
             sent.goals = (*sent.goals, *goals)
-            ui.watch_soon()
+            ui.subscriptions.watch_soon()
             if outcome.state is OutcomeState.DONE:
                 warn(outcome)
 

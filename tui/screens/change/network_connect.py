@@ -301,7 +301,7 @@ class ConnectDialog(Dialog):
         name = network.name if network is not None else validation.request.network
         title = f"Connect {validation.request.container} to {name}"
         on = ChangeCallbacks(refused=refused)
-        ui.change_flow.request(validation.request, (key,), node=node_id, title=title, on=on)
+        ui.parts.change_flow.request(validation.request, (key,), node=node_id, title=title, on=on)
 
 
 def _with_taken(snapshot: Snapshot, taken: Sequence[tuple[str, str]]) -> Snapshot:
@@ -352,4 +352,4 @@ def disconnect(ui: ChangeDialogUi, network_key: Key, holder: Key) -> None:
         request = NetworkDisconnect(network=network_name, container=holder_id)
         node_id = task.node_id if task is not None else ""
     targets = (network.key, *((container.key,) if container is not None else ()))
-    ui.change_flow.request(request, targets, node=node_id, title=f"Disconnect from {network.name}")
+    ui.parts.change_flow.request(request, targets, node=node_id, title=f"Disconnect from {network.name}")

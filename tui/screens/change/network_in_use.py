@@ -60,7 +60,7 @@ async def remove(ui: ChangeDialogUi, key: Key) -> None:
     def refused(message: str, flag: str, original: str) -> None:
         ui.start_task(recheck_users(ui, current, original or message), "networks")
 
-    ui.change_flow.request(request, (key,), node=current.node_id, on=ChangeCallbacks(refused=refused))
+    ui.parts.change_flow.request(request, (key,), node=current.node_id, on=ChangeCallbacks(refused=refused))
 
 
 async def recheck_users(ui: ChangeDialogUi, network: Network, original: str) -> None:
@@ -190,7 +190,7 @@ class NetworkInUseDialog(Dialog):
             ui.hint(more)
 
         targets = (network.key, *((holder.key,) if holder.key is not None else ()))
-        ui.change_flow.request(request, targets, node=holder.node_id, title=title, on=ChangeCallbacks(done=done))
+        ui.parts.change_flow.request(request, targets, node=holder.node_id, title=title, on=ChangeCallbacks(done=done))
 
 
 def _verb(holder: NetworkUser) -> str:

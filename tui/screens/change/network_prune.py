@@ -33,7 +33,7 @@ AGES = (0.0, 3600.0, 86400.0, 7 * 86400.0, 30 * 86400.0)
 async def open_prune(ui: ChangeUi, label: str = "") -> None:
     """Asks every connected node which networks are in use, then opens the dialog for pruning the unused ones."""
     try:
-        ui.change_flow.changer.require_writable()
+        ui.parts.change_flow.changer.require_writable()
     except ReadOnly as error:
         ui.show_message(str(error), bad=True)
         return
@@ -220,7 +220,7 @@ class PruneDialog(ConfirmDialog):
 
     async def _remove(self, candidate: UnusedNetwork, snapshot: Snapshot) -> str | None:
         """Removes one network. Returns the error message if that fails."""
-        network, flow = candidate.network, self._ui.change_flow
+        network, flow = candidate.network, self._ui.parts.change_flow
         request = NetworkRemove(names=(name_of(network, snapshot),), node=network.node_id)
         try:
             changer = await flow.changer.for_request(request, recent_snapshot=snapshot)

@@ -164,7 +164,7 @@ def _leave(ui: ChangeDialogUi, node: Node) -> None:
     # If the node is reached through the relay service, leaving stops its relay task before the response arrives.
     # The outcome is then unknown, and the node's state on the managers shows whether it has left.
     title, on = f"Make {node.name} leave the swarm", ChangeCallbacks(done=left, unknown=left)
-    ui.change_flow.request(SwarmLeave(), (node.key,), title=title, node=node.id, on=on)
+    ui.parts.change_flow.request(SwarmLeave(), (node.key,), title=title, node=node.id, on=on)
 
 
 async def _remove_when_down(ui: ChangeDialogUi, node: Node, has: str) -> None:

@@ -29,7 +29,7 @@ async def start_one_off(
     def hint(text: str) -> None:
         ui.hint(f"{text}; esc cancels")
 
-    changer = ui.change_flow.changer
+    changer = ui.parts.change_flow.changer
     hint("preparing a temporary copy")
     copy = await plan_one_off(changer, service.id, request)
     ui.hint("")

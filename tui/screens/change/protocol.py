@@ -11,9 +11,14 @@ if TYPE_CHECKING:
     from tui.screens.change.flow import ChangeFlow
 
 
-class ChangeUi(PageUi, Protocol):
+class ChangeParts(Protocol):
     @property
     def change_flow(self) -> ChangeFlow: ...
+
+
+class ChangeUi(PageUi, Protocol):
+    @property
+    def parts(self) -> ChangeParts: ...
 
     def show_toast(self, text: str, style: str = "err", *, replace: bool = False) -> None:
         """Shows a pop-up message until the user presses a key. With ``replace``, earlier messages are removed."""

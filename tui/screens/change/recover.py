@@ -30,7 +30,7 @@ async def offer_recovery(ui: ChangeDialogUi, *, explicit: bool) -> None:
     Only sequences for the current cluster are offered, newest first. ``explicit`` means that the user asked for this,
     so a message is shown even if there is nothing to recover.
     """
-    session, flow = ui.session, ui.change_flow
+    session, flow = ui.session, ui.parts.change_flow
     while (snapshot := session.cluster.snapshot).link.state is not LinkState.LIVE or snapshot.engine is None:
         if explicit:
             ui.hint("the engine is not responding")
@@ -58,7 +58,7 @@ class RecoveryPrompt(Prompt):
 
     def __init__(self, ui: ChangeDialogUi, changes: Sequence[Unfinished]) -> None:
         self._ui, self._changes, self._at = ui, changes, len(changes) - 1
-        self._flow = ui.change_flow
+        self._flow = ui.parts.change_flow
 
     @property
     def _change(self) -> Unfinished:

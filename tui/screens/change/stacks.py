@@ -28,7 +28,7 @@ async def redeploy(ui: ChangeUi, name: str) -> None:
 
     If it was not deployed from this machine, opens the deploy form.
     """
-    changer = ui.change_flow.changer
+    changer = ui.parts.change_flow.changer
     try:
         last = load_deploy(changer.environment.state, await swarm_id(Recorder(changer.engine)), name)
         revisions = () if last.line else await read_revisions(changer.engine, name)
@@ -67,9 +67,9 @@ def _recorded_options(revisions: Sequence[Revision]) -> tuple[int, OptionSet]:
 
 async def write_compose(ui: ChangeUi, name: str, file: str) -> None:
     """Writes a stack's Compose file, and its configs as separate files next to it. Never overwrites a file."""
-    path = Path(ui.change_flow.changer.environment.absolute(folders.expand(file or f"{name}.yaml")))
+    path = Path(ui.parts.change_flow.changer.environment.absolute(folders.expand(file or f"{name}.yaml")))
     try:
-        written = await compose_file(Recorder(ui.change_flow.changer.engine), name)
+        written = await compose_file(Recorder(ui.parts.change_flow.changer.engine), name)
         written.write(path)
     except BackendError as error:
         ui.show_message(f"{error} {error.hint}".strip(), bad=True)

@@ -510,7 +510,7 @@ class FormPage(OwnKeysPage):
 
             current.sending = True
             original = current.fetched.original
-            ui.change_flow.request(
+            ui.parts.change_flow.request(
                 validation.request,
                 self.location.scope if spec.edits else (),
                 node=spec.engine.node(validation.view),
@@ -531,7 +531,7 @@ class FormPage(OwnKeysPage):
         """
         following = view.spec.follow_up(view)
         if following is not None:
-            self.ui.change_flow.request(following, scope)
+            self.ui.parts.change_flow.request(following, scope)
 
     def _cancelled(self, current: Form) -> None:
         current.sending = False

@@ -97,7 +97,7 @@ class JoinPage(OwnKeysPage, FactsPage):
         try:
             if ui.session.host_connector is None:
                 raise Unreachable("This session has no SSH access to other machines.")
-            changer = ui.change_flow.changer
+            changer = ui.parts.change_flow.changer
             sender = RemoteChangeSender(changer.journal, changer.context, changer.readonly)
             self.queue = queue = JoinQueue(ui.cluster, ui.session.host_connector(), sender)
             queue.on_change = self._changed

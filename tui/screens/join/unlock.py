@@ -123,7 +123,7 @@ class UnlockPage(OwnKeysPage, FactsPage):
             ui.start_task(self._unlock(key), "unlock")
 
     async def _unlock(self, key: str) -> None:
-        ui, changer = self.ui, self.ui.change_flow.changer
+        ui, changer = self.ui, self.ui.parts.change_flow.changer
         sender = RemoteChangeSender(changer.journal, changer.context, ui.session.readonly)
         try:
             outcome = await sender.send(SwarmUnlock(), ui.cluster.engine, secret=key)

@@ -41,9 +41,14 @@ class AlarmControls(Protocol):
         """
 
 
-class AlarmsUi(PageUi, Protocol):
+class AlarmsParts(Protocol):
     @property
     def alarms(self) -> AlarmControls: ...
+
+
+class AlarmsUi(PageUi, Protocol):
+    @property
+    def parts(self) -> AlarmsParts: ...
 
 
 class AlarmsPage(ListPage):
@@ -52,14 +57,14 @@ class AlarmsPage(ListPage):
     ui: AlarmsUi
 
     def __init__(self, location: Location) -> None:
-        super().__init__(location, alarms_table(lambda: self.ui.alarms.state))
+        super().__init__(location, alarms_table(lambda: self.ui.parts.alarms.state))
         self.rules_rule = TitleRule(id="rules-rule")
         self.rules = LinesView(id="rules", margin=2)
         self._seen: object = None
         self._page_actions |= {
             "alarm-mute": self._mute,
             "alarm-mute-all": self._mute_all,
-            "alarm-try": lambda: self.ui.alarms.send_test(),
+            "alarm-try": lambda: self.ui.parts.alarms.send_test(),
         }
 
     def compose(self) -> ComposeResult:
@@ -76,7 +81,7 @@ class AlarmsPage(ListPage):
         regions = super().regions(width, height)
         area = regions.get("list")
         if area is not None and self.is_attached and self.ui.session.replay is None:  # rules are not recorded
-            rows = len(rules_lines(self.ui.alarms.state, area.width - 4))
+            rows = len(rules_lines(self.ui.parts.alarms.state, area.width - 4))
             if area.height - rows - 1 >= _MIN_LIST_ROWS:
                 top = area.bottom - rows
                 regions["list"] = Region(area.x, area.y, area.width, area.height - rows - 1)
@@ -96,7 +101,7 @@ class AlarmsPage(ListPage):
 
     def _sync_alarms(self) -> bool:
         """Redraws the page if the alarms have changed. Returns whether it redrew."""
-        state = self.ui.alarms.state
+        state = self.ui.parts.alarms.state
         if self.ctx is None or state is self._seen:
             return False
         self._seen = state
@@ -105,14 +110,14 @@ class AlarmsPage(ListPage):
 
     def show_all(self) -> None:
         super().show_all()
-        alarms = self.ui.alarms.state
+        alarms = self.ui.parts.alarms.state
         self.rules.show(rules_lines(alarms, max(20, self.table.size.width - 4)))
         off = sum(rule.is_off for rule in alarms.rules)
         count = f"{len(alarms.rules)}{f', {off} off' if off else ''}"
         self.rules_rule.show((("Rules", ""),), ((count, "muted"),), active=False)
 
     def title_counts(self, ctx: RenderContext) -> Line:
-        alarms = self.ui.alarms.state
+        alarms = self.ui.parts.alarms.state
         muted = [alarms.is_muted(alarm, ctx.now) for alarm in alarms.listed if alarm.resolved_at is None]
         resolved = len(alarms.listed) - len(muted)
         parts = (
@@ -130,7 +135,7 @@ class AlarmsPage(ListPage):
         alarm: Alarm | None = self.one_row()
         if alarm is None or self.ctx is None:
             return
-        alarms = self.ui.alarms.state
+        alarms = self.ui.parts.alarms.state
         if alarms.rule_of(alarm).excludes(alarm.name):
             config_path = folders.abbreviate(folders.config_file())
             self.ui.hint(f"to unmute, remove the name from alarms.{alarm.rule}.off in {config_path}")
@@ -140,7 +145,7 @@ class AlarmsPage(ListPage):
             self.ui.open_dialog(MutePrompt(self, alarm))
 
     def _mute_all(self) -> None:
-        alarms = [alarm for alarm in self.ui.alarms.state.listed if alarm.resolved_at is None]
+        alarms = [alarm for alarm in self.ui.parts.alarms.state.listed if alarm.resolved_at is None]
         if alarms:
             self.silence(alarms, None, f"{plural(len(alarms), 'alarm')} muted until resolved")
         else:
@@ -148,7 +153,7 @@ class AlarmsPage(ListPage):
 
     def silence(self, alarms: Sequence[Alarm], until: float | None, message: str) -> None:
         """Mutes alarms until the given time or, if that is ``None``, until they resolve."""
-        watch = self.ui.alarms
+        watch = self.ui.parts.alarms
         for alarm in alarms:
             watch.state = mute(watch.state, alarm, until)
         self._sync_alarms()
@@ -188,7 +193,7 @@ class MutePrompt(Prompt):
         how = (*_MUTE_DURATIONS, "permanently")[int(character) - 1]
         try:
             if character == "3":
-                page.ui.alarms.silence(alarm)
+                page.ui.parts.alarms.silence(alarm)
         except ConfigWriteError as error:
             how = "until dnet-tui exits"
             page.ui.show_message(str(error), bad=True)

@@ -36,9 +36,14 @@ class Present(Protocol):
         """Calls ``on_change`` whenever the live cluster's state changes. Returns a function that unsubscribes."""
 
 
-class DifferencesUi(PageUi, Protocol):
+class DifferencesParts(Protocol):
     @property
     def replay(self) -> Present | None: ...
+
+
+class DifferencesUi(PageUi, Protocol):
+    @property
+    def parts(self) -> DifferencesParts: ...
 
 
 class DifferencesPage(FactsPage):
@@ -71,8 +76,10 @@ class DifferencesPage(FactsPage):
 
     def _restart(self, ctx: RenderContext) -> None:
         self._compared, self._result = ctx.snapshot, ""
-        if self.ui.replay is not None:
-            self._comparing.replace(self.ui.start_task(self._compare(self.ui.replay, ctx.snapshot), "Differences"))
+        if self.ui.parts.replay is not None:
+            self._comparing.replace(
+                self.ui.start_task(self._compare(self.ui.parts.replay, ctx.snapshot), "Differences")
+            )
 
     async def _compare(self, replay: Present, past: Snapshot) -> None:
         stop = replay.follow_present(self._outdated.set)

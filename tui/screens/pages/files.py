@@ -28,7 +28,7 @@ from backends.operations.port_forwards import container_at
 from backends.state.relations import node_of
 from backends.util.errors import BackendError
 from tui.actions.copy_line import CopyLine
-from tui.screens.change.protocol import ChangeUi
+from tui.screens.change.protocol import ChangeParts, ChangeUi
 from tui.screens.copies import Copies
 from tui.screens.overwrite import confirm_on
 from tui.screens.pages.list import ListPage
@@ -50,9 +50,14 @@ _MAX_DIFF_LINES = 8
 _UP = Entry("..", S_IFDIR | 0o755)
 
 
-class FilesUi(ChangeUi, Suspendable, Protocol):
+class FilesParts(ChangeParts, Protocol):
     @property
     def copies(self) -> Copies: ...
+
+
+class FilesUi(ChangeUi, Suspendable, Protocol):
+    @property
+    def parts(self) -> FilesParts: ...
 
 
 class FilesPage(ListPage):
@@ -99,12 +104,12 @@ class FilesPage(ListPage):
         A note says, for example, which volume the current directory is on.
         """
         rows = [((text, "muted"),) for text in self._notes(ctx)]
-        return (*(cut_line(row, cells) for row in rows), *self.ui.copies.rows(ctx.now, cells))
+        return (*(cut_line(row, cells) for row in rows), *self.ui.parts.copies.rows(ctx.now, cells))
 
     def _notes(self, ctx: RenderContext) -> list[str]:
         partial_note = ["Partial listing: a directory this large needs 'find' and 'stat' in the image."]
         notes = partial_note if self._folder is not None and self._folder.partial else []
-        if self._folder is None and self.ui.copies.running:
+        if self._folder is None and self.ui.parts.copies.running:
             notes.append("Waiting: the engine cannot list a container's files during a copy.")
         container = ctx.snapshot.containers.get(self.location.scope[0].id) if self.location.scope else None
         if container is None:
@@ -138,7 +143,7 @@ class FilesPage(ListPage):
 
     def tick(self, now: float) -> bool:
         moved = super().tick(now)
-        if self.ctx is not None and self.ui.copies.running:
+        if self.ctx is not None and self.ui.parts.copies.running:
             self.ctx = replace(self.ctx, now=now)
             self.table.update(self.ctx)
         return moved
@@ -256,7 +261,7 @@ class FilesPage(ListPage):
         path = self._folder.path if entry is None else self._path(entry)
         key = self.location.scope[0]
         name = short_name(self.ui.cluster.snapshot, key)
-        copy = self.ui.copies.start(key, CopyLine(name, path, local, into))
+        copy = self.ui.parts.copies.start(key, CopyLine(name, path, local, into))
         if into and copy.task is not None:
             before = self.table.cursor_key
 
@@ -267,7 +272,7 @@ class FilesPage(ListPage):
             copy.task.add_done_callback(listed)
 
     def _cancel_copy(self) -> None:
-        if not self.ui.copies.cancel():
+        if not self.ui.parts.copies.cancel():
             self.ui.hint("no copy is running")
 
     # Editing
@@ -318,7 +323,7 @@ class FilesPage(ListPage):
         cancels. Returns a warning for the user, or an empty string.
         """
         ui = self.ui
-        changer = ui.change_flow.changer
+        changer = ui.parts.change_flow.changer
         command = copy_line(changer, container, "-", old.path)
         confirm = confirm_on(ui, short_name(ui.cluster.snapshot, container.key))
         while True:

@@ -44,7 +44,7 @@ class JournalPage(ListPage):
 
     @property
     def _journal(self) -> Journal:
-        return self.ui.change_flow.changer.journal
+        return self.ui.parts.change_flow.changer.journal
 
     def _all(self) -> Sequence[JournalEntry]:
         return self._entries
@@ -137,7 +137,7 @@ class JournalPage(ListPage):
         If the log entry does not record its cluster, asks the user first.
         """
         ui = self.ui
-        snapshot, context = ui.cluster.snapshot, ui.change_flow.changer.context
+        snapshot, context = ui.cluster.snapshot, ui.parts.change_flow.changer.context
         same_cluster = entry.belongs_to(snapshot)
         if same_cluster:
             go()
@@ -174,7 +174,7 @@ class JournalPage(ListPage):
         ui = self.ui
         request = request_of(line, ui.cluster.engine.api_version)
         if entry.node not in ("", ui.cluster.snapshot.node_id) and isinstance(request, Request):
-            ui.change_flow.request(request, targets, node=entry.node)
+            ui.parts.change_flow.request(request, targets, node=entry.node)
         else:
             ui.change(line, targets=targets, typed=line)
 

@@ -293,7 +293,7 @@ class ListPage(Page):
         if (changes is None or changes.links) and self.table_for(self.location) is not self.spec:
             # The engine joined or left a swarm: stacks and Compose projects are different tables.
             self.open(self.location, frame.ctx)
-            self.ui.watch_soon()
+            self.ui.subscriptions.watch_soon()
             return
         self.ctx = frame.ctx
         if changes is None or changes.links or changes.kinds:
@@ -321,7 +321,7 @@ class ListPage(Page):
             missing = services_without_tasks_read(self.ctx.snapshot)
             if missing != self._unread:
                 self._unread = missing
-                self.ui.watch_soon()
+                self.ui.subscriptions.watch_soon()
 
     def tick(self, now: float) -> bool:
         if self.ctx is None or not self.spec.shows_ages:

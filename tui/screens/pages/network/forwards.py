@@ -16,7 +16,7 @@ class ForwardsPage(ListPage):
     ui: ForwardsUi
 
     def __init__(self, location: Location) -> None:
-        super().__init__(location, forwards_table(lambda: self.ui.forwards.open.values()))
+        super().__init__(location, forwards_table(lambda: self.ui.parts.forwards.open.values()))
         self._page_actions |= {"forward-end": self._stop_forward, "forward-copy": self._copy}
 
     def open(self, location: Location, ctx: RenderContext) -> None:
@@ -31,7 +31,7 @@ class ForwardsPage(ListPage):
     def _stop_forward(self) -> None:
         row: Forward | None = self.one_row()
         if row is not None:
-            self.ui.forwards.end(row.id)
+            self.ui.parts.forwards.end(row.id)
             self.reload_rows()
             self.ui.show_message(
                 f"{row.listen_address} is closed; existing connections stay open"

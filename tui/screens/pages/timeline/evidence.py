@@ -50,7 +50,7 @@ class IncidentPage(ListPage):
 
     @property
     def idle_actions(self) -> frozenset[str]:
-        return frozenset({"list.faults"} if self.ui.timeline.is_recorded else {"list.faults", "incident.replay"})
+        return frozenset({"list.faults"} if self.ui.parts.timeline.is_recorded else {"list.faults", "incident.replay"})
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
         top = max(1, min(len(self.detail.lines), (height - 2) // 2))
@@ -70,10 +70,10 @@ class IncidentPage(ListPage):
         self.location = location
         self._find_incident()
         super().open(location, ctx)
-        self.ui.timeline.follow(self._on_reading)
+        self.ui.parts.timeline.follow(self._on_reading)
 
     def close(self) -> None:
-        self.ui.timeline.unfollow(self._on_reading)
+        self.ui.parts.timeline.unfollow(self._on_reading)
 
     def _find_incident(self) -> None:
         """Looks up this page's incident in the latest timeline.
@@ -81,7 +81,7 @@ class IncidentPage(ListPage):
         If the timeline no longer has the incident, for example because Docker has discarded old tasks, the page keeps
         showing the version that it loaded earlier.
         """
-        rows = incident_rows(self.ui.timeline.timeline)
+        rows = incident_rows(self.ui.parts.timeline.timeline)
         self._row = next((row for row in rows if row.incident.id == self.location.argument), self._row)
 
     def _on_reading(self) -> None:

@@ -13,18 +13,18 @@ class GapsPage(ListPage):
     ui: TimelineUi
 
     def __init__(self, location: Location) -> None:
-        super().__init__(location, gaps_table(lambda: self.ui.timeline.timeline))
+        super().__init__(location, gaps_table(lambda: self.ui.parts.timeline.timeline))
 
     @property
     def has_events(self) -> bool:
         return False
 
     def is_listed(self, ctx: RenderContext) -> bool:
-        return self.ui.timeline.timeline is not None or not self.ui.timeline.is_reading
+        return self.ui.parts.timeline.timeline is not None or not self.ui.parts.timeline.is_reading
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        self.ui.timeline.follow(self.reload_rows)
+        self.ui.parts.timeline.follow(self.reload_rows)
         super().open(location, ctx)
 
     def close(self) -> None:
-        self.ui.timeline.unfollow(self.reload_rows)
+        self.ui.parts.timeline.unfollow(self.reload_rows)

@@ -90,7 +90,7 @@ class TimelinePage(ListPage):
             "timeline-zoom-out": partial(self._zoom, 1),
             "timeline-earlier": partial(self._pan, -1),
             "timeline-later": partial(self._pan, 1),
-            "timeline-read": lambda: self._read_from(self.ui.timeline.since),
+            "timeline-read": lambda: self._read_from(self.ui.parts.timeline.since),
             "timeline-gaps": self._open_gaps,
             "next-pane": partial(self._cycle_panes, 1),
             "previous-pane": partial(self._cycle_panes, -1),
@@ -140,7 +140,7 @@ class TimelinePage(ListPage):
         ``location.argument`` is the start time that the user typed, such as ``2h``. If the user typed no start time,
         the default time range is shown.
         """
-        reader, since = self.ui.timeline, None
+        reader, since = self.ui.parts.timeline, None
         if location.since is None or location.argument != self._opened_with:
             self._opened_with = location.argument
             self._reset_window(location.argument)
@@ -150,7 +150,7 @@ class TimelinePage(ListPage):
         self._on_reading()
 
     def _reset_window(self, start: str) -> None:
-        session, now = self.ui.session, self.ui.timeline.now
+        session, now = self.ui.session, self.ui.parts.timeline.now
         if start:
             since = parse_time(start, now)
             if since < now - MAX_SPAN:
@@ -164,7 +164,7 @@ class TimelinePage(ListPage):
         self._fits = not start
 
     def close(self) -> None:
-        self.ui.timeline.unfollow(self._on_reading)
+        self.ui.parts.timeline.unfollow(self._on_reading)
 
     def frame(self, frame: Frame) -> None:
         super().frame(frame)
@@ -200,21 +200,21 @@ class TimelinePage(ListPage):
         idle = {"list.faults", "save"}
         if self.table.cursor_row is None:
             idle.add("timeline.open")
-        if not self.ui.timeline.is_recorded:
+        if not self.ui.parts.timeline.is_recorded:
             idle.add("timeline.replay")
         return frozenset(idle)
 
     def is_listed(self, ctx: RenderContext) -> bool:
-        return self._timeline is not None or not self.ui.timeline.is_reading
+        return self._timeline is not None or not self.ui.parts.timeline.is_reading
 
     # The timeline
 
     def _read_from(self, since: float) -> None:
-        self.ui.timeline.follow(self._on_reading, since)
+        self.ui.parts.timeline.follow(self._on_reading, since)
         self.show_rules()
 
     def _on_reading(self) -> None:
-        timeline = self.ui.timeline.timeline
+        timeline = self.ui.parts.timeline.timeline
         if timeline is not self._timeline:
             self._timeline, self._rows = timeline, incident_rows(timeline)
         if timeline is not None and timeline.until > self._latest:
@@ -228,7 +228,7 @@ class TimelinePage(ListPage):
             self._latest = timeline.until
         if self._fits and timeline is not None and timeline.incidents:
             earliest = min(self.ui.session.clock(), *(incident.start for incident in timeline.incidents))
-            start = min(self.ui.timeline.since, self._latest - SPANS[0])
+            start = min(self.ui.parts.timeline.since, self._latest - SPANS[0])
             self._window = TimeWindow(start, self._latest).within(self._latest).fitted(earliest)
         if self.ctx is not None and self.is_attached:
             self.table.update(self.ctx)
@@ -301,7 +301,7 @@ class TimelinePage(ListPage):
         elif row is not None and row.key != self._followed and not self._describes_lane:
             self._followed, self._lane = row.key, (row.incident.lanes or (CLUSTER,))[0]
             if not is_replay or self.table.left_key is not None:
-                self._move_cursor_to(max(row.incident.start, self.ui.timeline.since))
+                self._move_cursor_to(max(row.incident.start, self.ui.parts.timeline.since))
         self._show_lanes()
         chart, history = self._chart, self._history
         if self._describes_lane and chart is not None and history is not None:
@@ -329,7 +329,7 @@ class TimelinePage(ListPage):
         if timeline is not None and timeline.pending:
             names = timeline.pending
             activity = f"reading {names[0] if len(names) == 1 else plural(len(names), 'node')}"
-        elif self.ui.timeline.is_reading:
+        elif self.ui.parts.timeline.is_reading:
             activity = "reading"
         count = len(self._histories)
         lanes = f"row {self._lane_index + 1:,} of {count:,}" if self._on_lanes and count else plural(count, "row")
@@ -368,7 +368,7 @@ class TimelinePage(ListPage):
         if self._describes_lane and self.pane_layout.detail_height:
             return ()  # the detail pane takes up this space, and also mentions missing data
         timeline, key = self._timeline, self.ui.keymap.key
-        rows = wrapped(self.ui.timeline.problem, cells, "warn", limit=2)
+        rows = wrapped(self.ui.parts.timeline.problem, cells, "warn", limit=2)
         if timeline is not None and timeline.gaps:
             text = "Gaps: some incidents may be missing"
             keys = hints.keys((key("timeline.gaps"), "reasons"))
@@ -464,7 +464,7 @@ class TimelinePage(ListPage):
         row: IncidentRow | None = self.table.cursor_row
         is_selected = self.ui.session.replay is None or self.table.left_key is not None
         if row is not None and is_selected and not self._describes_lane:
-            self._at = max(row.incident.start, self.ui.timeline.since)
+            self._at = max(row.incident.start, self.ui.parts.timeline.since)
         window = self._window.zoomed(step, self._at)
         if window == self._window:
             self.ui.hint(f"the timeline shows at {'most' if step > 0 else 'least'} {duration(SPANS[-(step > 0)])}")
@@ -479,7 +479,7 @@ class TimelinePage(ListPage):
         Each load at least doubles the loaded period, so that scrolling back needs few loads. The period never exceeds
         ``MAX_SPAN``.
         """
-        self._window, since = window.within(self._latest), self.ui.timeline.since
+        self._window, since = window.within(self._latest), self.ui.parts.timeline.since
         self._fits = False
         if self._window.start < since - 1:
             self._read_from(max(min(self._window.start, 2 * since - self._latest), self._latest - MAX_SPAN))

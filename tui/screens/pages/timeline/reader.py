@@ -25,9 +25,14 @@ MIN_INTERVAL, MAX_INTERVAL = 5.0, 60.0
 _TIME_SHARE = 0.1
 
 
-class TimelineUi(PageUi, Protocol):
+class TimelineParts(Protocol):
     @property
     def timeline(self) -> TimelineReader: ...
+
+
+class TimelineUi(PageUi, Protocol):
+    @property
+    def parts(self) -> TimelineParts: ...
 
     @property
     def on_screen(self) -> bool: ...
