@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import sys
+from itertools import takewhile
 
 from backends.util import folders
 from tui.config.options import STACK_COMMANDS, StartOptions, log_path
@@ -24,16 +25,17 @@ def report_failure(command: str, args: list[str], text: str, code: int) -> int:
         except Exception:  # there is no stdout, or it is full
             code = 3
     sys.stderr.write(f"{text}\n")
-    record_error(command, text.removeprefix("dnet-tui: "), as_json="--json" in args and "--plan" not in args)
+    own = list(takewhile(lambda word: word not in ("--", "docker"), args)) if command == "do" else args
+    record_error(command, text.removeprefix("dnet-tui: "), as_json="--json" in own and "--plan" not in own)
     return 3 if command == "doctor" and code == 1 else code  # for doctor, 1 means "problems found"
 
 
 def record_error(command: str, text: str, *, as_json: bool) -> None:
-    """Prints an error message as a JSON object, if a stack command such as ``deploy`` was run with ``--json``.
+    """Prints an error message as a JSON object, if ``do`` or a stack command was run with ``--json``.
 
     This gives a script JSON to parse even if the command fails before the engine returns a result.
     """
-    if as_json and command in STACK_COMMANDS and sys.stdout:
+    if as_json and command in ("do", *STACK_COMMANDS) and sys.stdout:
         from tui.headless import plain
 
         with contextlib.suppress(OSError):  # the error may be that stdout is full

@@ -62,8 +62,8 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         return USAGE_ERROR
     plan = prepared[1].plan
     if args.json:
-        errors = [format_diagnostic(finding) for finding in plan.errors]
-        for text in (*errors, *file_report(plan), *plan.all_warnings) if is_for_stack(plan) else plan.warnings:
+        remarks = (*file_report(plan), *plan.all_warnings) if is_for_stack(plan) else plan.warnings
+        for text in (*map(format_diagnostic, plan.errors), *remarks):
             plain.print_message(text)
         plain.write(json.dumps(plan.requests, indent=2) + "\n")
     else:

@@ -134,3 +134,30 @@ def test_env_file_is_read(engine: tuple[Served, Path], tmp_path: Path) -> None:
     (write,) = json.loads(done.stdout)
     env = write["body"]["TaskTemplate"]["ContainerSpec"]["Env"]
     assert sorted(env) == ["A=9", "B=from file", "FROM_ENV=yes"]
+
+
+PORT_IN_USE = "docker service create --name x -p 80:80 nginx"
+
+
+def on_demo(line: str) -> subprocess.CompletedProcess[str]:
+    command = [sys.executable, "-m", "tui", "--demo", *line.split()]
+    return subprocess.run(command, capture_output=True, text=True, input="", timeout=120)
+
+
+def test_predicted_failure_is_reported_beside_the_json() -> None:
+    done = on_demo(f"plan --json -- {PORT_IN_USE}")
+    assert (done.returncode, json.loads(done.stdout)[-1]["path"]) == (0, "/services/create")
+    assert "edge_traefik" in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("line", "code"), [(PORT_IN_USE, 1), ("docker service rm --bad", 2), ("docker service rm mysql", 2)]
+)
+def test_do_prints_json_if_nothing_was_sent(line: str, code: int) -> None:
+    done = on_demo(f"do --json -- {line}")
+    assert (done.returncode, json.loads(done.stdout)["outcome"]) == (code, "error")
+
+
+def test_json_flag_of_a_container_command_is_not_ours() -> None:
+    done = on_demo("--readonly do -- docker service create nginx serve --json")
+    assert (done.returncode != 0, done.stdout) == (True, "")
