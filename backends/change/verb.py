@@ -99,6 +99,8 @@ class Verb(Generic[R]):
     """The text that follows the object's name in the success message, such as ``removed``, or a function that returns
     this text.
     """
+    script_note: str = ""
+    """Printed after success in a script, if the command behaves differently than in the docker CLI."""
     fetch_output: Callable[[R, Compiled, Sequence[Any], Lookup], Awaitable[dict[str, str]]] | None = None
     """Given the engine's responses, fetches the output that the CLI would print (tokens, keys), keyed by name."""
     on_success: Callable[[R, Lookup, CommandEnvironment], Awaitable[None]] | None = None

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 from dataclasses import replace
 
-from backends.change.container.requests import ContainerRun
 from backends.change.diagnostic import format_diagnostic
 from backends.change.plan import ConfirmationLevel, Plan
 from backends.change.run.atomic import AtomicBatch
@@ -122,8 +121,8 @@ async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> i
         _show_result(result, args, revision)
     elif verb_of(plan.request).fetch_output is None:
         _show_result(replace(result, status=ChangeStatus.DONE, message=plan.message.rstrip(".")), args, revision)
-    if result.ok and isinstance(plan.request, ContainerRun):
-        progress("The container runs in the background; its exit code is not checked.")
+    if result.ok and (note := verb_of(plan.request).script_note):
+        progress(note)
     _show_secrets(result.outcome)
     return _CODES.get(result.status, FAILED)
 

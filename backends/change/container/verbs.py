@@ -197,6 +197,7 @@ VERBS = (
         run_compile.run,
         plan.run,
         done=lambda request, _: f"started on {request.node}" if request.node else "started",
+        script_note="The container runs in the background; its exit code is not checked.",
         **_NEW,
     ),
     Verb(ContainerCreate, run_compile.create, plan.create, done="created", **_NEW),
