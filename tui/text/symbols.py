@@ -135,10 +135,13 @@ def state(name: str, label: str = "", token: str = "") -> Line:
     return ((symbol, color), (" ", ""), (label or name, word_style))
 
 
+#: The label of the state ``filling``, whose name is a released JSON value.
+NEAR_FULL = "near full"
+
+
 def health_state(name: str, label: str = "") -> Line:
     """Renders a health state as a symbol and text, such as ``● healthy``. ``unknown`` is coloured as a warning."""
-    # ``filling`` is a released JSON value, so only its label differs.
-    return state(name, label or ("near full" if name == "filling" else ""), "warn" if name == "unknown" else "")
+    return state(name, label or (NEAR_FULL if name == "filling" else ""), "warn" if name == "unknown" else "")
 
 
 def gauge(used: float, total: float, cells: int, color: str = "") -> Line:

@@ -323,6 +323,6 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
         # Use the remaining rows to list the services that share a network with this one.
         named = wrap(listing(others, max_items=6), cells - 10, limit=max(1, 6 - len(rows)))
         rows[below:below] = [
-            one_row("" if number else "shared by", part, cells=cells) for number, part in enumerate(named)
+            one_row("" if number else "reaches", part, cells=cells) for number, part in enumerate(named)
         ]
     return tuple(rows[:6])

@@ -9,7 +9,7 @@ from backends.state.health import network_health
 from backends.state.relations import relations
 from tui.text.ago import stamp
 from tui.text.span import Line, line, muted
-from tui.text.symbols import sym
+from tui.text.symbols import NEAR_FULL, sym
 from tui.views.details.network.endpoint import has_addresses
 from tui.views.details.network.network import address_use, flags, network_detail, used_line, vni
 from tui.views.details.sheet import commas
@@ -113,7 +113,7 @@ def _services(network: Network, ctx: RenderContext) -> Line:
 
 def _flags(network: Network, ctx: RenderContext) -> Line:
     _, style = address_use(network, ctx.snapshot)
-    label = "near full" if style == "warn" else "full" if network.subnets else "no subnet"
+    label = NEAR_FULL if style == "warn" else "full" if network.subnets else "no subnet"
     return line((f"{sym('look')} {label} ", style) if style else (), muted(flags(network)))
 
 
