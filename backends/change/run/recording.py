@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from uuid import uuid4
 
+from backends.change.deploy.requests import StackRollback
 from backends.change.request import Request, redacted_line, render
 from backends.change.run.bound import Prepared
 from backends.change.run.identity import digest, fingerprint, inspected_identity, planned_identity
@@ -48,7 +49,11 @@ def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request]
         folder = os.getcwd()
     except OSError:
         folder = ""
-    return ChangeRecord(id=uuid4().hex[:12], title=redacted_text(title), folder=folder, steps=tuple(steps))
+    requests = (prepared.plan.request for prepared in parts)
+    stopped = tuple(name for request in requests if isinstance(request, StackRollback) for name in request.stopped)
+    return ChangeRecord(
+        id=uuid4().hex[:12], title=redacted_text(title), folder=folder, steps=tuple(steps), stopped=stopped
+    )
 
 
 def _steps(prepared: Prepared, part: int, first: int) -> Iterator[Step]:

@@ -14,6 +14,7 @@ from pathlib import Path
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
+from backends.change.deploy.requests import StackRollback
 from backends.change.diagnostic import Severity, format_diagnostic
 from backends.change.line import parse_line
 from backends.change.plan_summary import AtomicSequence, PlanSummary
@@ -322,6 +323,8 @@ async def _plan(changer: Changer, recovery: Recovery, command: RecoveryCommand, 
     step, noun = command.step, command.step.collection.removesuffix("s")
     creates = step.action == ("remove" if recovery.undo else "create")
     expected = (Key(Kind(noun), step.id),) if step.id and not creates and noun in set(Kind) else ()
+    if isinstance(request, StackRollback):
+        request = replace(request, stopped=frozenset(recovery.unfinished.record.stopped))
     try:
         request = replace(request, node=step.node if step.node in changer.cluster.snapshot.nodes else request.node)
         node_changer = await changer.for_request(request)

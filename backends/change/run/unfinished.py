@@ -104,6 +104,8 @@ class ChangeRecord:
     folder: str
     """The working directory, used to resolve relative paths in the commands."""
     steps: tuple[Step, ...]
+    stopped: tuple[str, ...] = ()
+    """The services that an automatic rollback leaves stopped, which its command line cannot express."""
 
     def belongs_to(self, snapshot: Snapshot) -> bool:
         """Returns whether this change was started on the swarm or standalone engine that ``snapshot`` describes."""

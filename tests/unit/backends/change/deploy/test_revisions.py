@@ -6,10 +6,13 @@ import asyncio
 import base64
 import gzip
 import json
+from dataclasses import replace
 
 import pytest
 
+from backends.change.line import parse_line
 from backends.change.run.changer import Changer
+from backends.change.run.recovery import find_unfinished, prepare_recovery
 from backends.change.run.unfinished import abandoned, folder_of
 from backends.change.stack import history, lock
 from backends.change.stack.lock import LockUnavailable, StackLock
@@ -296,3 +299,18 @@ async def test_stacks_json_of_0_8_0_tells_manual_changes_of_a_stack_without_revi
     shop.write({"web": {"environment": {"V": "2"}}})
     changed = (await shop.plan()).plan.services[0].values
     assert {value.label: value.manually_changed for value in changed} == {"env V": False, "replicas": True}
+
+
+async def test_finishing_an_automatic_rollback_leaves_stopped_services_stopped(shop, monkeypatch):
+    for name in ("nginx", "httpd"):
+        shop.write({"a": {"image": name}, "b": {"image": name}})
+        await shop.send()
+    changer, names = shop.harness.changer, frozenset({"s_a", "s_b"})
+    request = replace(parse_line("dnet-tui rollback --detach --skip-checks s 1"), stopped=names)
+    prepared = await changer.prepare(request, expected=())
+    await Interruption(shop.harness, monkeypatch, 2, arrives=False).kill(shop.apply(prepared))
+    [change], _ = await find_unfinished(changer)
+    recovery = await prepare_recovery(changer, change.request(undo=False))
+    await recovery.execute(lambda _: None, lambda *_: None)
+    assert image(shop, "b") == "nginx"
+    assert [shop.harness.spec(name)["Mode"]["Replicated"]["Replicas"] for name in names] == [0, 0]
