@@ -15,6 +15,7 @@ from tests.tui.stage import FakeCluster, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.tui.test_changing_app import stage
 from tests.unit.tui.views.tables.tables_world import NOW, render_context, world
+from tui.app.quitting import LeavePrompt
 from tui.text.bar import bar_line, place_items
 from tui.text.exact import exact_line
 from tui.text.span import joined, line, plain
@@ -248,3 +249,11 @@ async def test_a_toast_leaves_the_buttons_of_a_dialog_visible() -> None:
         await s.until(lambda: s.app.main.toast.region.right <= 70, "the toast on screen")
         await s.see("a long warning")
         await s.see("Cancel")
+
+
+async def test_the_quit_question_counts_what_it_cannot_list() -> None:
+    async with stage() as s:
+        workspace, shells = s.app.workspace, [f"Shell {number} will be closed." for number in range(1, 8)]
+        workspace.prompt_pane.open(LeavePrompt(workspace, "Quit", (), (), lambda: None, shells))
+        await s.see("Shell 4")
+        await s.see("and 3 more")

@@ -97,11 +97,12 @@ class LeavePrompt(YesNo):
         return f"{self.verb}? {changes} in progress"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        texts = [(f"{sym('changing')} {text}", "") for text in self._sent]
+        texts += [(text, "muted") for text in (*self._dropped, *self._running)]
         out: list[Line] = []
-        for text in self._sent:
-            out += [((row, ""),) for row in wrap(f"{sym('changing')} {text}", cells, limit=2)]
-        for text in (*self._dropped, *self._running):
-            out += [((row, "muted"),) for row in wrap(text, cells, limit=2)]
-        if len(out) > _MAX_ROWS:
-            out = [*out[: _MAX_ROWS - 1], (("… and more; see :journal and :sessions", "muted"),)]
+        for shown, (text, style) in enumerate(texts):
+            rows, left = wrap(text, cells, limit=2), len(texts) - shown
+            if len(out) + len(rows) + (left > 1) > _MAX_ROWS:
+                return [*out, ((f"… and {left} more; see :journal and :sessions", "muted"),)]
+            out += [((row, style),) for row in rows]
         return out
