@@ -56,7 +56,7 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
     revisions = await read_revisions(recorder.engine, request.name)
     responder = await intercept(request, recorder, env, ("-",), file.text.encode(), locate, images)
     for call in responder.writes:
-        content = file.contents.get((call.path.split("/")[1], str(as_object(call.body).get("Name"))))
+        content = file.contents.get((call.collection, str(as_object(call.body).get("Name"))))
         if content is not None:
             as_object(call.body)["Data"] = base64.b64encode(content).decode()
         if call.path.startswith("/services/") and (mode := file.modes.get(str(as_object(call.body).get("Name")))):

@@ -335,7 +335,7 @@ async def record_writes(
         recorder.warnings.append(f"Not in the file: {listing(not_in_file)}. --prune removes such services.")
 
     def write_order(call: CliRequest) -> tuple[int, str]:
-        kind = call.path.split("/")[1]
+        kind = call.collection
         return _ORDER.index("DELETE" if call.method == "DELETE" else kind), str(as_object(call.body).get("Name"))
 
     updates = await _service_updates(responder, recorder, networks)
@@ -483,7 +483,7 @@ def _check_values(
     ingress = next((str(network["Name"]) for network in networks if network.get("Ingress")), "")
     errors = []
     for call in writes:
-        kind, body = call.path.split("/")[1].removesuffix("s"), as_object(call.body)
+        kind, body = call.collection.removesuffix("s"), as_object(call.body)
         name = str(body.get("Name")).removeprefix(f"{request.name}_" if kind == "service" else "")
         for each in violations(kind, body, api_version, ingress):
             errors.append(replace(locate(f"{kind} {name}: {each.message}", each.key), suggestion=each.suggestion))

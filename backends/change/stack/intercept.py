@@ -40,6 +40,10 @@ class CliRequest:
     headers: Mapping[str, str] = field(default_factory=dict, repr=False)
     """The request's ``X-Registry-Auth`` header, if it has one. Other headers are dropped."""
 
+    @property
+    def collection(self) -> str:
+        return self.path.split("/")[1]
+
 
 CliHandler = Callable[[CliRequest], Awaitable[Json]]
 """Callback that returns the JSON response to a docker CLI request, or raises ``BackendError``."""
