@@ -229,7 +229,7 @@ async def test_cluster_in_the_background_collects_what_its_alarms_need(monkeypat
         assert not any(one.load or one.traffic or one.processes for one in requests[prod.cluster])
 
 
-async def test_disk_and_load_alarms_fire_in_the_background(monkeypatch) -> None:
+async def test_disk_load_and_health_alarms_fire_in_the_background(monkeypatch) -> None:
     monkeypatch.setattr(alarms, "CHECK_INTERVAL", 0.01)
     app, now = make_app(other_contexts=["prod-eu"]), [NOW]
     context = app.session_factory.context
@@ -240,9 +240,9 @@ async def test_disk_and_load_alarms_fire_in_the_background(monkeypatch) -> None:
         prod = app.clusters.all[0]
         cluster = prod.cluster
         await s.until(lambda: any(one.alarm_load for one in cluster.watched), "the request for metrics")
-        # WHEN a node reports a full disk and a container at its memory limit, for long enough
+        # WHEN a node reports a full disk and an unhealthy container at its memory limit, for long enough
         node = next(iter(cluster.snapshot.nodes))
-        full = Container(id="f" * 64, name="full", state="running", node_id=node)
+        full = Container(id="f" * 64, name="full", state="running", health="unhealthy", node_id=node)
         usage = {"f" * 12: Load(1.0, 1 << 30, 1 << 30, 0.0, 0.0)}
         load = NodeLoad(containers=usage, under_pressure=tuple(usage), at=5.0, disk=100 << 30, disk_free=1 << 30)
         now[0] += 60
@@ -250,8 +250,8 @@ async def test_disk_and_load_alarms_fire_in_the_background(monkeypatch) -> None:
         await s.until(lambda: ("disk-full", node) in prod.parts.alarms.state.current, "the pending alarm")
         now[0] += 60
         prod.parts.alarms.check()
-        # THEN both fire, and the message names the cluster
-        assert {"disk-full", "load"} <= {one.rule for one in prod.parts.alarms.state.listed}
+        # THEN all three alarms fire, and the message names the cluster
+        assert {"disk-full", "load", "unhealthy"} <= {one.rule for one in prod.parts.alarms.state.listed}
         assert app.main.toast.text.startswith("prod-eu: ")
         assert "its disk is nearly full" in app.main.toast.text
 
