@@ -157,7 +157,8 @@ class ListPage(Page):
         left = titles.path(ctx.snapshot, self.location, self.spec.title)
         left = (*left, *titles.filter_part(self.location.filter, self.edit))
         old = titles.as_of(states.read_at(ctx.snapshot, self.spec.id), ctx.now)
-        right = () if self.table.notice else old if self.stale else self.title_counts(ctx)
+        is_loading = ctx.snapshot.engine is None and not self.row_counts[1]
+        right = () if self.table.notice or is_loading else old if self.stale else self.title_counts(ctx)
         on_detail = self.screen.focused is self.detail
         self.rule.show(left, right, active=not on_detail, warn=self.stale)
         title = self.shown.title if self.shown else ""
