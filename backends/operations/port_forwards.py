@@ -454,7 +454,7 @@ class Forwards:
                 pipe,
             )
         except BackendError as error:
-            problem = f"{error} {error.hint}".strip()
+            problem = error.with_hint
         except ConnectionAbortedError:
             problem = f"The connection to {self._cluster.snapshot.node_name(dialer.container.node_id)} was lost."
         except OSError:

@@ -21,6 +21,10 @@ class BackendError(Exception):
         self.hint = hint
         self.original = original or message
 
+    @property
+    def with_hint(self) -> str:
+        return f"{self} {self.hint}".strip()
+
 
 class Unreachable(BackendError):
     """No engine responds at the endpoint: missing socket, connection refused, DNS or TLS failure."""

@@ -281,7 +281,7 @@ def _file_session(options: StartOptions) -> Session:
     try:
         return file_session(options.replay, options.at, time.time())
     except BackendError as error:
-        raise StartError(cut_text(clean(f"{error} {error.hint}".strip()), _MAX_ERROR, "m")) from None
+        raise StartError(cut_text(clean(error.with_hint), _MAX_ERROR, "m")) from None
 
 
 def _demo_routes(cluster: Cluster) -> RouteSource:

@@ -137,7 +137,7 @@ class OpenClusters:
             session = self._app.session_factory.context(name)
         except BackendError as error:
             # ``Workspace.show_toast`` would prefix the message with the name of an unrelated cluster.
-            self._app.main.toast.add(f"Context {name}: {error} {error.hint}".strip())
+            self._app.main.toast.add(f"Context {name}: {error.with_hint}")
             return None
         # If the context is already open, the new session is discarded. It has not connected, so it needs no clean-up.
         same = (one for one in self.all if (one.session.id, one.session.endpoint) == (session.id, session.endpoint))

@@ -232,7 +232,7 @@ class NodeReach:
         try:
             plans = () if refusal else await link.plan(blocked_nodes(ctx))
         except BackendError as error:
-            plans, refusal = (), f"{error} {error.hint}".strip()
+            plans, refusal = (), error.with_hint
         self._workspace.hint("")
         name = session.context if session.mark == "production" and not session.marked_by else link.confirmation
         return Choices(

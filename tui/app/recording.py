@@ -47,5 +47,5 @@ async def record_while_open(workspace: Workspace, settings: RecordSettings) -> N
         except RecordingLocked:
             await asyncio.sleep(_RETRY_DELAY)
         except RecordingError as error:
-            workspace.show_toast(f"This cluster is not being recorded: {error} {error.hint}".strip())
+            workspace.show_toast(f"This cluster is not being recorded: {error.with_hint}")
             return

@@ -92,7 +92,7 @@ async def open_replay(live: Workspace, at: float, key: Key | None, *, settle: bo
         await wait_until(live.cluster, lambda: _is_identified(live.cluster.snapshot), _CONNECT_TIMEOUT)
         cluster = await asyncio.to_thread(_open_cluster, session, at, settle, live.nav.location.view)
     except BackendError as error:
-        live.show_toast(f"{error} {error.hint}".strip())
+        live.show_toast(error.with_hint)
         return
     replayed = Session(
         cluster=cluster,

@@ -316,7 +316,7 @@ class FormSpec:
         try:
             return await self.fetch_data(cluster, scope)
         except BackendError as error:
-            return FormData(problem=f"{error} {error.hint}".strip())
+            return FormData(problem=error.with_hint)
 
     @property
     def verb(self) -> AnyVerb:

@@ -166,7 +166,7 @@ async def agrees(question: str) -> bool:
 
 def print_error(error: BackendError) -> None:
     """Writes an error and its hint to stderr."""
-    print_message(f"{error} {error.hint}".strip())
+    print_message(error.with_hint)
 
 
 def print_skipped(nodes: Sequence[SkippedNode], as_json: bool, cluster: Cluster) -> None:
@@ -197,7 +197,7 @@ def explain_access(cluster: Cluster, error: BackendError) -> None:
     that key would not help if the user has no private key to log in with.
     """
     # Do not search an Engine API message for node names: it may mention a service with the same name as a node.
-    nodes = _blocked_in(cluster, error.hint if isinstance(error, ApiError) else f"{error} {error.hint}")
+    nodes = _blocked_in(cluster, error.hint if isinstance(error, ApiError) else error.with_hint)
     message, explained = str(error), False
     if len(nodes) == 1 and (obstacle := _obstacle(cluster, nodes[0].node_id)):
         link = cluster.snapshot.links.get(nodes[0].node_id)

@@ -89,7 +89,7 @@ def run(options: StartOptions, args: Arguments) -> int:
     except UsageError as problem:
         return report_failure(args.command, options.args, f"dnet-tui: {clean(str(problem))}", 2)
     except BackendError as error:
-        return report_failure(args.command, options.args, f"dnet-tui: {clean(f'{error} {error.hint}'.strip())}", 1)
+        return report_failure(args.command, options.args, f"dnet-tui: {clean(error.with_hint)}", 1)
     except BrokenPipeError:
         return _PIPE
     except OSError as error:

@@ -69,6 +69,10 @@ class Outcome:
     """ID of the swarm config in which the command saved a new revision of the stack, for rollbacks; empty if none."""
 
     @property
+    def with_hint(self) -> str:
+        return f"{self.message} {self.hint}".strip()
+
+    @property
     def ids(self) -> tuple[str, ...]:
         """IDs of the created objects. Volumes have no ID, so their names are used."""
         return tuple(filter(None, map(id_of, self.responses)))

@@ -223,7 +223,7 @@ class Capture:
                 await self._read(node_id, await self._cluster.inside.probe(node_id), ids)
                 return
             except BackendError as error:
-                self.problems[node_id] = f"{error} {error.hint}".strip()
+                self.problems[node_id] = error.with_hint
                 if isinstance(error, (NeedsHelper, Unsupported)):
                     return
             await asyncio.sleep(_RETRY_DELAY)

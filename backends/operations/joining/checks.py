@@ -110,7 +110,7 @@ def evaluate(
 
 
 def _format_error(error: BackendError) -> str:
-    return f"{error} {error.hint}".strip()
+    return error.with_hint
 
 
 def _ssh(preflight: PreflightResults) -> Check:

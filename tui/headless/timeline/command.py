@@ -82,7 +82,7 @@ def _open_recording(connection: ConnectedCluster) -> RecordedHistory | None:
     try:
         return open_recording_of(Path(folders.state()), connection.cluster.snapshot)
     except BackendError as error:
-        plain.print_message(f"the recording is not used: {error} {error.hint}".strip())
+        plain.print_message(f"the recording is not used: {error.with_hint}")
         return None
 
 

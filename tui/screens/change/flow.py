@@ -236,7 +236,7 @@ class ChangeFlow:
             return None
         except BackendError as error:
             original = error.original if isinstance(error, ApiError) else ""
-            self._refused(f"{error} {error.hint}".strip(), change, original=original)
+            self._refused(error.with_hint, change, original=original)
             return None
         if not isinstance(batch, Batch):
             self._show_errors(batch, change)
@@ -544,7 +544,7 @@ class ChangeFlow:
         if change.on.conflict is not None:
             change.on.conflict(outcome)
         elif outcome.retry is None:
-            self._ui.show_message(f"{outcome.message} {outcome.hint}".strip(), bad=True)
+            self._ui.show_message(outcome.with_hint, bad=True)
         else:
             self._ui.show_message(outcome.message, bad=True)
             both, on = outcome.retry, ChangeCallbacks(done=change.on.done)

@@ -43,7 +43,7 @@ async def remove(ui: ChangeDialogUi, key: Key) -> None:
     try:
         result = await survey(ui.cluster, network.id)
     except BackendError as error:
-        ui.show_message(f"{error} {error.hint}".strip(), bad=True)
+        ui.show_message(error.with_hint, bad=True)
         return
     ui.hint("")
     current = result.snapshot.networks.get(key.id, network)

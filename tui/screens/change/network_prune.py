@@ -45,7 +45,7 @@ async def open_prune(ui: ChangeUi, label: str = "") -> None:
         ui.show_message(f"{refused.errors[0].message}.", bad=True)
         return
     except BackendError as error:
-        ui.show_message(f"{error} {error.hint}".strip(), bad=True)
+        ui.show_message(error.with_hint, bad=True)
         return
     ui.hint("")
     ui.prompts.offer(dialog)
@@ -197,7 +197,7 @@ class PruneDialog(ConfirmDialog):
         try:
             fresh = await survey(ui.cluster)
         except BackendError as error:
-            ui.show_message(f"{error} {error.hint}".strip(), bad=True)
+            ui.show_message(error.with_hint, bad=True)
             return
         now = plan_pruning(fresh.snapshot, fresh.responded, fresh.missing, now=ui.session.clock())
         idle = {candidate.network.id for candidate in now.unused}

@@ -33,7 +33,7 @@ async def redeploy(ui: ChangeUi, name: str) -> None:
         last = load_deploy(changer.environment.state, await swarm_id(Recorder(changer.engine)), name)
         revisions = () if last.line else await read_revisions(changer.engine, name)
     except BackendError as error:
-        ui.show_message(f"{error} {error.hint}".strip(), bad=True)
+        ui.show_message(error.with_hint, bad=True)
         return
     if last.line:
         ui.change(last.line, targets=(), typed=last.line)
@@ -72,7 +72,7 @@ async def write_compose(ui: ChangeUi, name: str, file: str) -> None:
         written = await compose_file(Recorder(ui.parts.change_flow.changer.engine), name)
         written.write(path)
     except BackendError as error:
-        ui.show_message(f"{error} {error.hint}".strip(), bad=True)
+        ui.show_message(error.with_hint, bad=True)
     except FileExistsError as error:
         ui.show_message(f"{error.filename} already exists; choose another file with :compose FILE.", bad=True)
     except OSError as error:

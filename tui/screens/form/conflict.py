@@ -32,7 +32,7 @@ def resolve(ui: OwnKeysUi, form: Form, outcome: Outcome, is_open: bool, send: Ca
     """
     merged = merge(form, outcome)
     if merged is None:
-        ui.show_message(f"{outcome.message} {outcome.hint}".strip(), bad=True)
+        ui.show_message(outcome.with_hint, bad=True)
         return
 
     def send_merged(choices: Mapping[int, Side]) -> None:

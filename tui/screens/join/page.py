@@ -104,7 +104,7 @@ class JoinPage(OwnKeysPage, FactsPage):
             ui.joining = lambda: tuple(row.name for row in queue.pending)
             self._unavailable = ""
         except BackendError as error:
-            self._unavailable = f"{error} {error.hint}".strip()
+            self._unavailable = error.with_hint
 
     def _changed(self) -> None:
         """Redraws the page after a change to the list of machines that are joining the swarm.
@@ -281,7 +281,7 @@ class JoinPage(OwnKeysPage, FactsPage):
             id = self.queue.add(text, role)
         except BackendError as error:
             self._edit = LineEdit.of(text)
-            self._problem = f"{error} {error.hint}".strip()
+            self._problem = error.with_hint
             return False
         self._end_typing()
         self._at = next((number for number, row in enumerate(self._rows) if row.id == id), 0)

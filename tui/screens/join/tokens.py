@@ -123,7 +123,7 @@ class TokensPage(OwnKeysPage, FactsPage):
         try:
             secret = secret_of(await ui.cluster.engine.call("GET", path), which)
         except BackendError as error:
-            self.secrets = RevealedToken(problem=f"{error} {error.hint}".strip())
+            self.secrets = RevealedToken(problem=error.with_hint)
             self._show()
             return
         if ctx is None or not secret:

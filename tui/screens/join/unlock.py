@@ -127,7 +127,7 @@ class UnlockPage(OwnKeysPage, FactsPage):
         sender = RemoteChangeSender(changer.journal, changer.context, ui.session.readonly)
         try:
             outcome = await sender.send(SwarmUnlock(), ui.cluster.engine, secret=key)
-            self._problem = "" if outcome.state is OutcomeState.DONE else f"{outcome.message} {outcome.hint}".strip()
+            self._problem = "" if outcome.state is OutcomeState.DONE else outcome.with_hint
         except (BackendError, OSError) as error:
             self._problem = str(error)
         finally:

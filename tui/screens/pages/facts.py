@@ -147,6 +147,6 @@ class InspectPage(FactsPage):
             await self.fetch(key)
             self._problem = ""
         except BackendError as error:
-            self._problem = f"{error} {error.hint}".strip()
+            self._problem = error.with_hint
         if self.is_mounted:
             self._show()

@@ -163,7 +163,7 @@ class FilesPage(ListPage):
             folder = await list_folder(self.ui.cluster, await self._container(location), location.argument or "/")
             self._folder, self._problem = folder, ""
         except BackendError as error:
-            self._problem = f"{error} {error.hint}".strip()
+            self._problem = error.with_hint
         if self.ctx is not None:
             self.table.update(self.ctx)
             if cursor is not None and cursor in self.table.keys:
@@ -290,7 +290,7 @@ class FilesPage(ListPage):
         try:
             old = await read_for_editing(ui.cluster, container, path)
         except BackendError as error:
-            ui.show_message(f"{error} {error.hint}".strip(), bad=True)
+            ui.show_message(error.with_hint, bad=True)
             return
         if not old.is_text or not old.is_complete:
             why = "is not a text file" if old.is_complete else "is too large to edit"

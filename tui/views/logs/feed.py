@@ -198,7 +198,7 @@ class LogFeed:
                 self._on_change()
             except BackendError as error:
                 await self._explain()
-                why = f"{error} {error.hint}" if error.hint else str(error)
+                why = error.with_hint
                 return self._end(self.unreadable.reason if self.unreadable else why, marked=self.unreadable is not None)
             finally:
                 self._reading = None

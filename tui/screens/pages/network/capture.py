@@ -192,7 +192,7 @@ class CapturePage(ListPage):
         try:
             capture.write_to(PcapFile(path, DEFAULT_FILE_MIB << 20))
         except BackendError as error:
-            self.ui.show_message(f"{error} {error.hint}".strip(), bad=True)
+            self.ui.show_message(error.with_hint, bad=True)
 
     def _changed(self) -> None:
         """Redraws the packet list at a limited rate. If this page is no longer on screen, closes the page instead."""

@@ -62,7 +62,7 @@ async def readings(
     try:
         recording = await asyncio.to_thread(ui.session.open_recording)
     except BackendError as error:
-        on_problem(f"{error} {error.hint}".strip())
+        on_problem(error.with_hint)
     journal, clock = ui.session.journal, ui.session.clock
     reading = read_timeline(
         ui.cluster, since, until, journal=journal, recording=recording, node_logs=node_logs, clock=clock
@@ -189,7 +189,7 @@ class TimelineReader:
                 if timeline.pending:
                     self._notify()
         except BackendError as error:
-            problems.append(f"The timeline could not be read: {error} {error.hint}".strip())
+            problems.append(f"The timeline could not be read: {error.with_hint}")
         except Exception:
             self.problem, self.is_reading = "The timeline could not be read. See the log for details.", False
             self._notify()
