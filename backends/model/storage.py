@@ -4,6 +4,16 @@ from __future__ import annotations
 
 from backends.model.base import STACK_LABEL, Key, Kind, Value
 
+_NETWORK_FILESYSTEMS = ("nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs")
+
+
+def is_shared(driver: str, filesystem: str) -> bool:
+    """Returns whether a volume has the same data on every node, which is assumed for any plugin's volume.
+
+    ``filesystem`` is the driver's ``type`` option.
+    """
+    return driver not in ("", "local") or filesystem in _NETWORK_FILESYSTEMS
+
 
 class Volume(Value, frozen=True, kw_only=True):
     """A volume on one node. ``size`` is -1 unless explicitly fetched, since computing it is expensive."""

@@ -15,11 +15,10 @@ from backends.change.effects import Action, PredictedEffect
 from backends.change.predict.capacity import is_too_small, with_capacity
 from backends.model import Mode, MountSpec, Node, Service, Snapshot, Task
 from backends.model.spec import Spec, as_object
+from backends.model.storage import is_shared
 from backends.state.placement import matches, placement
 from backends.state.relations import relations
 
-#: Types of file systems that a volume of the local driver mounts over the network.
-_SHARES = ("nfs", "nfs4", "cifs", "smb3")
 #: Go's sort is stable only up to this many items. With more replicas, it is unpredictable which of two equally ranked
 #: ones a scale-down removes.
 _STABLE_SORT = 12
@@ -268,7 +267,7 @@ def _is_local(mount: MountSpec, node_ids: Collection[str], snapshot: Snapshot) -
         v.node_id: (v.driver, v.options.get("type", "")) for v in snapshot.volumes.values() if v.name == mount.source
     }
     settings = (by_node.get(id, (mount.driver, mount.filesystem)) for id in node_ids or by_node or ("",))
-    return any(driver in ("", "local") and filesystem not in _SHARES for driver, filesystem in settings)
+    return not all(is_shared(driver, filesystem) for driver, filesystem in settings)
 
 
 def _abandoned(data: Sequence[MountSpec], owner: str, node: str, *, certain: bool) -> Iterator[PredictedEffect]:

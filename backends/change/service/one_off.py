@@ -25,6 +25,7 @@ from backends.model import MountSpec, Node, Service, Snapshot
 from backends.model.api import ExecRequest
 from backends.model.service import ONE_OFF_LABEL
 from backends.model.spec import Spec
+from backends.model.storage import is_shared
 from backends.state.relations import relations
 from backends.util import quoting
 from backends.util.redaction import redacted_arguments, secrets_of
@@ -46,7 +47,6 @@ _SERVICE_TEMPLATE = re.compile(r'\{\{\s*(?:\.Service\.(Name|ID)|index\s+\.Servic
 _SLOT_TEMPLATE = re.compile(r"\{\{\s*\.Task\.Slot\s*\}\}")
 #: Templates that ``expanded`` does not replace, and whose value in the copy differs from that in the service's tasks.
 _OWN_TEMPLATE = re.compile(r"\{\{[^}]*\.(?:Service\b|Task\.(?:Name|ID))")
-_REMOTE = ("nfs", "nfs4", "cifs", "ceph", "glusterfs")
 #: Docker's limit for the name of a service.
 _MAX_NAME = 63
 
@@ -96,8 +96,7 @@ def local_mounts(service: Service) -> list[MountSpec]:
     return [
         mount
         for mount in shared_mounts(service)
-        if mount.type == "bind"
-        or (mount.type == "volume" and mount.driver in ("", "local") and mount.filesystem not in _REMOTE)
+        if mount.type == "bind" or (mount.type == "volume" and not is_shared(mount.driver, mount.filesystem))
     ]
 
 
