@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from backends.change.cli.environment import CommandEnvironment
-from backends.change.cli.flag_error import BadCommand, FlagError, refuse
+from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.compose import program
 from backends.change.compose.discovery import choose_files
 from backends.change.compose.load_errors import compose_warnings, load_error
@@ -36,6 +36,7 @@ from backends.change.compose.variables import (
     env_file_warnings,
     find_uses,
 )
+from backends.change.stack.compose_file import file_error
 from backends.change.stack_change import FileNote
 from backends.util.wording import listing
 
@@ -132,7 +133,7 @@ async def _config(
     except TimeoutError:
         fix = "download the file and include the copy" if sources.remote else "try docker compose config"
         message = f"Compose did not finish reading the project within {program.TIMEOUT:g} s"
-        raise BadCommand(FlagError(message, "compose-file", suggestion=fix, file=sources.remote)) from None
+        raise BadCommand(file_error(message, fix, sources.remote)) from None
     except OSError as error:
         message = f"A temporary file cannot be written: {error.strerror or error}"
         raise refuse(message, "compose-file", "set TMPDIR to a writable directory") from error

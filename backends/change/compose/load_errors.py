@@ -7,18 +7,18 @@ from collections.abc import Iterator, Sequence
 
 import yaml
 
-from backends.change.cli.flag_error import FilePosition, FlagError, closest, did_you_mean
+from backends.change.cli.flag_error import FlagError, closest, did_you_mean
 from backends.change.compose.locator import KeyLocator
 from backends.change.compose.program import INSTALL
 from backends.change.compose.sources import ProjectSources, YamlSource
 from backends.change.compose.variables import SecretMask, VariableUse
-from backends.change.stack.compose_file import SERVICE_KEYS, TOP_KEYS
+from backends.change.stack.compose_file import SERVICE_KEYS, TOP_KEYS, file_error
 from backends.change.stack.compose_only import COMPOSE_KEYS, FORBIDDEN_KEYS, SERVICE_PATH
 from backends.change.stack.env_file import env_entries
 from backends.change.stack.intercept import LOG_LINE
 from backends.change.stack.interpolation import estimated, nested_substitutions, substitutions
 from backends.change.stack.invisible import invisible_cause
-from backends.change.stack.yaml_tree import KeyPath, member, text_of
+from backends.change.stack.yaml_tree import KeyPath, member, nearest, text_of
 from backends.util.redaction import redacted_text
 
 _MAX_SHOWN = 500
@@ -94,10 +94,6 @@ def load_error(messages: str, sources: ProjectSources, uses: Sequence[VariableUs
     return invisible_cause(error, [source.file for source in sources.documents]) or error
 
 
-def _error(message: str, fix: str, position: FilePosition | None) -> FlagError:
-    return FlagError(message, "compose-file", suggestion=fix, file=position)
-
-
 def _known_causes(text: str, sources: ProjectSources, uses: Sequence[VariableUse]) -> Iterator[FlagError]:
     """Yields errors for the causes that can be recognized in Compose's error message ``text``, such as a missing file.
 
@@ -117,12 +113,12 @@ def _known_causes(text: str, sources: ProjectSources, uses: Sequence[VariableUse
             yield from _repeated_keys(source)
         for name, (other, base) in source.bases.items():
             if base not in other.services and base in text:
-                position = source.position(member(source.services[name][1], "extends") or source.root)
+                position = source.file.position(member(source.services[name][1], "extends") or source.root)
                 fix = did_you_mean(base, set(other.services) - {name}) or "specify an existing service"
-                yield _error(f"{name} extends {base}, which is not a service of that file", fix, position)
+                yield file_error(f"{name} extends {base}, which is not a service of that file", fix, position)
             elif "ircular" in text and name in text:
-                position = source.position(member(source.services[name][1], "extends") or source.root)
-                yield _error(f"{name} extends itself", "remove one of these extends", position)
+                position = source.file.position(member(source.services[name][1], "extends") or source.root)
+                yield file_error(f"{name} extends itself", "remove one of these extends", position)
     if sources.missing and re.search(r"no such file|not found|is a directory|permission denied", text):
         yield sources.missing[0]
 
@@ -134,7 +130,7 @@ def _required(name: str, sources: ProjectSources, uses: Sequence[VariableUse]) -
             if inner.name == name and inner.operator.endswith("?"):
                 state = "empty" if name in use.source.scope.estimates else "not set"
                 reason = f": {redacted_text(inner.argument)[:_MAX_SHOWN]}" if inner.argument else ""
-                yield _error(f"{name} is required, but {state}{reason}", fix, use.position)
+                yield file_error(f"{name} is required, but {state}{reason}", fix, use.position)
     for file, entry in env_entries(list(sources.env_files.values())):
         if any(inner.name == name and inner.operator.endswith("?") for inner in nested_substitutions(entry.text)):
             yield FlagError(
@@ -160,7 +156,7 @@ def _bad_dollars(sources: ProjectSources) -> Iterator[FlagError]:
         for _, node in source.values:
             if _has_bad_dollar(text_of(node)):
                 fix = "write ${NAME} or ${NAME:-default}, or $$ for a literal $"
-                yield _error(f"This value {problem}", fix, source.position(node))
+                yield file_error(f"This value {problem}", fix, source.file.position(node))
 
 
 def _repeated_keys(source: YamlSource) -> Iterator[FlagError]:
@@ -170,7 +166,7 @@ def _repeated_keys(source: YamlSource) -> Iterator[FlagError]:
             name = text_of(key)
             if name in lines:
                 fix = "write <<: [*first, *second]" if name == "<<" else "merge the two, or remove one"
-                yield _error(f"{name} is already defined on line {lines[name]}", fix, source.position(key))
+                yield file_error(f"{name} is already defined on line {lines[name]}", fix, source.file.position(key))
             lines[name] = key.start_mark.line + 1
 
 
@@ -203,7 +199,7 @@ def _by_message(text: str, sources: ProjectSources, mask: SecretMask) -> FlagErr
         if len(parent) == 1:
             fix = "use only letters, digits, _, . and - in a name"
         shown = redacted_text(key, is_argument=True)
-        return _error(f"{shown} is not a valid key in {dotted or 'a Compose file'}", fix, position)
+        return file_error(f"{shown} is not a valid key in {dotted or 'a Compose file'}", fix, position)
     cause = text.replace(dotted, "").lower()
     fix = next((fix for word, fix in _FIXES.items() if re.search(rf"(?<!im)(?<!sup){word}", cause)), "")
     if wanted := _TYPE.search(text):
@@ -229,7 +225,7 @@ def _by_message(text: str, sources: ProjectSources, mask: SecretMask) -> FlagErr
         message = f"{message[:_MAX_SHOWN]}…"
     if not places and sources.remote:
         fix = "check the address, or download the file and include the copy"
-    return _error(
+    return file_error(
         message, fix or ("correct this value" if places else "run docker compose config for details"), position
     )
 
@@ -243,18 +239,8 @@ def _at_path(dotted: str, documents: Sequence[YamlSource]) -> Iterator[_Place]:
     If no file has that path, yields the values at its closest existing parent.
     """
     wanted = re.sub(r"\.?\[([^\]]*)\]", lambda index: f".{index[1] or '*'}", dotted).rstrip(".,")
-    while wanted:
-        pattern = re.compile(re.escape(wanted).replace(r"\*", "[^.]+"))
-        places = [
-            (source, path, node)
-            for source in reversed(documents)
-            for path, node in source.values
-            if pattern.fullmatch(".".join(map(str, path)))
-        ]
-        if places:
-            yield from places
-            return
-        wanted = wanted.rpartition(".")[0]
+    for index, entry in nearest([source.root for source in documents], wanted):
+        yield documents[index], entry.path, entry.value
 
 
 def _is_quoted(place: _Place, text: str) -> bool:

@@ -28,7 +28,7 @@ class Written(NamedTuple):
 
     @property
     def position(self) -> FilePosition:
-        return self.source.position(self.key)
+        return self.source.file.position(self.key)
 
 
 class KeyLocator:

@@ -15,6 +15,7 @@ import yaml
 from backends.change.cli.file_types import RESOURCES
 from backends.change.cli.flag_error import BadCommand, FlagError, closest, did_you_mean
 from backends.change.compose.locator import KeyLocator
+from backends.change.stack.compose_file import file_error
 from backends.change.stack.interpolation import estimated
 from backends.change.stack.yaml_tree import entries, member, members, text_of
 from backends.change.stack_change import FileNote
@@ -41,9 +42,7 @@ def check_profiles(profiles: Sequence[str], model: Mapping[str, Any], written: K
             fix = f"choose a profile: {listing(sorted(known), 6)}"
             raise BadCommand(FlagError("Every service has a profile, and none is active", "profile", suggestion=fix))
         fix = 'add a service under "services:"'
-        raise BadCommand(
-            FlagError("The project has no services", "compose-file", suggestion=fix, file=written("services"))
-        )
+        raise BadCommand(file_error("The project has no services", fix, written("services")))
 
 
 def _referenced(service: Mapping[str, Any], kind: str) -> Iterator[tuple[str | int, str]]:
@@ -71,7 +70,7 @@ def check_resources(model: Mapping[str, Any], written: KeyLocator) -> None:
                     fix = f"did you mean {near}?" if near else f"declare {target} in the top-level {kind}"
                     message = f"{name} uses the {kind[:-1]} {target}, which is not declared"
                     position = written("services", name, kind, step)
-                    errors.append(FlagError(message, "compose-file", suggestion=fix, file=position))
+                    errors.append(file_error(message, fix, position))
     if errors:
         raise BadCommand(*errors)
 
@@ -112,9 +111,7 @@ def resolve_dependencies(model: dict[str, Any], inactive: Sequence[str], written
     def drop(name: str, other: str, problem: str, fix: str) -> None:
         position = written("services", name, "depends_on", other)
         if is_strict(name, other):
-            raise BadCommand(
-                FlagError(f"{name} depends on {other}, {problem}", "compose-file", suggestion=fix, file=position)
-            )
+            raise BadCommand(file_error(f"{name} depends on {other}, {problem}", fix, position))
         if written.places("services", name, "depends_on", other):
             notes.append(FileNote(f"{name}: depends_on", f"has no effect for {other}, {problem}", position))
         del services[name]["depends_on"][other]

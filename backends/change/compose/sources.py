@@ -13,7 +13,7 @@ import yaml
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FilePosition, FlagError, closest, refuse
 from backends.change.compose.discovery import is_env_file
-from backends.change.stack.compose_file import ComposeFile, locate_cli_error
+from backends.change.stack.compose_file import ComposeFile, file_error, locate_cli_error
 from backends.change.stack.env_file import EnvFile, estimated_values, read_env_file
 from backends.change.stack.interpolation import estimated
 from backends.change.stack.invisible import invisible_cause
@@ -50,10 +50,6 @@ class YamlSource:
     """For each service with ``extends``, the document and the name of the service that it extends."""
 
     @cached_property
-    def _start(self) -> FilePosition:
-        return self.file.at(1)
-
-    @cached_property
     def services(self) -> dict[str, tuple[yaml.Node, yaml.Node]]:
         return members(member(self.root, "services"))
 
@@ -61,12 +57,8 @@ class YamlSource:
     def values(self) -> list[tuple[KeyPath, yaml.Node]]:
         return list(walk(self.root))
 
-    def position(self, node: yaml.Node, lines_below: int = 0) -> FilePosition:
-        line = min(node.start_mark.line + 1 + lines_below, len(self._start.text))
-        return replace(self._start, line=max(line, 1), column=0 if lines_below else node.start_mark.column)
-
     def refusal(self, node: yaml.Node, message: str, fix: str) -> BadCommand:
-        return BadCommand(FlagError(message, "compose-file", suggestion=fix, file=self.position(node)))
+        return BadCommand(file_error(message, fix, self.file.position(node)))
 
 
 class ProjectSources:
@@ -196,7 +188,7 @@ class ProjectSources:
         for node in nodes:
             text = estimated(text_of(node), source.scope.estimates)
             if _REMOTE.match(text):
-                self.remote = self.remote or source.position(node)
+                self.remote = self.remote or source.file.position(node)
             elif text and "\0" not in text:
                 yield node, os.path.normpath(os.path.join(source.folder, folders.expand(text, self._env.environ)))
 

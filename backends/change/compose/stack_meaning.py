@@ -16,10 +16,11 @@ from typing import Any
 import yaml
 
 from backends.change.cli.file_types import RESOURCES
-from backends.change.cli.flag_error import BadCommand, BadValue, FlagError
+from backends.change.cli.flag_error import BadCommand, BadValue
 from backends.change.cli.words import command_words
 from backends.change.compose.locator import KeyLocator
 from backends.change.compose.sources import YamlSource
+from backends.change.stack.compose_file import file_error
 from backends.change.stack.interpolation import estimated
 from backends.change.stack.yaml_tree import entries, member, members, text_of
 
@@ -121,7 +122,7 @@ def restore(model: dict[str, Any], written: KeyLocator) -> None:
                 except BadValue:
                     message, fix = f"The {key} of {name} has an unclosed quote", "close it, or write a list"
                     position = written("services", name, key)
-                    raise BadCommand(FlagError(message, "compose-file", suggestion=fix, file=position)) from None
+                    raise BadCommand(file_error(message, fix, position)) from None
         for place in written.places("services", name, _STACK_ONLY)[:1]:
             service[_STACK_ONLY] = _plain(place.value, place.source)
         _restore_targets(name, service, written)

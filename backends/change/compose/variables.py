@@ -53,8 +53,8 @@ class VariableUse:
     @property
     def position(self) -> FilePosition:
         first, last = self.node.start_mark.line, self.node.end_mark.line
-        lines = self.source.position(self.node).text[first : last + 1]
-        return self.source.position(self.node, next((n for n, line in enumerate(lines) if self.text in line), 0))
+        lines = self.source.file.position(self.node).text[first : last + 1]
+        return self.source.file.position(self.node, next((n for n, line in enumerate(lines) if self.text in line), 0))
 
     def nested(self, values: Mapping[str, str] | None = None) -> Iterator[Substitution]:
         return nested_substitutions(self.text, values) if self.text else iter([self.substitution])

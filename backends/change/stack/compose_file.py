@@ -15,7 +15,7 @@ from pathlib import Path
 import yaml
 
 from backends.change.cli.flag_error import FilePosition, FlagError, did_you_mean
-from backends.change.stack.yaml_tree import LOADER, entry_at, follow, matching_keys, member, members, scalars
+from backends.change.stack.yaml_tree import LOADER, Entry, entry_at, find, member, members, nearest, scalars
 from backends.util.quoting import command_line
 from backends.util.redaction import HIDDEN, is_secret_name, redacted_arguments, redacted_text, redacted_value
 from backends.util.wording import listing
@@ -86,17 +86,21 @@ class ComposeFile:
             return None
         return root
 
-    def position(self, node: yaml.Node) -> FilePosition:
-        return self.at(node.start_mark.line + 1, node.start_mark.column)
+    @cached_property
+    def _shown(self) -> tuple[str, ...]:
+        lines = _without_secret_blocks(self.text.splitlines())
+        return tuple(text if len(text) <= _MAX_SHOWN else f"{text[:_MAX_SHOWN]}…" for text in lines)
+
+    def position(self, node: yaml.Node, lines_below: int = 0) -> FilePosition:
+        return self.at(node.start_mark.line + 1 + lines_below, 0 if lines_below else node.start_mark.column)
 
     def at(self, line: int, column: int = 0) -> FilePosition:
-        """Returns a position in this compose file, for use in an error message. ``line`` starts at 1.
+        """Returns a position with the lines for an error to quote, without multi-line secrets. ``line`` starts at 1."""
+        return FilePosition(self.path, max(1, min(line, len(self._shown))), min(column, _MAX_SHOWN), self._shown)
 
-        The result includes the file's lines, so that the error can quote them. Multi-line secrets in them are redacted.
-        """
-        shown = _without_secret_blocks(self.text.splitlines())
-        lines = tuple(text if len(text) <= _MAX_SHOWN else f"{text[:_MAX_SHOWN]}…" for text in shown)
-        return FilePosition(self.path, max(1, min(line, len(lines))), min(column, _MAX_SHOWN), lines)
+
+def file_error(message: str, fix: str, position: FilePosition | None) -> FlagError:
+    return FlagError(message, "compose-file", suggestion=fix, file=position)
 
 
 def _without_secret_blocks(lines: Sequence[str]) -> Iterator[str]:
@@ -138,7 +142,7 @@ def locate_cli_error(message: str, files: Sequence[ComposeFile], environ: Mappin
             if mark is not None and "yaml" in text:
                 position = file.at(mark.line + 1, mark.column)
                 summary, suggestion = _unquoted_secret(position) or (_clean_message(text), _syntax(error, file))
-                return FlagError(summary, "compose-file", suggestion=suggestion, file=position)
+                return file_error(summary, suggestion, position)
             continue
         except yaml.YAMLError:
             continue
@@ -153,9 +157,7 @@ def locate_cli_error(message: str, files: Sequence[ComposeFile], environ: Mappin
             named = {name: value for name, value in match.groupdict().items() if value is not None}
             node = _node(root, named, file)
             if node is not None:
-                return FlagError(
-                    _clean_message(text), "compose-file", suggestion=_hint(named, text), file=file.position(node)
-                )
+                return file_error(_clean_message(text), _hint(named, text), file.position(node))
             if "line" in named:
                 return FlagError(_clean_message(text), "compose-file", file=file.at(int(named["line"])))
     return FlagError(_clean_message(text), "compose-file", suggestion=_hint({}, text))
@@ -182,8 +184,7 @@ def _bad_volume(message: str, root: yaml.Node | None, environ: Mapping[str, str]
     def interpolated(use: re.Match[str]) -> str:
         return use[0] if use["more"] else environ.get(use["bare"] or use["name"] or "", "")
 
-    for _, service in members(member(root, "services")).values():
-        entry, _ = follow(service, f"volumes.{bad['index']}")
+    for _, _, entry in find(root, f"services.*.volumes.{bad['index']}"):
         if isinstance(entry, yaml.ScalarNode) and _VARIABLE.sub(interpolated, entry.value) == (bad["spec"] or ""):
             return entry
     return None
@@ -218,11 +219,11 @@ def _dollar_in_secret(message: str, root: yaml.Node | None, file: ComposeFile) -
     quoted = _BAD_DOLLAR.search(message)
     if quoted is None or root is None or _REQUIRED.search(message):
         return None
-    section, name = follow(root, quoted["path"])
+    _, name, section = _nearest(root, quoted["path"])
     for key, node, shown in _values(section, name.value if isinstance(name.value, str) else ""):
         if shown != node.value and "$" in _VARIABLE.sub(lambda use: "" if _is_complete(use) else "$", node.value):
             text = f"The value of {key} has a $ that does not start a variable"
-            return FlagError(text, "compose-file", suggestion=_ESCAPE_DOLLAR, file=file.position(node))
+            return file_error(text, _ESCAPE_DOLLAR, file.position(node))
     return None
 
 
@@ -322,6 +323,10 @@ def _hint(named: Mapping[str, str], text: str) -> str:
     return ""
 
 
+def _nearest(root: yaml.Node, dotted: str) -> Entry:
+    return next((entry for _, entry in nearest([root], dotted)), Entry((), root, root))
+
+
 def _node(root: yaml.Node, named: Mapping[str, str], file: ComposeFile) -> yaml.Node | None:
     """Returns the YAML node of a Compose file that a docker CLI error is about, or ``None`` if it is not found.
 
@@ -329,7 +334,8 @@ def _node(root: yaml.Node, named: Mapping[str, str], file: ComposeFile) -> yaml.
     """
     field = named.get("field") or named.get("field2")
     if field:
-        return next(matching_keys(root, ["services", "*", *field.split(".")]), None)
+        found = find(root, f"services.*.{field}", lambda name: name.replace("_", "").lower())  # Go writes StopSignal
+        return next((entry.key for entry in found), None)
     if "object" in named:
         return _declaration(member(root, f"{named['kind']}s"), named["object"])
     if "file" in named:
@@ -337,7 +343,7 @@ def _node(root: yaml.Node, named: Mapping[str, str], file: ComposeFile) -> yaml.
         return next((n for n in scalars(root) if named["file"] in (n.value, str(folder / n.value))), None)
     at = f"services.{named['service']}" if "service" in named else named.get("path", "")
     at = f"{at}.{named['part']}" if "part" in named else at
-    node, key = follow(root, at)
+    _, key, node = _nearest(root, at)
     if "value" in named:
         return next((n for n in scalars(node) if named["value"] == n.value), key if at else None)
     if "key" in named:
@@ -433,7 +439,6 @@ def referenced_files(file: ComposeFile) -> Iterator[yaml.ScalarNode]:
 
     These are each service's ``env_file`` values, and the ``file`` value of each secret and config.
     """
-    root = file.root
-    for section, key in (("services", "env_file"), ("secrets", "file"), ("configs", "file")):
-        for _, entry in members(member(root, section)).values():
-            yield from scalars(member(entry, key))
+    for path in ("services.*.env_file", "secrets.*.file", "configs.*.file"):
+        for entry in find(file.root, path):
+            yield from scalars(entry.value)

@@ -12,8 +12,8 @@ from collections.abc import Iterator, Sequence
 import yaml
 
 from backends.change.cli.flag_error import FlagError
-from backends.change.stack.compose_file import ComposeFile
-from backends.change.stack.yaml_tree import entry_at, matching_keys, scalars, walk
+from backends.change.stack.compose_file import ComposeFile, file_error
+from backends.change.stack.yaml_tree import entry_at, find, scalars, walk
 
 SERVICE_PATH = r"services\.[^.]+"
 #: Keys of the Compose specification that the stack file format lacks, grouped by a regex for their parent's path.
@@ -72,7 +72,7 @@ def compose_only_error(message: str, files: Sequence[ComposeFile], deploy: str) 
         for node, feature, instead in _causes(message, file.root):
             text = f"docker stack deploy does not support {feature}, which is part of the Compose specification"
             fix = f"{deploy}, or {instead}" if instead else deploy
-            return FlagError(text, "compose-file", suggestion=fix, file=file.position(node))
+            return file_error(text, fix, file.position(node))
     return None
 
 
@@ -85,23 +85,23 @@ def _causes(message: str, root: yaml.Node | None) -> Iterator[tuple[yaml.Node, s
     if root is None:
         return
     if "forbidden properties" in message or "contains unsupported options" in message:
-        for key in (key for name in FORBIDDEN_KEYS for key in matching_keys(root, ["services", "*", name])):
+        for key in (each.key for name in FORBIDDEN_KEYS for each in find(root, f"services.*.{name}")):
             yield key, key.value, _INSTEAD.get(key.value, "")
     elif extra := re.search(r"(?:\(root\)|(\S+)) Additional property (\S+) is not allowed", message):
         parent, name = extra[1] or "", extra[2]
         known = any(re.fullmatch(path, parent) and name in keys.split() for path, keys in COMPOSE_KEYS.items())
         if (known or name.startswith("x-")) and (entry := entry_at(root, f"{parent}.{name}".lstrip("."))):
             is_nested = parent and not re.fullmatch(SERVICE_PATH, parent)
-            yield entry[1], f"{name} in {parent}" if is_nested or not known else name, _INSTEAD.get(name, "")
+            yield entry.key, f"{name} in {parent}" if is_nested or not known else name, _INSTEAD.get(name, "")
     elif typed := re.search(r"(\S+) must be an? (.+)", message):
-        if (entry := entry_at(root, typed[1])) and (form := _form(typed[1], entry[0], typed[2])):
-            yield entry[1], *form
+        if (entry := entry_at(root, typed[1])) and (form := _form(typed[1], entry.value, typed[2])):
+            yield entry.key, *form
     elif "invalid interpolation format" in message and _ALTERNATIVE_VALUE.search(message):
         for node in scalars(root):
             if _ALTERNATIVE_VALUE.search(node.value.replace("$$", "")):
                 yield node, "${NAME:+value}", ""
     elif re.search(r"unsupported Compose file version: 2", message) and (entry := entry_at(root, "version")):
-        yield entry[1], "the version 2 format", 'write version: "3.8"'
+        yield entry.key, "the version 2 format", 'write version: "3.8"'
 
 
 def _form(path: str, node: yaml.Node, expected: str) -> tuple[str, str] | None:
@@ -144,7 +144,7 @@ def unbuilt_image(message: str, files: Sequence[ComposeFile]) -> FlagError | Non
         if named and (entry := entry_at(file.root, f"services.{named[1]}.build")):
             text = f"service {named[1]} has build but no image, and Swarm does not build images"
             fix = "add image: REGISTRY/NAME, then run docker compose build --push"
-            return FlagError(text, "compose-file", suggestion=fix, file=file.position(entry[1]))
+            return file_error(text, fix, file.position(entry.key))
     return None
 
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from backends.change.cli.environment import CommandEnvironment
-from backends.change.cli.flag_error import BadCommand, FilePosition, FlagError
+from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.network.driver_options import encrypts_anyway
 from backends.change.stack.compose_file import (
     ComposeFile,
@@ -24,7 +24,7 @@ from backends.change.stack.env_file import read_env_file
 from backends.change.stack.interpolation import nested_substitutions
 from backends.change.stack.invisible import invisible_cause, invisible_warnings
 from backends.change.stack.requests import StackDeploy
-from backends.change.stack.yaml_tree import entry_at, scalars, walk
+from backends.change.stack.yaml_tree import nearest, scalars, walk
 from backends.util.quoting import command_line
 from backends.util.redaction import redacted_text
 from backends.util.wording import listing
@@ -52,7 +52,8 @@ class DeployHints:
             environ = self.env.environ
             error = blame_missing_variables(locate_cli_error(message, self.files, environ), environ)
             if key and (service := re.match(r"service (\S+):", message)):
-                error = replace(error, file=self._position(f"services.{service[1]}.{key}") or error.file)
+                for index, entry in nearest([file.root for file in self.files], f"services.{service[1]}.{key}")[:1]:
+                    error = replace(error, file=self.files[index].position(entry.key))
             if "already exists with different content" in message:
                 fix = f"to rotate it, {self._offer()}, or give it a new name in the file"
                 error = replace(error, message=f"{error.message}, which Swarm cannot change", suggestion=fix)
@@ -72,16 +73,6 @@ class DeployHints:
                 f"{text} To have it interpreted as docker compose does, {self._offer()}."
                 for text in misread_features(file)
             )
-
-    def _position(self, path: str) -> FilePosition | None:
-        """Returns the position of a key, such as ``services.web.ports``, in the last Compose file that defines it.
-
-        If no file has the key, looks for its parent (``services.web``), and so on.
-        """
-        for file in reversed(self.files):
-            if entry := entry_at(file.root, path):
-                return file.position(entry[1])
-        return self._position(path.rpartition(".")[0]) if "." in path else None
 
     def _with_env_file(self, error: FlagError) -> FlagError:
         """Adds a note to ``error`` that ``docker stack deploy`` does not read ``.env`` files.

@@ -7,7 +7,7 @@ import unicodedata
 from collections.abc import Iterator, Sequence
 
 from backends.change.cli.flag_error import FilePosition, FlagError
-from backends.change.stack.compose_file import ComposeFile
+from backends.change.stack.compose_file import ComposeFile, file_error
 from backends.change.stack.yaml_tree import scalars
 
 _CHARACTERS = "\u00a0\u00ad\u1680\u2000-\u200f\u202a-\u202f\u205f-\u2064\u2066-\u2069\u3000\ufeff"
@@ -67,7 +67,7 @@ def _in_syntax(file: ComposeFile) -> Iterator[tuple[int, int, str]]:
 
 def _error(character: str, position: FilePosition) -> FlagError:
     message = f"Column {position.column + 1} has an invisible character: {_name(character)}"
-    return FlagError(message, "compose-file", suggestion=_fix(character), file=position)
+    return file_error(message, _fix(character), position)
 
 
 def _name(character: str) -> str:

@@ -11,8 +11,8 @@ from typing import Any
 
 import yaml
 
-from backends.change.cli.flag_error import BadCommand, FlagError, refuse
-from backends.change.stack.compose_file import ComposeFile, filled_size, referenced_files
+from backends.change.cli.flag_error import BadCommand, refuse
+from backends.change.stack.compose_file import ComposeFile, file_error, filled_size, referenced_files
 from backends.change.stack.yaml_tree import LOADER
 
 MAX_FILE_BYTES = 1 << 20
@@ -69,7 +69,7 @@ def check_referenced_files(file: ComposeFile, folder: str) -> None:
                 limit = f"{MAX_FILE_BYTES >> 20} MiB"
                 message = f"{node.value} is {'a device' if device else f'larger than {limit}'}"
                 suggestion = f"use a file of at most {limit}"
-                raise BadCommand(FlagError(message, "compose-file", suggestion=suggestion, file=file.position(node)))
+                raise BadCommand(file_error(message, suggestion, file.position(node)))
 
 
 def _measure(file: ComposeFile, environ: Mapping[str, str]) -> None:
@@ -127,4 +127,4 @@ def _check_totals(file: ComposeFile, event: yaml.Event, total: _Extent, depth: i
 
 def _refusal(file: ComposeFile, mark: Any, message: str, suggestion: str) -> BadCommand:
     position = file.at(mark.line + 1, mark.column) if mark is not None else None
-    return BadCommand(FlagError(message, "compose-file", suggestion=suggestion, file=position))
+    return BadCommand(file_error(message, suggestion, position))

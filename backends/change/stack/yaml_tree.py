@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from typing import Any
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any, NamedTuple
 
 import yaml
 
@@ -102,50 +102,42 @@ def scalars(node: yaml.Node | None) -> Iterator[yaml.ScalarNode]:
     return (each for _, each in walk(node, keys=True) if isinstance(each, yaml.ScalarNode))
 
 
-def follow(node: yaml.Node, path: str) -> tuple[yaml.Node, yaml.Node]:
-    """Looks up a dotted path, such as ``services.web.image``, and returns the YAML nodes (value, key).
+class Entry(NamedTuple):
+    path: KeyPath
+    key: yaml.Node
+    """For a list item, the item itself."""
+    value: yaml.Node
 
-    If only the start of the path exists, returns the deepest entry found. Keys may themselves contain dots.
+
+def find(node: yaml.Node | None, dotted: str, fold: Callable[[str], str] = str) -> Iterator[Entry]:
+    """Yields the entries at a path from an error message, such as ``services.*.ports.0``.
+
+    ``*`` matches any key or index, and keys may contain dots. Names are compared after applying ``fold``.
     """
-    key = node
-    while path:
-        if isinstance(node, yaml.SequenceNode):
-            index, _, path = path.partition(".")
-            if not index.isdecimal() or int(index) >= len(node.value):
-                break
-            node = key = node.value[int(index)]
-            continue
-        fits = [pair for name, pair in members(node).items() if f"{path}.".startswith(f"{name}.")]
-        if not fits:
-            break
-        key, node = max(fits, key=lambda pair: len(pair[0].value))
-        path = path[len(key.value) + 1 :]
-    return node, key
+    dotted = fold(dotted)
+    children = [Entry((name,), *pair) for name, pair in members(node).items()]
+    if isinstance(node, yaml.SequenceNode):
+        children = [Entry((index,), item, item) for index, item in enumerate(node.value)]
+    for child in children if dotted else ():
+        name = "*" if dotted.partition(".")[0] == "*" else fold(str(child.path[0]))
+        if dotted == name:
+            yield child
+        elif dotted.startswith(f"{name}."):
+            for entry in find(child.value, dotted[len(name) + 1 :], fold):
+                yield entry._replace(path=child.path + entry.path)
 
 
-def matching_keys(node: yaml.Node, path: Sequence[str]) -> Iterator[yaml.Node]:
-    """Yields the YAML keys below ``node`` that match ``path``. In ``path``, ``*`` matches any key.
+def entry_at(root: yaml.Node | None, dotted: str) -> Entry | None:
+    return next(find(root, dotted), None)
 
-    Case and underscores are ignored, so ``StopSignal`` matches ``stop_signal``. This lets a caller look up the Go field
-    names that appear in the docker CLI's error messages.
+
+def nearest(roots: Sequence[yaml.Node | None], dotted: str) -> list[tuple[int, Entry]]:
+    """Returns the entries at a path, or else at its closest existing parent, each with the index of its root.
+
+    Later roots come first, because they override earlier ones.
     """
-    for key, value in members(node).values():
-        if path[0] == "*" or key.value.replace("_", "").lower() == path[0].replace("_", "").lower():
-            if len(path) == 1:
-                yield key
-            else:
-                yield from matching_keys(value, path[1:])
-
-
-def entry_at(root: yaml.Node | None, path: str) -> tuple[yaml.Node, yaml.Node] | None:
-    """Looks up a dotted path, such as ``services.web.image``, and returns the YAML nodes (value, key).
-
-    Unlike ``follow``, it returns ``None`` unless the whole path exists.
-    """
-    if root is None:
-        return None
-    node, key = follow(root, path)
-    parent, _ = follow(root, path.rpartition(".")[0])
-    is_named = isinstance(key.value, str) and f".{path}".endswith(f".{key.value}")
-    is_item = isinstance(parent, yaml.SequenceNode) and node in parent.value
-    return (node, key) if is_named or is_item else None
+    found: list[tuple[int, Entry]] = []
+    while dotted and not found:
+        found = [(index, entry) for index in reversed(range(len(roots))) for entry in find(roots[index], dotted)]
+        dotted = dotted.rpartition(".")[0]
+    return found
