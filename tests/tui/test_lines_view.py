@@ -37,6 +37,10 @@ def shown(pilot: Pilot[Any]) -> list[str]:
     return [row.removesuffix("▕").strip() for row in screen_text(pilot.app)]
 
 
+def current_line(view: LinesView) -> int | None:
+    return view._matches[view.current - 1].row if view.current else None
+
+
 async def test_only_lines_that_differ_are_drawn(monkeypatch: pytest.MonkeyPatch) -> None:
     async with view_of(numbered(8)) as (_, view):
         regions: list[Region] = []
@@ -111,20 +115,20 @@ async def test_search_visits_all_matches_and_wraps_around() -> None:
         # WHEN searching THEN the first match from the top of the view is shown
         view.move("page-down")
         assert view.search("line 4") == 11
-        assert (view.current, view.current_line) == (2, 40)
+        assert (view.current, current_line(view)) == (2, 40)
         await pilot.pause()
         assert "line 40" in shown(pilot)
         # WHEN stepping past either end THEN the search wraps around
         view.step(-1)
-        assert view.current_line == 4
+        assert current_line(view) == 4
         view.step(-1)
-        assert view.current_line == 49
+        assert current_line(view) == 49
         view.step(1)
-        assert view.current_line == 4
+        assert current_line(view) == 4
         # WHEN the search is cleared THEN nothing is highlighted
         assert view.search("") == 0
         assert view.step(1) == 0
-        assert view.current_line is None
+        assert current_line(view) is None
 
 
 async def test_search_is_reapplied_to_new_text() -> None:

@@ -43,6 +43,9 @@ async def test_a_workspace_implements_every_extension() -> None:
             for name, declared in members(protocol).items():
                 # THEN the workspace has each member, and its methods take the declared parameters
                 actual = getattr(app.workspace, name)
+                if name == "parts":
+                    for part in members(inspect.get_annotations(declared.fget, eval_str=True)["return"]):
+                        assert hasattr(actual, part), (protocol, part)
                 if inspect.isfunction(declared):
                     wanted = list(inspect.signature(declared).parameters)[1:]
                     assert list(inspect.signature(actual).parameters)[: len(wanted)] == wanted, (protocol, name)

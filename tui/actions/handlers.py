@@ -155,3 +155,7 @@ def can_change_row(context: ActionContext) -> Applies:
     if key is not None and get(context.snapshot, key) is None:
         return f"the {key.kind.value} no longer exists"
     return True if key is not None and key.kind is Kind.NETWORK else needs_manager(context)
+
+
+def has_nodes(context: ActionContext) -> Applies:
+    return context.ui.cluster.nodes is not None or "other nodes cannot be reached from here"

@@ -10,7 +10,7 @@ from functools import partial
 
 from backends.model import Key, Kind, LinkState
 from backends.util.errors import HostKeyRefused
-from tui.actions.handlers import CallHandler, program_command
+from tui.actions.handlers import CallHandler, has_nodes, program_command
 from tui.actions.opening import GoTo
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS
@@ -33,10 +33,6 @@ def _retry_targets(context: ActionContext) -> tuple[str, ...]:
     return marked or _unreachable_nodes(context)
 
 
-def _has_nodes(context: ActionContext) -> Applies:
-    return context.ui.cluster.nodes is not None or "other nodes cannot be reached from here"
-
-
 def _has_relay(context: ActionContext) -> Applies:
     nodes = context.ui.cluster.nodes
     return (nodes is not None and bool(nodes.relay_service.served)) or "no relay service is active"
@@ -48,7 +44,7 @@ def _uses_ssh(context: ActionContext) -> Applies:
     SSH actions need a session that can connect to other nodes. They do not apply to the node whose engine dnet-tui was
     started on.
     """
-    if (refusal := _has_nodes(context)) is not True:
+    if (refusal := has_nodes(context)) is not True:
         return refusal
     if context.targets == (Key(Kind.NODE, context.snapshot.node_id),):
         return "this node is not accessed over SSH"
@@ -140,7 +136,7 @@ SSH_ACTIONS: tuple[ActionSpec, ...] = (
         title="connect nodes",
         help="Shows other ways to connect to nodes that SSH cannot reach, such as a temporary relay service.",
         verb="link",
-        when=_has_nodes,
+        when=has_nodes,
         run=CallHandler("link-offer"),
     ),
     _end_relay(id="link.end", verb="unlink", group="Program"),

@@ -75,11 +75,6 @@ class LinesView(Scrolled, can_focus=True):
         """The 1-based number of the current search match, or 0 if there is none."""
         return self._current + 1
 
-    @property
-    def current_line(self) -> int | None:
-        """Index of the line that contains the current search match."""
-        return self._matches[self._current].row if self._current >= 0 else None
-
     def show(self, lines: Sequence[Line], *, keep: bool = True, stale: bool = False) -> None:
         """Sets the lines, and redraws only the rows that differ.
 

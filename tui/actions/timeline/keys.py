@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import time
 
-from tui.actions.handlers import page_key, with_arguments
-from tui.actions.spec import ActionContext, ActionSpec, Applies
+from tui.actions.handlers import has_nodes, page_key, with_arguments
+from tui.actions.spec import ActionContext, ActionSpec
 from tui.views.locations import Location
 
 _HELP = "Shows past incidents on a time axis, with a row for each node and service."
@@ -38,10 +38,6 @@ def _preview(context: ActionContext) -> str:
 def _names(context: ActionContext) -> list[str]:
     snapshot = context.snapshot
     return sorted(subject.name for subjects in (snapshot.nodes, snapshot.services) for subject in subjects.values())
-
-
-def _has_nodes(context: ActionContext) -> Applies:
-    return context.ui.cluster.nodes is not None or "other nodes cannot be reached from here"
 
 
 TIMELINE_ACTIONS: tuple[ActionSpec, ...] = (
@@ -91,7 +87,7 @@ TIMELINE_ACTIONS: tuple[ActionSpec, ...] = (
         "L",
         call="link-offer",
         views=frozenset({"timeline", "incident", "gaps"}),
-        when=_has_nodes,
+        when=has_nodes,
     ),
     page_key(
         "incident.replay",
