@@ -13,7 +13,6 @@ import os
 import re
 from collections.abc import Container
 from contextlib import suppress
-from typing import Any
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand
@@ -23,7 +22,7 @@ from backends.change.compose.project import LoadedProject, StackFile
 from backends.change.compose.section import ModelSection, TranslationLog
 from backends.change.compose.service_keys import translate_service
 from backends.change.network.driver_options import encrypts_anyway
-from backends.change.stack.interpolation import estimated
+from backends.change.stack.interpolation import escaped, estimated
 from backends.change.stack.order import COMPLETED
 from backends.change.stack.yaml_tree import entries, text_of
 from backends.change.stack_change import FileNote
@@ -147,20 +146,8 @@ def _dump(file: Spec) -> str:
     JSON is valid YAML, and since all its strings are quoted, the docker CLI cannot mistake them for numbers or
     booleans.
     """
-    text = json.dumps(_escaped(file), ensure_ascii=False, indent=1)
+    text = json.dumps(escaped(file), ensure_ascii=False, indent=1)
     return _NOT_YAML.sub(lambda match: f"\\u{ord(match[0]):04x}", text)
-
-
-def _escaped(value: Any) -> Any:
-    """Replaces ``$`` with ``$$`` in all values, so that the docker CLI does not expand variables in them.
-
-    Keys are left unchanged, because the CLI does not expand variables in keys.
-    """
-    if isinstance(value, dict):
-        return {key: _escaped(member) for key, member in value.items()}
-    if isinstance(value, list):
-        return [_escaped(member) for member in value]
-    return value.replace("$", "$$") if isinstance(value, str) else value
 
 
 def _identity(section: ModelSection) -> Spec:

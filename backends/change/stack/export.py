@@ -21,6 +21,7 @@ import yaml
 
 from backends.change.cli.image_reference import with_tag
 from backends.change.cli.numbers import show_cpus, show_duration, show_size
+from backends.change.stack.interpolation import escaped
 from backends.change.steps import Recorder, segment
 from backends.model import STACK_LABEL
 from backends.model.service import IMAGE_LABEL
@@ -116,7 +117,7 @@ def export_stack(
     # Services that have the stack's prefix come first, and so keep their keys.
     for spec in sorted(specs, key=lambda spec: (not spec["Name"].startswith(f"{stack}_"), spec["Name"])):
         writer.add_service(copy.deepcopy(spec))
-    file = _escaped({"version": f"3.{writer.version}", **_without_empty(writer.sections)})
+    file = escaped({"version": f"3.{writer.version}", **_without_empty(writer.sections)})
     comments = [
         command_line("docker stack deploy --resolve-image changed -c FILE", stack),
         *dict.fromkeys(writer.comments),
@@ -141,18 +142,6 @@ class _Dumper(yaml.SafeDumper):
 
 
 _Dumper.add_representer(str, _Dumper.represent_str)
-
-
-def _escaped(value: Any) -> Any:
-    """Replaces ``$`` with ``$$`` in all string values, so that docker does not read it as the start of a variable.
-
-    Dict keys are left unchanged, because docker does not expand variables in a compose file's keys.
-    """
-    if isinstance(value, dict):
-        return {key: _escaped(member) for key, member in value.items()}
-    if isinstance(value, list):
-        return [_escaped(member) for member in value]
-    return value.replace("$", "$$") if isinstance(value, str) else value
 
 
 def _without_empty(values: Mapping[str, Any]) -> Spec:

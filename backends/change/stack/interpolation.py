@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from typing import Any
 
 _START = re.compile(r"\$(?:\$|(?P<bare>[_a-zA-Z]\w*+)|\{(?P<name>[_a-zA-Z]\w*+)(?P<operator>:?[-+?]|(?=\})))", re.ASCII)
 _BRACE = re.compile(r"[{}]")
@@ -78,3 +79,15 @@ def estimated(text: str, values: Mapping[str, str], limit: int = 1 << 20, depth:
         if len(result) > limit:
             return result
     return result + text[end:].replace("$$", "$")
+
+
+def escaped(value: Any) -> Any:
+    """Replaces ``$`` with ``$$`` in all string values, so that docker does not read it as the start of a variable.
+
+    Dict keys are left unchanged, because docker does not expand variables in a compose file's keys.
+    """
+    if isinstance(value, dict):
+        return {key: escaped(member) for key, member in value.items()}
+    if isinstance(value, list):
+        return [escaped(member) for member in value]
+    return value.replace("$", "$$") if isinstance(value, str) else value
