@@ -7,7 +7,13 @@ takes about 100 ms.
 
 The engine must receive exactly the request that the docker CLI would send. ``LinkAdapter`` therefore compares each
 request that an SDK method builds with the intended request. If the two differ, the intended request is sent with the
-generic ``APIClient.request``. ``docs/decisions.md`` lists these cases and the reasons.
+generic ``APIClient.request``. These are the known cases:
+
+- Methods lack fields: ``ConfigOnly`` and ``ConfigFrom`` (network create), ``GwPriority`` (connect), ``Availability``
+  (swarm init and join), ``NanoCpus`` and ``PidsLimit`` (update), ``ClusterVolumeSpec``, and new fields of a service.
+- They omit false, zero, empty or null values that the CLI sends.
+- ``tag`` adds ``force=0``, and ``create_secret`` always sends ``Data``.
+- They quote a name differently if it is not UTF-8, or contains ``/`` and is not an image's.
 """
 
 from __future__ import annotations

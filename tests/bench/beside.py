@@ -1,4 +1,4 @@
-"""``python -m tests.bench.beside``: compares dnet-tui with lazydocker for the table in ``docs/benchmarks.md``."""
+"""``python -m tests.bench.beside``: compares dnet-tui with lazydocker for the table in ``docs/dev/benchmarks.md``."""
 
 from __future__ import annotations
 

@@ -1,5 +1,8 @@
 """``python -m tests.bench.keys [CONTAINERS]``: latency of the first press of each key in the main lists, and the bytes
 sent for typing and repainting.
+
+The clock stops at the first output, even if that is only ``working...``. Visible characters are the uncompressed bytes
+without whitespace and terminal codes.
 """
 
 from __future__ import annotations

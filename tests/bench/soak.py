@@ -2,6 +2,9 @@
 
 The real program runs in a terminal against a simulated swarm in another process. Both share a clock that jumps two
 minutes at a time. Each jump delivers its events and triggers the polls, metrics and repaints that are due.
+
+Growth in the first hours comes from bounded caches: text widths, sanitized texts, sort keys, redacted exec commands and
+metrics histories.
 """
 
 from __future__ import annotations

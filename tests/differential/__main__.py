@@ -1,6 +1,9 @@
 """``python -m tests.differential COUNT [SEED [stacks]]``: that many random commands on a lab of its own (root).
 
 With ``stacks``, most of them act on a whole stack.
+
+The run fails if something unpredicted happens, or a certain effect does not. A command that causes a loop of task
+rejections, of which its plan warned, is neither checked nor counted.
 """
 
 from __future__ import annotations

@@ -7,7 +7,7 @@
 ``python -m tests.recorder others | grep volume > CASES.jsonl`` and keep them in ``cli-tried.jsonl.gz``.
 ``--docker PATH`` is the CLI; by default version 29, which ``tests/lab/packages.sh`` fetches.
 
-Where we differ from CLI 29 on purpose, ``cli-tried-28.jsonl.gz`` records CLI 28.2.2; ``docs/decisions.md`` lists
+Where we differ from CLI 29 on purpose, ``cli-tried-28.jsonl.gz`` records CLI 28.2.2; ``docs/dev/decisions.md`` lists
 the cases.
 """
 

@@ -119,6 +119,7 @@ def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False) -> 
             error = error or problem
             test = haystack.test(matcher)
             only_words = only_words and not negative and not _REGEX.search(body)
+            # A plain word such as "db" could match the random ending of any task container's name.
             if spec.kind is Kind.CONTAINER and _FULL_NAME.search(body):
                 test, only_words = _or_name(test, matcher, spec), False
             if not negative:

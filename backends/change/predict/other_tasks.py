@@ -3,6 +3,9 @@
 For example, a command that frees memory may let a pending task start. A command that updates a node may stop running
 tasks: Swarm then checks again that they fit on the node, and this check is stricter than the scheduler's (see
 swarmkit's ``constraintenforcer``).
+
+That check adds up reservations in order of task ID. Replacing a rejected task can change the node's overlay
+attachments, which runs the check again, possibly without end.
 """
 
 from __future__ import annotations

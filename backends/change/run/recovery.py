@@ -57,6 +57,7 @@ _ROLLOUT_TIMEOUT, _POLL_INTERVAL = 300.0, 0.5
 #: Timeout in seconds for querying the state of a step.
 _PROBE_TIMEOUT = 10.0
 #: A create request can take effect at most this many seconds after it was sent; the managers give up after 20.
+#: If the engine's clock is further ahead than this, our own object looks like someone else's, and an undo keeps it.
 _IN_FLIGHT = 30.0
 #: For each container action: the field of ``State`` that shows whether it took effect, and the expected value.
 _CONTAINER_STATES = {

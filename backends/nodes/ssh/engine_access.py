@@ -98,6 +98,7 @@ class EngineAccessFinder:
         Raises ``PermissionRefused`` or ``Unreachable`` with the remote error message. Connection errors propagate.
         """
         self._started = asyncio.get_running_loop().time()
+        # On an ssh:// host, the remote CLI's socket comes first, to reach the same engine as `docker -H ssh://`.
         if not self._use_remote_context and await self._try_forward(self._socket):
             return EngineAccess("ssh", socket=self._socket)
         facts = await self._facts()

@@ -1,1 +1,8 @@
-"""Start-up: draws a placeholder screen, then the first cluster data, and only then starts the Textual app."""
+"""Start-up: draws a placeholder screen, then the first cluster data, and only then starts the Textual app.
+
+1. ``Skeleton`` draws the outline. It uses ``colors`` and ``detection`` of ``tui.text.look``, which must stay cheap to
+   import.
+2. ``send_first_requests`` queries the engine in threads.
+3. ``Startup`` folds the responses and draws the first paint. It then imports the rest, and buffers typed keys.
+4. ``Takeover`` starts the cluster from the same responses, sends only the cells that differ, and replays the keys.
+"""

@@ -12,6 +12,7 @@ from tui.terminal.emulation.scanner import Kind, Scanner
 
 #: The caller feeds at most this many bytes before it yields to the event loop.
 FEED_SLICE = 2048
+#: Columns and rows. avt panics when it rewraps a wide character to one column.
 MIN_SIZE, MAX_SIZE = (8, 2), (1000, 500)
 #: Maximum number of terminal queries that get a reply, per ``FEED_SLICE`` bytes of output.
 _MAX_REPLIES = 32

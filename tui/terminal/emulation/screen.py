@@ -93,7 +93,7 @@ class Screen:
         """Protects a ``with`` block that changes the screen against panics in avt, the Rust emulation library.
 
         After a successful block, the screen content is saved. After a panic, the exception is suppressed and the last
-        saved content is restored.
+        saved content is restored, without the text style, the scroll margins or a hidden primary screen.
         """
         with _without_stderr():
             try:

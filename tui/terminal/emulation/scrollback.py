@@ -1,4 +1,8 @@
-"""Stores the rows that have scrolled off the top of an emulated terminal."""
+"""Stores the rows that have scrolled off the top of an emulated terminal.
+
+Rows are strings, because avt would store every cell, blank or not. They are never rewrapped, so the cost of a resize
+does not depend on their number.
+"""
 
 from __future__ import annotations
 
