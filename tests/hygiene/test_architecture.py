@@ -1,42 +1,45 @@
-"""``docs/architecture.md`` matches the code, and related tables have the same keys."""
+"""The pages for developers match the code, and related tables have the same keys."""
 
 from __future__ import annotations
 
 import re
-from fnmatch import fnmatch
+import tomllib
 from pathlib import Path
+
+import pytest
 
 from backends.change.rollouts.rollout import Phase, ReplicaStep
 from tui.views.details.rollout.rollout import PHASES, STEPS
 
 ROOT = Path(__file__).parents[2]
-TEXT = (ROOT / "docs" / "architecture.md").read_text()
+DEV = ROOT / "docs" / "dev"
+FOLDERS = ("backends", "tui", "tests", "scripts", "docs")
 
 
-def named() -> set[str]:
-    """Modules and patterns of modules that the document names."""
-    return {name for name in re.findall(r"`([\w*/<>.]+\.py)`", TEXT) if "<" not in name}
-
-
-def test_named_modules_exist() -> None:
-    # GIVEN all modules of both packages, by their paths
-    paths = [str(path.relative_to(ROOT)) for folder in ("backends", "tui") for path in (ROOT / folder).rglob("*.py")]
-    # WHEN names in the document are looked for
-    lacking = [name for name in named() if not any(fnmatch(f"/{path}", f"*/{name}") for path in paths)]
-    # THEN each is a module, or a pattern that at least one has
+@pytest.mark.parametrize("page", [*sorted(DEV.glob("*.md")), ROOT / "CONTRIBUTING.md"], ids=lambda page: page.name)
+def test_named_paths_exist(page: Path) -> None:
+    # GIVEN the paths that a page names, in full or by their last parts
+    names = re.findall(rf"`((?:{'|'.join(FOLDERS)})/[\w/.@-]*|[\w/-]+\.(?:py|sh|awk))`", page.read_text())
+    paths = [*ROOT.iterdir(), *(path for folder in FOLDERS for path in (ROOT / folder).rglob("*"))]
+    listing = "".join(f"{path}\n" for path in paths)
+    # WHEN they are looked for
+    full = {name for name in names if name.partition("/")[0] in FOLDERS}
+    lacking = [name for name in names if not ((ROOT / name).exists() if name in full else f"/{name}\n" in listing)]
+    # THEN each exists
     assert lacking == []
 
 
-def test_every_change_module_is_documented() -> None:
-    # GIVEN the table of the change package
-    part = TEXT[TEXT.index("## The change package") : TEXT.index("## Adding a feature")]
-    patterns = re.findall(r"`([\w*]+\.py)`", part)
-    # WHEN its modules are looked for in it
-    beside = {"__init__.py"}
-    names = {path.name for path in (ROOT / "backends" / "change").glob("*.py")} - beside
-    lacking = sorted(name for name in names if not any(fnmatch(name, pattern) for pattern in patterns))
-    # THEN none is left out
-    assert lacking == []
+@pytest.mark.parametrize("package", ["backends", "tui"])
+def test_every_package_is_described_in_its_layer(package: str) -> None:
+    # GIVEN the declared layers, from the bottom
+    contracts = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["contracts"]
+    layers = next(contract["layers"] for contract in contracts if contract.get("containers") == [package])
+    numbers = {name: str(number) for number, layer in enumerate(reversed(layers), 1) for name in layer.split(" | ")}
+    # WHEN the table of the architecture page is read
+    rows = re.findall(rf"^\|(\d+)\|`{package}/(\w+)/`\|.+\|$", (DEV / "architecture.md").read_text(), re.MULTILINE)
+    # THEN it has exactly the packages on disk
+    names = [path.parent.name for path in (ROOT / package).glob("*/__init__.py")]
+    assert sorted(rows) == sorted((numbers[name], name) for name in names)
 
 
 def test_every_rollout_phase_has_a_style() -> None:
