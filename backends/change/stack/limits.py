@@ -60,6 +60,7 @@ def check_referenced_files(file: ComposeFile, folder: str) -> None:
     The docker CLI would try to read such a file to its end, for example as an ``env_file``. The size limit is
     ``MAX_FILE_BYTES``.
     """
+    # Variables are not expanded, so a path such as ${STAGE}.env goes unchecked. So does a remote include.
     for node in referenced_files(file):
         path = os.path.join(folder, node.value)
         with contextlib.suppress(OSError, ValueError):  # the docker CLI reports a missing file
