@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from operator import attrgetter
+from typing import Literal
 
 from msgspec import Struct
 
@@ -62,6 +63,7 @@ class Remedy(Struct, frozen=True):
     ``command`` is the docker command that applies the fix, or empty.
     """
 
+    kind: Literal["recover", "activate", "label", "unconstrain"]
     text: str
     command: str = ""
 
@@ -356,10 +358,10 @@ def _remedies(
     for v in verdicts:
         failed = [t for t in v.tests if t.passed is False]
         if [t.name for t in failed] == ["up"]:
-            remedies.append(Remedy(f"bring {v.node.name} back"))
+            remedies.append(Remedy("recover", f"bring {v.node.name} back"))
         elif [t.name for t in failed] == ["availability"]:
             command = command_line("docker node update --availability active", v.node.name)
-            remedies.append(Remedy(f"activate {v.node.name}", command))
+            remedies.append(Remedy("activate", f"activate {v.node.name}", command))
     for c in constraints:
         others = [
             v.node
@@ -369,12 +371,12 @@ def _remedies(
         if c.equal and others and c.key.lower().startswith("node.labels."):
             label = f"{c.key[len('node.labels.') :]}={c.value}"
             command = command_line("docker node update --label-add", label, others[0].name)
-            remedies.append(Remedy("add the label to a node", command))
+            remedies.append(Remedy("label", "add the label to a node", command))
         if others:
             # ``--constraint-rm`` needs the constraint exactly as it was written, including spaces.
             written = next(text for text in service.constraints if parse_constraint(text) == c)
             command = command_line("docker service update --constraint-rm", written, service.name)
-            remedies.append(Remedy("remove the constraint", command))
+            remedies.append(Remedy("unconstrain", "remove the constraint", command))
     return tuple(remedies[:6])
 
 

@@ -206,7 +206,7 @@ def test_forwarded_traffic_is_admitted(swarm: Lab, node: str) -> None:
         text = swarm.nodes[node].run("env", f"PYTHONPATH={REPOSITORY}", sys.executable, "-c", read)
         return recorded_decision(msgspec.json.decode(text, type=Rules), packet)
 
-    fix = decision().fix
+    fix = str(decision().fix)
     assert fix.startswith({"ufw": "ufw route allow", "firewalld": "firewall-cmd --permanent"}[node])
     dockers = swarm.nodes[node].run("iptables", "-t", "nat", "-S")
     shell(swarm, node, f"{fix}; {fix}")
@@ -218,8 +218,8 @@ def test_forwarded_traffic_is_admitted(swarm: Lab, node: str) -> None:
     if not connects():  # a reload of firewalld also removes the exception to Docker's policy for FORWARD
         again = decision()
         assert (again.owner, again.rule) == ("iptables", "table filter, chain FORWARD: policy DROP")
-        assert "firewall-cmd" not in again.fix
-        shell(swarm, node, again.fix)
+        assert "firewall-cmd" not in str(again.fix)
+        shell(swarm, node, str(again.fix))
         assert connects()
 
 

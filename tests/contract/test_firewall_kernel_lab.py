@@ -110,10 +110,10 @@ def check(way: Traversal, script: str, owner: str, *, is_discovery: bool = False
             owner,
         )
         if owner:
-            place.run(decision.fix)
+            place.run(str(decision.fix))
             for one in (path.client, path.router, path.server):  # the fix has to outlast the neighbour caches
                 one.run("ip neigh flush all; ip -6 neigh flush all")
-            assert path.connects(5), decision.fix
+            assert path.connects(5), str(decision.fix)
         return decision
 
 
@@ -292,5 +292,5 @@ def test_a_published_port_stays_admitted_when_its_container_gets_another_address
         rules = msgspec.structs.replace(path.router.rules(), container_subnets=("10.2.0.0/24",))
         path.router.run(f"{forward} 10.2.0.2")
         assert not path.connects()
-        path.router.run(recorded_decision(rules, path.packet(FORWARD)).fix)
+        path.router.run(str(recorded_decision(rules, path.packet(FORWARD)).fix))
         assert path.connects(5)

@@ -61,7 +61,7 @@ def seeded(seed: int) -> Iterator[None]:
 
 
 def fault_fields(fault: NetworkFault) -> dict[str, Any]:
-    return {"cause": fault.cause.value, "where": fault.where.record(), "fix": fault.fix, "fix_on": fault.fix_on}
+    return {"cause": fault.cause.value, "where": fault.where.record(), "fix": str(fault.fix), "fix_on": fault.fix.node}
 
 
 def trace_outcome(report: TraceReport) -> dict[str, Any]:
@@ -78,7 +78,7 @@ def doctor_outcome(report: Any) -> dict[str, Any]:
 
 
 def decision_outcome(decision: Decision) -> dict[str, Any]:
-    return {"outcome": decision.outcome.name, "owner": decision.owner, "fix": decision.fix}
+    return {"outcome": decision.outcome.name, "owner": decision.owner, "fix": str(decision.fix)}
 
 
 async def firewall_outcome(cluster: Any, node: str) -> dict[str, Any]:

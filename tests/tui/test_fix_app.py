@@ -14,6 +14,7 @@ from backends.change.run.journal import Journal
 from backends.diagnosis.faults.fault import FaultCause, NetworkFault
 from backends.diagnosis.faults.fix_plan import ShellFix
 from backends.diagnosis.faults.fix_run import run_fix
+from backends.diagnosis.fix import Fix, FixEffect
 from backends.nodes.probe.probes import NodeAccess, PrivilegeMethod
 from backends.util.errors import ReadOnly
 from tests.tui.stage import FakeCluster, make_app, screen_text
@@ -22,7 +23,8 @@ from tests.tui.test_changing_app import stage
 from tests.unit.backends.change.world import world
 from tui.screens.change.fix import FixOffer
 
-OPEN_PORT, RESTART = "ufw allow 4789/udp", "systemctl restart docker"
+OPEN_PORT = Fix.of(FixEffect.UFW, "ufw allow 4789/udp")
+RESTART = Fix.of(FixEffect.STOP_ENGINE, "systemctl restart docker")
 
 
 def cluster_with_shell(method=PrivilegeMethod.ROOT):
@@ -35,7 +37,7 @@ def cluster_with_shell(method=PrivilegeMethod.ROOT):
 
 
 def offer(app, command, node="", *, is_current=True):
-    fault = NetworkFault(FaultCause.FIREWALL, "Blocked.", fix=command, fix_on=node)
+    fault = NetworkFault(FaultCause.FIREWALL, "Blocked.", fix=command.on(node))
     return asyncio.create_task(FixOffer(app.workspace, fault, time.time(), lambda: is_current, lambda _: True).run())
 
 
@@ -68,7 +70,7 @@ async def test_fix_needs_the_nodes_name_in_production_or_if_quorum_is_lost(comma
         # WHEN the name is complete THEN the fix runs
         await pilot.press(node[-1], "enter")
         await until(pilot, lambda: shell.write.called)
-        assert command.encode() in shell.write.call_args.args[0]
+        assert str(command).encode() in shell.write.call_args.args[0]
 
 
 @pytest.mark.parametrize(("key", "runs"), [("y", True), ("enter", False)])
@@ -87,7 +89,7 @@ async def test_fix_is_not_offered_if_outdated_read_only_or_without_root(obstacle
 
 
 async def test_helper_container_does_not_stop_an_engine_that_it_could_not_start_again() -> None:
-    command = "systemctl stop docker; systemctl start docker"
+    command = Fix.chain(Fix.of(FixEffect.STOP_ENGINE, "systemctl stop docker"), RESTART)
     async with offered(command, "w1", PrivilegeMethod.HELPER) as (pilot, task, shell):
         await pilot.press("y", "escape")
         await until(pilot, lambda: task.done() or shell.write.called)
@@ -98,13 +100,13 @@ async def test_read_only_is_enforced_below_the_dialog_too() -> None:
     cluster, shell = cluster_with_shell()
     with pytest.raises(ReadOnly):
         await run_fix(
-            Changer(cluster, Journal(None), readonly=True), ShellFix(OPEN_PORT, "w1", "w1"), PrivilegeMethod.ROOT
+            Changer(cluster, Journal(None), readonly=True), ShellFix(str(OPEN_PORT), "w1", "w1"), PrivilegeMethod.ROOT
         )
     shell.write.assert_not_called()
 
 
 async def test_docker_fix_that_loses_something_needs_the_name_in_production() -> None:
     async with stage(mark="production") as s:
-        await offer(s.app, "docker service rm webapp1")
+        await offer(s.app, Fix.of(FixEffect.SWARM, "docker service rm webapp1"))
         await s.see("Cancel")
         assert "Type webapp1" in screen_text(s.app)

@@ -53,13 +53,13 @@ def record(fault: NetworkFault) -> dict[str, Json]:
     return {
         "cause": fault.cause.value,
         "sentence": fault.message,
-        "mend": fault.fix,
-        "mend_on": fault.fix_on,
+        "mend": str(fault.fix),
+        "mend_on": fault.fix.node,
         "where": {**fault.where.record()},
         "evidence": list(fault.evidence),
         "message": fault.message,
-        "fix": fault.fix,
-        "fix_on": fault.fix_on,
+        "fix": str(fault.fix),
+        "fix_on": fault.fix.node,
     }
 
 
@@ -68,5 +68,5 @@ def _print(fault: NetworkFault, style: plain.Style) -> None:
     for text in fault.evidence:
         plain.line(((f"{'':<20} {text}", "muted"),), style)
     if fault.fix:
-        on = f"on {fault.fix_on}: " if fault.fix_on else ""
-        plain.line(((f"{'':<20} {on}", "muted"), (fault.fix, "")), style)
+        on = f"on {fault.fix.node}: " if fault.fix.node else ""
+        plain.line(((f"{'':<20} {on}", "muted"), (str(fault.fix), "")), style)

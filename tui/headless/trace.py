@@ -120,7 +120,7 @@ def _print(report: TraceReport) -> None:
 def _evidence_and_fix(fault: NetworkFault) -> list[tuple[str, str]]:
     rows = [("", line) for line in fault.evidence]
     if fault.fix:
-        rows.append(("fix", fault.fix + (f"   on {fault.fix_on}" if fault.fix_on else "")))
-    if fault.fix_warning not in ("", *fault.evidence):
-        rows.append(("", fault.fix_warning))
+        rows.append(("fix", str(fault.fix) + (f"   on {fault.fix.node}" if fault.fix.node else "")))
+    if fault.fix.warning not in ("", *fault.evidence):
+        rows.append(("", fault.fix.warning))
     return rows

@@ -10,6 +10,7 @@ from backends.diagnosis.doctor.measure import Measurements, balancer_address
 from backends.diagnosis.faults import between, peers
 from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.diagnosis.faults.view import NetworkState
+from backends.diagnosis.fix import EACH_NODE, Fix
 from backends.model import Network
 from backends.nodes.swarm_ports import ESP, GOSSIP_TCP, GOSSIP_UDP, PortCheck
 from backends.util.wording import listing
@@ -40,7 +41,7 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
         total += _with_rules(view, _unreachable_fault(view, measured, source, target), failed)
     yield from total
     # A rule that blocks A to B also drops the replies to tests from B to A. Do not report the same fix twice.
-    fixed = {(fault.fix, fault.fix_on) for fault in total if fault.fix}
+    fixed = {fault.fix for fault in total if fault.fix}
     for port in dict.fromkeys(port for ports in lost.values() for port in ports):
         closed = {pair for pair, ports in lost.items() if port in ports and pair not in cut}
         for source, target, within in grouped(closed, pairs):
@@ -52,7 +53,7 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
                     for name, result in lost[pair].items()
                     if between.blocked_cause(name) is fault.cause
                 }
-                yield from (one for one in _with_rules(view, fault, failed) if (one.fix, one.fix_on) not in fixed)
+                yield from (one for one in _with_rules(view, fault, failed) if one.fix not in fixed)
     yield from _overlay_faults(view, measured, {frozenset(pair) for pair in lost})
 
 
@@ -84,13 +85,13 @@ def _with_rules(
         shared = [between.firewall_decision(view, id, everyone, size) for id in nodes]
         if len({one.fix for one in shared}) == 1 and shared[0].fix:
             evidence = (*fault.evidence, *shared[0].evidence("each node"))
-            yield replace(fault, fix=shared[0].fix, fix_on="each of them", evidence=evidence)
+            yield replace(fault, fix=shared[0].fix.on(EACH_NODE), evidence=evidence)
             return
     for id, culprit in blamed.items():
         name = view.name(id)
         where = fault.where if len(blamed) == 1 else FaultLocation(name)
         evidence = (*fault.evidence, *culprit.evidence(name))
-        yield replace(fault, where=where, fix=culprit.fix, fix_on=name, fix_warning="", evidence=evidence)
+        yield replace(fault, where=where, fix=culprit.fix.on(name), evidence=evidence)
 
 
 def grouped(bad: set[Pair], pairs: Iterable[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:
@@ -149,7 +150,7 @@ def _unreachable_fault(view: NetworkState, measured: Measurements, source: str, 
         return peers.wrong_advertise_address(view, target, a, f"no port on {address} responds to any node")
     evidence = ("all required swarm ports were checked", *(("its firewall drops the packets",) if arrived else ()))
     message, where = f"No packets from {a} reach {b}.", _where(view, source, target)
-    return NetworkFault(FaultCause.FIREWALL, message, where, "", b if target else "", evidence)
+    return NetworkFault(FaultCause.FIREWALL, message, where, Fix(node=b if target else ""), evidence)
 
 
 def _blocked_port_fault(
@@ -172,8 +173,7 @@ def _blocked_port_fault(
         cause,
         f"{name} from {a} {'does not reach' if not protocol or len(kinds) < 2 else 'do not reach'} {b}: {effect}.",
         _where(view, source, target),
-        "",
-        b if target else "each of them",
+        Fix(node=b if target else EACH_NODE),
         tuple(f"{name}: {_RESULT_LABELS.get(result, result)}" for name, result in ports.items()),
     )
 
@@ -244,7 +244,7 @@ def _no_traffic_fault(view: NetworkState, cause: FaultCause, source: str, target
             cause,
             f"Encrypted networks pass no traffic between {a} and {b}.",
             _where(view, source, target),
-            fix_on=b if target else a if source else "each of them",
+            fix=Fix(node=b if target else a if source else EACH_NODE),
             evidence=("packets between them arrive, but are not decrypted: one of them lacks the other's keys",),
         )
         return between.undecrypted(view, view.nodes, fault, f"no traffic passes between {a} and {b}")
@@ -280,7 +280,7 @@ def _mtu_fault(
         evidence=(f"packets of {full} bytes are lost, {passed} bytes pass",),
     )
     fault = between.with_mtu_fix(view, fault, nodes, None, full, passed)
-    more = between.mtu_evidence(view, (id for id in nodes if view.name(id) == fault.fix_on))
+    more = between.mtu_evidence(view, (id for id in nodes if view.name(id) == fault.fix.node))
     if not fault.fix:
         more.append(
             f"recreate each overlay network, including ingress, with --opt com.docker.network.driver.mtu={passed}"

@@ -16,11 +16,11 @@ from backends.diagnosis.faults.names import (
     with_stale_record_fix,
 )
 from backends.diagnosis.faults.view import NetworkState
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.nodes.probe import responses
 from backends.state.mentions import mentioned
 from backends.state.relations import relations
 from backends.state.traffic.unused import is_up
-from backends.util.quoting import command_line
 from backends.util.wording import listing
 
 
@@ -56,9 +56,13 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
             ),
         }[cause]
         node = view.name(next(iter(nodes))) if len(nodes) == 1 else ""
-        fix = command_line("docker service update --force", name) if cause is FaultCause.DNS_BROKEN else ""
+        fix = (
+            Fix.of(FixEffect.REPLACE_TASKS, "docker service update --force", name)
+            if cause is FaultCause.DNS_BROKEN
+            else NO_FIX
+        )
         fault = NetworkFault(
-            cause, message, FaultLocation(node, "", name), fix, "", ("queried 127.0.0.11 from a container there",)
+            cause, message, FaultLocation(node, "", name), fix, ("queried 127.0.0.11 from a container there",)
         )
         service = next(one for one in view.snapshot.services.values() if one.name == name)
         if cause is FaultCause.STALE_ENDPOINT:
@@ -108,7 +112,8 @@ def missing_network_faults(view: NetworkState) -> Iterator[NetworkFault]:
                 FaultCause.NO_COMMON_NETWORK,
                 f"{caller.name} refers to {called.name} in the variable {host.variable}, but they share no network.",
                 FaultLocation("", caller.name, called.name),
-                command_line("docker service update --network-add", theirs[0].name, caller.name) if theirs else "",
-                "",
+                Fix.of(FixEffect.REPLACE_TASKS, "docker service update --network-add", theirs[0].name, caller.name)
+                if theirs
+                else NO_FIX,
                 (f"{called.name} is on {listing([one.name for one in theirs]) or 'no network'}",),
             )

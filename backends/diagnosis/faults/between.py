@@ -15,10 +15,10 @@ from backends.diagnosis.faults.node import missing_module
 from backends.diagnosis.faults.view import NetworkState
 from backends.diagnosis.firewall.decide import Decision, FirewallOutcome
 from backends.diagnosis.firewall.peers import decide_peers
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.model import Network
 from backends.nodes.probe import responses
 from backends.nodes.swarm_ports import GOSSIP_PORT, PortCheck, is_data_port, split_port
-from backends.util.quoting import command_line
 
 #: Bytes that VXLAN adds to a packet.
 _VXLAN_OVERHEAD = 50
@@ -58,7 +58,7 @@ def is_to_blame(decision: Decision, *, arrived: bool) -> bool:
     return is_likely or decision.outcome is FirewallOutcome.BLOCKS
 
 
-def open_ports(view: NetworkState, source: str, target: str, *ports: str, arrived: bool = False) -> str:
+def open_ports(view: NetworkState, source: str, target: str, *ports: str, arrived: bool = False) -> Fix:
     """Returns the shell commands that open ports in the firewall of the node ``target``.
 
     The result is empty if no rule on that node is known to block the ports.
@@ -68,7 +68,7 @@ def open_ports(view: NetworkState, source: str, target: str, *ports: str, arrive
     """
     sources = [source] if source else [id for id in view.snapshot.nodes if id != target]
     decision = firewall_decision(view, target, [(id, target, port) for id in sources for port in ports])
-    return decision.fix if is_to_blame(decision, arrived=arrived) else ""
+    return decision.fix if is_to_blame(decision, arrived=arrived) else NO_FIX
 
 
 def blocking_rule(view: NetworkState, fault: NetworkFault, a: str, b: str, *ports: str) -> NetworkFault:
@@ -85,9 +85,9 @@ def blocking_rule(view: NetworkState, fault: NetworkFault, a: str, b: str, *port
             later = ["after the fix, gossip can take a minute to catch up"] * (fault.cause is FaultCause.GOSSIP_BLOCKED)
             message, evidence = f"{fault.message} The firewall on {name} blocks it.", decision.evidence(name)
             return replace(
-                fault, message=message, fix=decision.fix, fix_on=name, evidence=(*evidence, *fault.evidence, *later)
+                fault, message=message, fix=decision.fix.on(name), evidence=(*evidence, *fault.evidence, *later)
             )
-    return fault if fault.fix else replace(fault, fix_on="")
+    return fault if fault.fix else replace(fault, fix=NO_FIX)
 
 
 def undecrypted(view: NetworkState, nodes: Iterable[str], fault: NetworkFault, evidence: str) -> NetworkFault:
@@ -100,7 +100,7 @@ def undecrypted(view: NetworkState, nodes: Iterable[str], fault: NetworkFault, e
     Docker restart as its fix.
     """
     return missing_module(view, nodes, "esp4", "encrypted networks do not work there", evidence) or replace(
-        fault, fix=view.restart_command(fault.fix_on)
+        fault, fix=view.engine_restart(fault.fix.node)
     )
 
 
@@ -132,7 +132,7 @@ def with_mtu_fix(
     largest = max((link.mtu for link in links.values()), default=0)
     if least and links[least].mtu < min(largest, lost + _VXLAN_OVERHEAD):
         return replace(
-            fault, fix=command_line("ip link set", links[least].name, "mtu", largest), fix_on=view.name(least)
+            fault, fix=Fix.of(FixEffect.MTU, "ip link set", links[least].name, "mtu", largest).on(view.name(least))
         )
     if network is None:
         return fault

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
+from backends.diagnosis.fix import NO_FIX, Fix
 from backends.util.redaction import redacted_text
 
 
@@ -102,26 +103,20 @@ class FaultLocation:
 
 @dataclass(frozen=True, slots=True)
 class NetworkFault:
-    """A diagnosed network problem, with the observations behind it and a shell command that fixes it."""
+    """A diagnosed network problem, with the observations behind it and its fix."""
 
     cause: FaultCause
     message: str
     where: FaultLocation = FaultLocation()
-    fix: str = ""
-    """Shell command that fixes the problem; empty if there is none. Read-only commands belong in ``evidence``."""
-    fix_on: str = ""
-    """Name of the node on which to run ``fix``; empty for a manager."""
+    fix: Fix = NO_FIX
     evidence: tuple[str, ...] = ()
     networks: frozenset[str] = frozenset()
     """IDs of the affected networks; empty for all networks on the node."""
     address: str = ""
     """Address of the affected container; empty if all containers are affected."""
-    fix_warning: str = ""
-    """Warning about a side effect of ``fix``, shown before the user confirms it."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "message", redacted_text(self.message))
-        object.__setattr__(self, "fix_warning", redacted_text(self.fix_warning))
         object.__setattr__(self, "evidence", tuple(map(redacted_text, self.evidence)))
 
     @property
@@ -129,6 +124,10 @@ class NetworkFault:
         """Where the network problem is, for display: a node name, ``source → target``, or else ``swarm``."""
         ends = filter(None, (self.where.source, self.where.target))
         return self.where.node or " → ".join(ends) or "swarm"
+
+    def with_steps(self, fix: Fix) -> NetworkFault:
+        """Returns a copy with the steps of ``fix``, on the same node as before."""
+        return replace(self, fix=replace(self.fix, steps=fix.steps))
 
 
 def see(command: str, node: str = "") -> str:
@@ -140,11 +139,11 @@ def see(command: str, node: str = "") -> str:
 
 
 def node_fault(
-    cause: FaultCause, node: str, message: str, fix: str, *evidence: str, network: str = "", address: str = ""
+    cause: FaultCause, node: str, message: str, *evidence: str, fix: Fix = NO_FIX, network: str = "", address: str = ""
 ) -> NetworkFault:
     """Builds the report of a network problem on one node.
 
-    ``fix`` is a shell command to run on that node. If only one network is affected, ``network`` is its ID.
+    ``fix`` runs on that node. If only one network is affected, ``network`` is its ID.
     """
     networks = frozenset(filter(None, (network,)))
-    return NetworkFault(cause, message, FaultLocation(node), fix, node, evidence, networks, address)
+    return NetworkFault(cause, message, FaultLocation(node), fix.on(node), evidence, networks, address)

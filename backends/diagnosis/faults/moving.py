@@ -7,9 +7,9 @@ from dataclasses import replace
 from itertools import count
 
 from backends.diagnosis.faults.fault import NetworkFault
+from backends.diagnosis.fix import Fix, FixEffect
 from backends.model import Network, Snapshot
 from backends.state.relations import relations
-from backends.util.quoting import command_line
 from backends.util.wording import listing
 
 #: Maximum number of services and containers that a fix moves to a new network.
@@ -47,7 +47,7 @@ def with_move(
         *(("--subnet", subnet) if subnet else ()),
         *(word for key, value in options.items() for word in ("--opt", f"{key}={value}")),
     ]
-    create = command_line("docker network create -d", network.driver or "overlay", *flags, name)
+    create = Fix.of(FixEffect.DOCKER, "docker network create -d", network.driver or "overlay", *flags, name)
     services = [one.name for one in index.services_on(network)]
     containers = [one.name for one in index.containers_in(network) if not one.task_id]
     is_attached = containers or any(not task.service_id and not task.is_over for task in index.tasks_in(network.id))
@@ -62,25 +62,28 @@ def with_move(
         " their connections. The network's labels and fixed addresses are not kept, and labels that name it, such as"
         " traefik.docker.network, are not changed. Make the same change in their stack or Compose file."
     )
-    return replace(
-        fault,
-        fix="; ".join((create, *_moves(snapshot, network, name))),
-        fix_on="" if network.is_swarm else index.node_names.get(network.node_id, ""),
-        fix_warning=warning,
-    )
+    node = "" if network.is_swarm else index.node_names.get(network.node_id, "")
+    return replace(fault, fix=Fix.chain(create, *_moves(snapshot, network, name)).on(node).warned(warning))
 
 
-def _moves(snapshot: Snapshot, old: Network, new: str) -> Iterator[str]:
+def _moves(snapshot: Snapshot, old: Network, new: str) -> Iterator[Fix]:
     index = relations(snapshot)
     for service in index.services_on(old):
         aliases = (alias for one in service.networks if one.target in (old.id, old.name) for alias in one.aliases)
         target = ",".join((f"name={new}", *(f"alias={alias}" for alias in aliases)))
-        yield command_line("docker service update --network-rm", old.name, "--network-add", target, service.name)
+        yield Fix.of(
+            FixEffect.REPLACE_TASKS,
+            "docker service update --network-rm",
+            old.name,
+            "--network-add",
+            target,
+            service.name,
+        )
     for container in index.containers_in(old):
         if not container.task_id and (attached := index.attachment(container, old)) is not None:
             names = dict.fromkeys(filter(None, (*attached.aliases, container.labels.get(COMPOSE_SERVICE))))
             flags = (word for alias in names for word in ("--alias", alias))
-            yield command_line("docker network connect", *flags, new, container.name)
-            yield command_line("docker network disconnect", old.name, container.name)
+            yield Fix.of(FixEffect.DOCKER, "docker network connect", *flags, new, container.name)
+            yield Fix.of(FixEffect.DOCKER, "docker network disconnect", old.name, container.name)
     if not old.is_swarm:  # otherwise the node would keep its route to the old subnet
-        yield command_line("docker network rm", old.name)
+        yield Fix.of(FixEffect.DOCKER, "docker network rm", old.name)

@@ -9,9 +9,9 @@ from ipaddress import ip_address
 from backends.change.network.subnets import read
 from backends.diagnosis.faults.fault import FaultCause, NetworkFault
 from backends.diagnosis.faults.view import NetworkState
+from backends.diagnosis.fix import Fix, FixEffect
 from backends.model import Network, Service
 from backends.state.relations import relations
-from backends.util.quoting import command_line
 from backends.util.wording import listing
 
 
@@ -52,7 +52,7 @@ def with_missing_record_fix(view: NetworkState, fault: NetworkFault, service: Se
     The usual fix is to force an update of the service. However, gossip delivers a task's DNS record together with its
     ARP entry. If the node lacks both, gossip may just be late, so the advice is to test again first.
     """
-    fix = command_line("docker service update --force", service.name)
+    fix = Fix.of(FixEffect.REPLACE_TASKS, "docker service update --force", service.name)
     missing_nodes = {
         view.name(task.node_id)
         for task in relations(view.snapshot).tasks_of(service.id)
@@ -87,7 +87,7 @@ def with_stale_record_fix(
     advice = f"{announcer} ran that task; if the record remains after the fix, restart Docker on {name} too"
     if announcer == name:
         advice = "if the record comes back, another node still announces it: restart Docker there"
-    return replace(fault, fix=view.restart_command(announcer), fix_on=announcer, evidence=(*fault.evidence, advice))
+    return replace(fault, fix=view.engine_restart(announcer), evidence=(*fault.evidence, advice))
 
 
 def _service_at(view: NetworkState, address: str, network: Network) -> Service | None:

@@ -15,6 +15,7 @@ from backends.diagnosis.firewall.owners import DOCKER_BRIDGE
 from backends.diagnosis.firewall.peers import decide_peers
 from backends.diagnosis.firewall.ruleset import Chain, RuleEffect
 from backends.diagnosis.firewall.walk import nat_target, parse
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.nodes.probe import responses
 from backends.nodes.swarm_ports import manager_port
 from backends.state.relations import relations
@@ -22,6 +23,7 @@ from backends.state.traffic.flow import is_loopback
 from backends.util.quoting import command_line
 from backends.util.wording import listing
 
+ENABLE_FORWARDING = Fix.of(FixEffect.SYSCTL, "sysctl -w net.ipv4.ip_forward=1")
 #: Kernel modules that swarm networking requires, and what needs each.
 _REQUIRED_MODULES = {
     "vxlan": "overlay networks need it",
@@ -51,7 +53,7 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
     for node_id, why in view.hung.items():
         name = view.name(node_id)
         message = f"The engine on {name} does not respond, so DNS fails in its containers."
-        yield node_fault(FaultCause.ENGINE_HUNG, name, message, view.restart_command(name), why)
+        yield node_fault(FaultCause.ENGINE_HUNG, name, message, why, fix=view.engine_restart(name))
     for module, effect in _REQUIRED_MODULES.items():
         evidence = "it is neither loaded nor available for the running kernel"
         yield from filter(None, [missing_module(view, view.nodes, module, effect, evidence)])
@@ -59,8 +61,8 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
         name = view.name(node_id)
         if not node.forwards:
             effect = "its containers have no outside access and their ports are unreachable"
-            message, fix = f"IP forwarding is off on {name}: {effect}.", "sysctl -w net.ipv4.ip_forward=1"
-            yield node_fault(FaultCause.FORWARDING_OFF, name, message, fix, "net.ipv4.ip_forward is 0")
+            message, fix = f"IP forwarding is off on {name}: {effect}.", ENABLE_FORWARDING
+            yield node_fault(FaultCause.FORWARDING_OFF, name, message, "net.ipv4.ip_forward is 0", fix=fix)
         chains = parse(node.firewall)
         yield from _lost_rules(view, node_id, chains)
         yield from _stale_ports(view, node_id, chains)
@@ -72,9 +74,9 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
                 bridge, address = _bridge(node, link)
                 effect = f"the container behind it{address} is disconnected"
                 message = f"{link.name} on {name} is not attached to a bridge: {effect}."
-                fix = command_line("ip link set", link.name, "master", bridge) if bridge else ""
+                fix = Fix.of(FixEffect.INTERFACE, "ip link set", link.name, "master", bridge) if bridge else NO_FIX
                 hint = "a program such as NetworkManager took over the interface: tell it not to manage veth*"
-                yield node_fault(FaultCause.INTERFACE_TAKEN_OVER, name, message, fix, hint)
+                yield node_fault(FaultCause.INTERFACE_TAKEN_OVER, name, message, hint, fix=fix)
 
 
 def _with_blocked_heartbeats(view: NetworkState, node_id: str, fault: NetworkFault) -> NetworkFault:
@@ -95,7 +97,7 @@ def _with_blocked_heartbeats(view: NetworkState, node_id: str, fault: NetworkFau
         decision = decide_peers(view.nodes[id], view.address(id), incoming, outgoing)
         if decision.outcome is FirewallOutcome.BLOCKS:
             evidence = ("a firewall blocks its connection to a manager", *decision.evidence(view.name(id)))
-            return replace(fault, fix=decision.fix, fix_on=view.name(id), evidence=evidence)
+            return replace(fault, fix=decision.fix.on(view.name(id)), evidence=evidence)
     return fault
 
 
@@ -135,14 +137,15 @@ def _lost_rules(view: NetworkState, node_id: str, chains: Sequence[Chain]) -> It
         name, hint = view.name(node_id), "a firewall reload can cause this"
         message = f"Docker's firewall rules are missing on {name}: published ports and outbound traffic fail there."
         fix, texts = (
-            view.restart_command(name),
+            view.engine_restart(name),
             (rule.text for one in chains if "_ZONES" in one.name for rule in one.rules),
         )
         if conflict := next(filter(None, map(_FOREIGN_ZONE.search, texts)), None):
             bridge, zone = conflict.groups()
-            fix, hint = "", f"take {bridge} out of firewalld's zone {zone} first, or dockerd fails with ZONE_CONFLICT"
+            fix = NO_FIX
+            hint = f"take {bridge} out of firewalld's zone {zone} first, or dockerd fails with ZONE_CONFLICT"
             hint += "; then restart Docker"
-        yield node_fault(FaultCause.DOCKER_RULES_LOST, name, message, fix, *lacking, hint)
+        yield node_fault(FaultCause.DOCKER_RULES_LOST, name, message, *lacking, hint, fix=fix)
 
 
 def _missing_rules(view: NetworkState, node_id: str, chains: Sequence[Chain]) -> list[str]:
@@ -184,7 +187,7 @@ def _stale_ports(view: NetworkState, node_id: str, chains: Sequence[Chain]) -> I
             message = f"{name} still forwards port {ports[0]} to {to}, which no longer belongs to any container."
             counted = () if rule.packets is None else (f"{rule.packets} packets matched the rule",)
             fix = delete_command(chain, rule)
-            yield node_fault(FaultCause.STALE_PORT_RULE, name, message, fix, *counted, chain.describe(rule))
+            yield node_fault(FaultCause.STALE_PORT_RULE, name, message, *counted, chain.describe(rule), fix=fix)
 
 
 def _taken_ports(view: NetworkState, node_id: str, node: responses.NodeNetState) -> Iterator[NetworkFault]:

@@ -10,10 +10,10 @@ from backends.diagnosis.faults.entering import in_named, in_overlay
 from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault, node_fault
 from backends.diagnosis.faults.view import NetworkState
 from backends.diagnosis.firewall.matching import within
+from backends.diagnosis.fix import Fix, FixEffect
 from backends.model import Network
 from backends.nodes.probe import responses
 from backends.nodes.swarm_ports import GOSSIP_TCP, GOSSIP_UDP
-from backends.util.quoting import command_line
 
 #: Interface kinds of an overlay, and the effect when each is down.
 _PARTS = {
@@ -72,15 +72,17 @@ def _interface_fault(view: NetworkState, network: Network, node_id: str, link: r
     cause = FaultCause.INTERFACE_TAKEN_OVER if link.up else FaultCause.INTERFACE_DOWN
     message = f"{link.name} of {network.name} on {name} is {state}: {effect}."
     folder, setting = view.dockerd(node_id).netns_dir, ("master", "br0") if link.up else ("up",)
-    fix = in_overlay(folder, network.id, command_line("ip link set", link.name, *setting))
+    fix = in_overlay(folder, network.id, Fix.of(FixEffect.INTERFACE, "ip link set", link.name, *setting))
     address = next((ip for _, ip, peer in held if peer == link.index), link.name) if link.kind == "veth" else ""
     if link.kind == "vxlan" and not link.up:  # the kernel has flushed the entries of all other nodes
         others = [(id, one) for (id, on), one in view.networks.items() if on == network.id and id != node_id]
         remote = [(id, end.ipv4.partition("/")[0]) for id, one in others for end in one.endpoints if end.ipv4]
         entries = [line for other, ip in remote for line in _entry_commands(view, network, other, ip)]
-        fix = in_overlay(folder, network.id, "; ".join((command_line("ip link set", link.name, "up"), *entries)))
-        fix = fix if len(remote) <= _MAX_RESTORED else view.restart_command(name)
-    return node_fault(cause, name, message, fix, network=network.id, address=address)
+        fix = in_overlay(
+            folder, network.id, Fix.chain(Fix.of(FixEffect.INTERFACE, "ip link set", link.name, "up"), *entries)
+        )
+        fix = fix if len(remote) <= _MAX_RESTORED else view.engine_restart(name)
+    return node_fault(cause, name, message, fix=fix, network=network.id, address=address)
 
 
 def gossip_lost(view: NetworkState, node_id: str, other_id: str, network: Network) -> NetworkFault:
@@ -128,12 +130,21 @@ def wrong_advertise_address(
     name, address = view.name(node_id), address or view.address(node_id)
     observed = view.seen_at(node_id) or view.address(node_id)
     message = f"{name} advertises the address {address}, but {callers} cannot reach that address."
-    join = command_line("docker swarm join --advertise-addr", observed, "--token", "TOKEN", "MANAGER:2377")
+    leave = Fix.of(FixEffect.DOCKER, "docker swarm leave")
+    join = Fix.of(
+        FixEffect.DOCKER,
+        "docker swarm join --advertise-addr",
+        observed,
+        "--token",
+        "TOKEN",
+        "MANAGER:2377",
+        placeholders=("TOKEN", "MANAGER"),
+    )
     seen = f"it connects to the managers from {observed}"
-    return node_fault(FaultCause.NODE_ADDRESS, name, message, f"docker swarm leave; {join}", seen, evidence)
+    return node_fault(FaultCause.NODE_ADDRESS, name, message, seen, evidence, fix=Fix.chain(leave, join))
 
 
-def _entry_commands(view: NetworkState, network: Network, node_id: str, address: str) -> tuple[str, str]:
+def _entry_commands(view: NetworkState, network: Network, node_id: str, address: str) -> tuple[Fix, Fix]:
     """Returns the commands that set the ARP entry and the VXLAN forwarding entry for a remote container.
 
     The container has the IP ``address`` and runs on the node ``node_id``. The commands are meant to run on a different
@@ -141,18 +152,28 @@ def _entry_commands(view: NetworkState, network: Network, node_id: str, address:
     """
     mac = mac_address(view, network.id, node_id, address)
     return (
-        command_line("ip neigh replace", address, "lladdr", mac, "dev", "vxlan0", "nud", "permanent"),
-        command_line(
-            "bridge fdb replace", mac, "dev", "vxlan0", "dst", view.data_address(node_id), "self", "permanent"
+        Fix.of(FixEffect.NEIGHBOUR, "ip neigh replace", address, "lladdr", mac, "dev", "vxlan0", "nud", "permanent"),
+        Fix.of(
+            FixEffect.NEIGHBOUR,
+            "bridge fdb replace",
+            mac,
+            "dev",
+            "vxlan0",
+            "dst",
+            view.data_address(node_id),
+            "self",
+            "permanent",
         ),
     )
 
 
-def _cache_flushes(view: NetworkState, network: Network, node_id: str, address: str) -> Iterator[str]:
+def _cache_flushes(view: NetworkState, network: Network, node_id: str, address: str) -> Iterator[Fix]:
     """Yields commands that remove ``address`` from the ARP caches of a node's containers and load balancer."""
     for namespace, own, _ in view.nodes[node_id].held if node_id in view.nodes else ():
         if "-" not in namespace and any(within(own, subnet) for subnet in network.subnets):
-            yield in_named(view.dockerd(node_id).netns_dir, namespace, command_line("ip neigh flush to", address))
+            yield in_named(
+                view.dockerd(node_id).netns_dir, namespace, Fix.of(FixEffect.NEIGHBOUR, "ip neigh flush to", address)
+            )
 
 
 def mac_address(view: NetworkState, network_id: str, node_id: str, address: str) -> str:
@@ -191,8 +212,8 @@ def stale_entries(
     else:
         return
     wrong = (actual_mac != expected_mac, bool(other_address) and sent != other_address)
-    fix = in_overlay(folder, network.id, "; ".join(compress(_entry_commands(view, network, other_id, address), wrong)))
+    fix = in_overlay(folder, network.id, Fix.chain(*compress(_entry_commands(view, network, other_id, address), wrong)))
     if actual_mac not in (None, expected_mac):
-        fix = "; ".join((fix, *islice(_cache_flushes(view, network, node_id, address), _MAX_RESTORED)))
+        fix = Fix.chain(fix, *islice(_cache_flushes(view, network, node_id, address), _MAX_RESTORED))
     where, evidence, networks = FaultLocation(name, name, other), (entry, f"{show} in {file}"), frozenset({network.id})
-    yield NetworkFault(cause, message, where, fix, name, evidence, networks, address)
+    yield NetworkFault(cause, message, where, fix.on(name), evidence, networks, address)

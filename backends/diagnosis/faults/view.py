@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import TypeAlias, TypeVar
 
+from backends.diagnosis.fix import Fix, FixEffect
 from backends.model import LinkState, Network, Snapshot, Task, Value
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.probe import responses
@@ -17,7 +18,6 @@ from backends.nodes.probe.probes import NodeAccess, NodeProbePool, PrivilegeMeth
 from backends.nodes.swarm_ports import data_path_port
 from backends.state.relations import relations
 from backends.util.errors import ApiError, BackendError, TimedOut
-from backends.util.quoting import command_line
 
 _Response = TypeVar("_Response")
 Probes: TypeAlias = NodeProbePool | OneShotProbes
@@ -68,10 +68,10 @@ class NetworkState:
         """Returns the paths and names of a node's engine, or Docker's defaults if the node was not read."""
         return self.nodes.get(node_id, responses.NodeNetState()).dockerd
 
-    def restart_command(self, name: str) -> str:
-        """Returns the shell command that restarts the engine of the node with this display name."""
+    def engine_restart(self, name: str) -> Fix:
+        """Returns the fix that restarts the engine of the node with this display name."""
         node_id = next((id for id in self.nodes if self.name(id) == name), "")
-        return command_line("systemctl restart", self.dockerd(node_id).unit)
+        return Fix.of(FixEffect.STOP_ENGINE, "systemctl restart", self.dockerd(node_id).unit).on(name)
 
     def reported_access(self) -> Iterator[NodeAccess]:
         """Yields ``access`` for a report. A node whose overlay namespaces were not found counts as not inspected."""

@@ -8,6 +8,7 @@ from functools import partial
 from backends.diagnosis.faults.entering import in_named
 from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault, node_fault
 from backends.diagnosis.faults.names import with_stale_record_fix
+from backends.diagnosis.faults.node import ENABLE_FORWARDING
 from backends.diagnosis.faults.view import NetworkState, balancer_of
 from backends.model import Network, Service
 from backends.state.relations import relations
@@ -27,9 +28,9 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
         name, namespace = view.name(node_id), balancer_of(network)
         if not balancer.forwards:
             message = f"The load balancer of {network.name} on {name} does not forward: virtual IPs time out there."
-            fix = in_named(view.dockerd(node_id).netns_dir, namespace, "sysctl -w net.ipv4.ip_forward=1")
+            fix = in_named(view.dockerd(node_id).netns_dir, namespace, ENABLE_FORWARDING)
             evidence = (f"net.ipv4.ip_forward is 0 in {namespace}", "the task IPs still respond")
-            yield node_fault(FaultCause.VIP_FORWARDING, name, message, fix, *evidence, network=network_id)
+            yield node_fault(FaultCause.VIP_FORWARDING, name, message, *evidence, fix=fix, network=network_id)
         for service in relations(view.snapshot).services_on(network):
             yield from _of_service(view, node_id, network, service)
 
@@ -51,8 +52,7 @@ def _of_service(view: NetworkState, node_id: str, network: Network, service: Ser
             yield fault(
                 FaultCause.VIP_WITHOUT_TASKS,
                 f"{start} has no backends, although tasks are running.",
-                fix=view.restart_command(name),
-                fix_on=name,
+                fix=view.engine_restart(name),
                 evidence=(f"ipvsadm -L in {balancer_of(network)} lists no backends",),
             )
         elif stale := sorted(targets - view.task_addresses(service.id, network.id)):

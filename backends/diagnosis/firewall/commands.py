@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from backends.diagnosis.fix import Fix, FixEffect
 from backends.nodes.swarm_ports import split_port
-from backends.util.quoting import command_line
 
 
 class Opening(NamedTuple):
@@ -74,12 +74,12 @@ def nft_rule(opening: Opening) -> list[str]:
     return [*addresses, *(ports or ("meta", "l4proto", protocol)), "accept"]
 
 
-def ufw_allow(opening: Opening, hook: str = "input", *, first: bool = False) -> str:
+def ufw_allow(opening: Opening, hook: str = "input", *, first: bool = False) -> Fix:
     """Returns the ``ufw allow`` command for the given traffic. With ``first``, the rule goes before existing rules."""
     verb = ["route"] * (hook == "forward") + ["prepend"] * first + ["allow"] + ["out"] * (hook == "output")
     source = _given(("from", opening.source), ("port", opening.source_port if opening.source else 0))
     destination = _given(("to", opening.destination or "any"), ("port", opening.port))
-    return command_line("ufw", *verb, *source, *destination, "proto", opening.protocol)
+    return Fix.of(FixEffect.UFW, "ufw", *verb, *source, *destination, "proto", opening.protocol)
 
 
 def rich_rule(opening: Opening, *, first: bool = False) -> str:
@@ -96,15 +96,19 @@ def rich_rule(opening: Opening, *, first: bool = False) -> str:
     return " ".join((*words, f"protocol value={opening.ip_protocol} accept"))
 
 
-def firewall_cmd(*options: str) -> list[str]:
+def firewall_cmd(*options: str) -> Fix:
     """Returns two ``firewall-cmd`` commands with ``options``: one for the runtime and one for the permanent config.
 
     This avoids a reload, which would discard existing runtime rules.
     """
-    return [command_line("firewall-cmd", *options), command_line("firewall-cmd --permanent", *options)]
+    return Fix.chain(Fix.of(FixEffect.FIREWALLD_RUNTIME, "firewall-cmd", *options), firewalld_permanent(*options))
 
 
-def admit(manager: str, opening: Opening) -> list[str]:
+def firewalld_permanent(*options: str) -> Fix:
+    return Fix.of(FixEffect.FIREWALLD_PERMANENT, "firewall-cmd --permanent", *options)
+
+
+def admit(manager: str, opening: Opening) -> Fix:
     """Returns the commands that allow incoming traffic on a machine whose firewall rules could not be read.
 
     ``manager`` is ``ufw``, ``firewalld``, or empty for plain iptables.
@@ -112,5 +116,7 @@ def admit(manager: str, opening: Opening) -> list[str]:
     if manager == "firewalld":
         return firewall_cmd(rich_rule(opening))
     if manager == "ufw":
-        return [ufw_allow(opening)]
-    return [command_line("ip6tables -I INPUT" if opening.is_ipv6 else "iptables -I INPUT", *iptables_rule(opening))]
+        return ufw_allow(opening)
+    return Fix.of(
+        FixEffect.ADD_RULE, "ip6tables -I INPUT" if opening.is_ipv6 else "iptables -I INPUT", *iptables_rule(opening)
+    )

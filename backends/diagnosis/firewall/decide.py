@@ -11,6 +11,7 @@ from backends.diagnosis.firewall.owners import DOCKER, FIREWALLD, owner_of
 from backends.diagnosis.firewall.packet import FirewallPacket, Traversal
 from backends.diagnosis.firewall.ruleset import Chain, FirewallRule, RuleEffect
 from backends.diagnosis.firewall.walk import PacketWalk, RuleHit, counter_rises, parse
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect, FixStep
 from backends.nodes.probe import responses
 
 _ACTIONS = {RuleEffect.DROP: "drops", RuleEffect.REJECT: "rejects"}
@@ -40,8 +41,8 @@ class Decision:
     """The tool that manages the rule, such as ``firewalld``, ``ufw``, ``Docker``, ``nftables`` or ``iptables``."""
     rule: str = ""
     """The responsible rule as text, such as ``table filter, chain INPUT: policy DROP``."""
-    fix: str = ""
-    """Shell commands, joined by ``;``, that let the packet through; empty if there is no safe fix.
+    fix: Fix = NO_FIX
+    """The commands that let the packet through; empty if there is no safe fix.
 
     They cover this rule, and any later rule that would block the packet or its reply.
     """
@@ -62,6 +63,7 @@ class Decision:
     """True if the rule has a packet counter that did not increase during the test."""
     mark: int | None = None
     """The firewall mark that the rules give the packet; ``None`` if it is not known."""
+    effect: RuleEffect = RuleEffect.NONE
 
     def evidence(self, node: str) -> tuple[str, ...]:
         """Returns report lines that name the blocking firewall rule and give advice. ``node`` is the node's name."""
@@ -185,17 +187,17 @@ def _decision(
     The decision names only the first of these rules. Its fix has commands for each of them.
     """
     first, remedies = hits[0], [remedy(hit, rules) for hit in hits]
-    lines: dict[tuple[str, FirewallRule | None], None] = {}
+    steps: dict[tuple[FixStep, FirewallRule | None], None] = {}
     # firewalld's commands go first, because a reload of firewalld would undo the other commands.
     for hit, rule_fix in sorted(zip(hits, remedies, strict=True), key=lambda pair: pair[1].owner != FIREWALLD):
         # iptables -D deletes only one of several equal rules.
-        lines |= {(line, hit.rule if " -D " in line else None): None for line in rule_fix.commands}
+        is_per_rule = hit.chain.program != "nft" and FixEffect.DELETE_RULE in rule_fix.commands.effects
+        steps |= {(step, hit.rule if is_per_rule else None): None for step in rule_fix.commands.steps}
     owner = remedies[0].owner
-    fix = "; ".join(line for line, _ in lines) if owner != DOCKER and remedies[0].commands else ""
+    fix = Fix(tuple(step for step, _ in steps)) if owner != DOCKER and remedies[0].commands else NO_FIX
     note = "; ".join(dict.fromkeys(one.note for one in (remedies if fix else remedies[:1]) if one.note))
     action, rule = _ACTIONS.get(first.rule.effect, "rewrites"), first.chain.describe(first.rule)
     if first.rule.ttl is not None:
         action, rule = "drops", f"{rule}; this rule sets the TTL to {first.rule.ttl}, so no router forwards the packet"
-    return Decision(
-        outcome, action, owner, rule, fix, note, rises.get(first.rule, 0), is_idle=rises.get(first.rule) == 0
-    )
+    rise = rises.get(first.rule)
+    return Decision(outcome, action, owner, rule, fix, note, rise or 0, is_idle=rise == 0, effect=first.rule.effect)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from functools import partial
 from itertools import pairwise
 from typing import NamedTuple
 
@@ -24,6 +23,7 @@ from backends.diagnosis.firewall.owners import (
 from backends.diagnosis.firewall.packet import Traversal
 from backends.diagnosis.firewall.ruleset import OPAQUE, Chain, FirewallRule, RuleEffect
 from backends.diagnosis.firewall.walk import RuleHit, nat_target
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.nodes.probe.responses import Rules
 from backends.util.quoting import command_line, join
 
@@ -35,8 +35,10 @@ _POLICY = "allow-forward"
 
 class RuleFix(NamedTuple):
     owner: str
-    commands: tuple[str, ...] = ()
+    commands: Fix = NO_FIX
     note: str = ""
+    names_destination: bool = False
+    """Whether the commands add a rule that matches on the packet's destination."""
 
 
 def remedy(hit: RuleHit, rules: Rules) -> RuleFix:
@@ -50,7 +52,7 @@ def remedy(hit: RuleHit, rules: Rules) -> RuleFix:
     else:
         fix = _firewalld(hit, opening) if owner == FIREWALLD else _plain(hit, opening)
     address = opening.destination
-    if any(within(address, subnet) for subnet in rules.container_subnets) and address in " ".join(fix.commands):
+    if any(within(address, subnet) for subnet in rules.container_subnets) and fix.names_destination:
         stale = f"the new rule uses {address}, which may change when the container is replaced: give it a static IP"
         return fix if deletes(hit) else fix._replace(note="; ".join(filter(None, (stale, fix.note))))
     return fix
@@ -93,35 +95,36 @@ def _opening(hit: RuleHit, container_subnets: Sequence[str]) -> Opening:
     return Opening(packet.protocol, source, destination, packet.port, 0, hit.original_port if is_published else 0)
 
 
-def _edit(chain: Chain, verb: str, *words: str) -> str:
+def _edit(chain: Chain, verb: str, *words: str) -> Fix:
     """Returns the nft or iptables command that inserts a rule into ``chain``, or deletes a rule from it.
 
-    ``verb`` is ``insert`` or ``delete``. ``words`` holds the rule's arguments. Returns an empty string if the table
+    ``verb`` is ``insert`` or ``delete``. ``words`` holds the rule's arguments. Returns no fix if the table
     name, the chain name or an argument could inject another command.
     """
+    effect = FixEffect.DELETE_RULE if verb == "delete" else FixEffect.ADD_RULE
     if chain.program == "nft":
         is_safe = _NFT_NAME.fullmatch(chain.table) and _NFT_NAME.fullmatch(chain.name)
-        return command_line("nft", verb, "rule", chain.family, chain.table, chain.name, *words) if is_safe else ""
+        return Fix.of(effect, "nft", verb, "rule", chain.family, chain.table, chain.name, *words) if is_safe else NO_FIX
     # A comment with a line break can pose as a rule, and --modprobe would run a program.
     options = [word.partition("=")[0] for word in words]
     if any(word.startswith("-M") or (len(word) > 2 and "--modprobe".startswith(word)) for word in options):
-        return ""
+        return NO_FIX
     table = () if chain.table == "filter" else ("-t", chain.table)
-    return join((chain.program, *table, f"-{verb[0].upper()}", chain.name, *words))
+    return Fix.quoted(effect, join((chain.program, *table, f"-{verb[0].upper()}", chain.name, *words)))
 
 
-def delete_command(chain: Chain, rule: FirewallRule) -> str:
+def delete_command(chain: Chain, rule: FirewallRule) -> Fix:
     """Returns the nft or iptables command that deletes a firewall rule; empty if no safe command can be built."""
     if chain.program != "nft":
         return _edit(chain, "delete", *iptables.words(rule.text))
-    command = _edit(chain, "delete", "handle", rule.handle) if rule.handle and not rule.from_map else ""
+    command = _edit(chain, "delete", "handle", rule.handle) if rule.handle and not rule.from_map else NO_FIX
     # After a reload, the handle may belong to another rule.
     listed = command_line("nft -as list chain", chain.family, chain.table, chain.name)
     check = command_line("tr -d '\\t' | grep -Fxe", f"{rule.text} # handle {rule.handle}")
-    return command and f"{listed} | {check} && {command}"
+    return command and Fix.quoted(FixEffect.CHECK_HANDLE, f"{listed} | {check}").branch("&&", command)
 
 
-def insert_words(chain: Chain, *words: str) -> str:
+def insert_words(chain: Chain, *words: str) -> Fix:
     """Returns the command that inserts a rule at the top of ``chain``.
 
     ``words`` is the new rule, as nft or iptables arguments.
@@ -129,7 +132,7 @@ def insert_words(chain: Chain, *words: str) -> str:
     return _edit(chain, "insert", *words)
 
 
-def insert_command(chain: Chain, opening: Opening) -> str:
+def insert_command(chain: Chain, opening: Opening) -> Fix:
     """Returns the command that inserts an accept rule for the given traffic at the top of ``chain``.
 
     The rule must be in the table that drops the traffic: an accept in another table does not override a drop.
@@ -141,7 +144,7 @@ def insert_command(chain: Chain, opening: Opening) -> str:
     if opening.protocol == "discovery":
         is_bridge = chain.family == "bridge"
         match = "-p IPv6 --ip6-proto ipv6-icmp --ip6-icmp-type" if is_bridge else "-p ipv6-icmp --icmpv6-type"
-        return "; ".join(insert_words(chain, *match.split(), kind, "-j", "ACCEPT") for kind in ("135", "136"))
+        return Fix.chain(*(insert_words(chain, *match.split(), kind, "-j", "ACCEPT") for kind in ("135", "136")))
     if chain.family != "bridge":
         return insert_words(chain, *commands.iptables_rule(opening))
     if opening.protocol == "arp":
@@ -163,13 +166,14 @@ def persistence_note(program: str) -> str:
 def _plain(hit: RuleHit, opening: Opening) -> RuleFix:
     chain = hit.chain
     command = delete_command(chain, hit.rule) if deletes(hit) else insert_command(chain, opening)
+    by_address = not (deletes(hit) or opening.original_port) and (opening.protocol != "arp" or chain.family == "arp")
     if not deletes(hit) and "lo" in (hit.packet.in_interface, hit.packet.out_interface):
         # The reply passes the same chain, and Docker's DNS server listens on a random port.
         side = "i" if hit.packet.in_interface == "lo" else "o"
         words = (f"{side}if", "lo", "accept") if chain.program == "nft" else (f"-{side}", "lo", "-j", "ACCEPT")
-        command = insert_words(chain, *words)
+        command, by_address = insert_words(chain, *words), False
     return (
-        RuleFix(plain_owner(chain), (command,), persistence_note(chain.program))
+        RuleFix(plain_owner(chain), command, persistence_note(chain.program), by_address)
         if command
         else RuleFix(plain_owner(chain))
     )
@@ -212,18 +216,18 @@ def _ufw(hit: RuleHit, opening: Opening, files: Mapping[str, str], file: str) ->
     if is_users and deletes(hit) and not file:
         command = _ufw_delete(chain, hit.rule, user_rules)
         if command or user_rules:  # else it is unknown whether ufw wrote the rule
-            return RuleFix(UFW, (command,)) if command else _plain(hit, opening)
+            return RuleFix(UFW, command) if command else _plain(hit, opening)
     # "ufw allow" helps only if the packet reaches ufw's user chains before it is dropped.
     is_late = not hit.rule.text or any(re.match("ufw6?-user-", one.name) for one in hit.visited)
     if is_late and opening.protocol in ("tcp", "udp", "esp") and (file or is_users or not deletes(hit)):
         command = commands.ufw_allow(opening, hit.visited[0].hook, first=is_users)
-        return RuleFix(UFW, (command,), f"the rule is from /etc/ufw/{file}" if file else "")
+        return RuleFix(UFW, command, f"the rule is from /etc/ufw/{file}" if file else "", names_destination=True)
     file = file or f"{'after' if '-after-' in chain.name else 'before'}{'6' * (chain.family == 'ip6')}.rules"
     note = f"ufw has no command for this: to keep it, make the same change in /etc/ufw/{file}"
-    return RuleFix(UFW, _plain(hit, opening).commands, note)
+    return _plain(hit, opening)._replace(owner=UFW, note=note)
 
 
-def _ufw_delete(chain: Chain, rule: FirewallRule, ufw_rules: str) -> str:
+def _ufw_delete(chain: Chain, rule: FirewallRule, ufw_rules: str) -> Fix:
     """Returns the ``ufw delete`` command for the ufw rule that generated the iptables ``rule``; empty if not found."""
     for header, body in re.findall(r"(?m)^### tuple ### (.*)\n((?:-A .*\n)+)", ufw_rules):
         fields = header.partition(" comment=")[0].split()
@@ -239,8 +243,10 @@ def _ufw_delete(chain: Chain, rule: FirewallRule, ufw_rules: str) -> str:
         for side, address, number, name in (("from", source, source_port, source_app), ("to", destination, port, app)):
             words += [side, "any" if address in ("0.0.0.0/0", "::/0") else address]
             words += ["app", name.replace("%20", " ")] if name != "-" else ["port", number] * (number != "any")
-        return command_line("ufw", *words, *["proto", protocol] * (protocol != "any" and app == source_app == "-"))
-    return ""
+        return Fix.of(
+            FixEffect.UFW, "ufw", *words, *["proto", protocol] * (protocol != "any" and app == source_app == "-")
+        )
+    return NO_FIX
 
 
 def zone_option(chains: tuple[Chain, ...]) -> str:
@@ -260,7 +266,8 @@ def zone_option(chains: tuple[Chain, ...]) -> str:
 def _firewalld(hit: RuleHit, opening: Opening) -> RuleFix:
     chain, rule, hook = hit.chain, hit.rule, hit.visited[0].hook
     if chain.table == "firewalld_policy_drop":
-        return RuleFix(FIREWALLD, ("firewall-cmd --panic-off",), "firewalld is in panic mode, or is reloading")
+        fix = Fix.of(FixEffect.FIREWALLD_RUNTIME, "firewall-cmd --panic-off")
+        return RuleFix(FIREWALLD, fix, "firewalld is in panic mode, or is reloading")
     match = FIREWALLD_CHAIN.fullmatch(chain.name)
     where, is_explicit = zone_option(hit.visited), bool(match and match[3])
     is_policy = bool(match and (match[1] or (chain.program != "nft" and where != f"--zone={match[2]}")))
@@ -269,7 +276,7 @@ def _firewalld(hit: RuleHit, opening: Opening) -> RuleFix:
     if rule.effect in (RuleEffect.DNAT, RuleEffect.REDIRECT) and where and not rule.tests("saddr", "daddr"):
         (address, port), ports = nat_target(rule), "".join(rule.values("dport"))
         forward = f"port={ports}:proto={opening.protocol}:toport={port or ''}:toaddr={address}"
-        return RuleFix(FIREWALLD, tuple(commands.firewall_cmd(where, f"--remove-forward-port={forward}")))
+        return RuleFix(FIREWALLD, commands.firewall_cmd(where, f"--remove-forward-port={forward}"))
     if hook == "prerouting" and rule.tests(OPAQUE):
         return RuleFix(FIREWALLD, note="this is the reverse path filter, IPv6_rpfilter in firewalld.conf")
     if (
@@ -280,13 +287,12 @@ def _firewalld(hit: RuleHit, opening: Opening) -> RuleFix:
         return RuleFix(FIREWALLD, note=listing)
     if hook != "forward" or is_policy:
         note = f"this overrides a deny rule: {listing}" if is_explicit else ""
-        return RuleFix(
-            FIREWALLD, tuple(commands.firewall_cmd(where, commands.rich_rule(opening, first=is_explicit))), note
-        )
+        fix = commands.firewall_cmd(where, commands.rich_rule(opening, first=is_explicit))
+        return RuleFix(FIREWALLD, fix, note, names_destination=True)
     bridge = hit.packet.in_interface
     if DOCKER_BRIDGE.fullmatch(bridge) and any(name.endswith("FWD_docker") for name in chain.siblings):
-        return RuleFix(FIREWALLD, tuple(commands.firewall_cmd("--zone=docker", f"--change-interface={bridge}")))
-    return _forward_policy(hit, opening)
+        return RuleFix(FIREWALLD, commands.firewall_cmd("--zone=docker", f"--change-interface={bridge}"))
+    return _forward_policy(hit, opening)._replace(names_destination=True)
 
 
 def _forward_policy(hit: RuleHit, opening: Opening) -> RuleFix:
@@ -296,19 +302,21 @@ def _forward_policy(hit: RuleHit, opening: Opening) -> RuleFix:
     """
     policy, rule = f"--policy={_POLICY}", commands.rich_rule(opening)
     if any(name.endswith(f"policy_{_POLICY}") for name in hit.chain.siblings):
-        return RuleFix(FIREWALLD, tuple(commands.firewall_cmd(policy, rule)))
-    permanent = partial(command_line, "firewall-cmd --permanent")
-    lines = (
-        f"{permanent(f'--path-policy={_POLICY}')} || {permanent(f'--new-policy={_POLICY}')}",
+        return RuleFix(FIREWALLD, commands.firewall_cmd(policy, rule))
+    permanent = commands.firewalld_permanent
+    creation = Fix.chain(
+        permanent(f"--path-policy={_POLICY}").branch("||", permanent(f"--new-policy={_POLICY}")),
         permanent(policy, "--add-ingress-zone=ANY"),
         permanent(policy, "--add-egress-zone=ANY"),
         permanent(policy, rule),
     )
     if hit.chain.is_locked:
         note = "a new policy needs a reload, which discards runtime rules; restart Docker if its rules are then missing"
-        return RuleFix(FIREWALLD, (*lines, "firewall-cmd --reload"), note)
+        return RuleFix(
+            FIREWALLD, Fix.chain(creation, Fix.of(FixEffect.FIREWALLD_RELOAD, "firewall-cmd --reload")), note
+        )
     note = (
         "the new policy takes effect only after a firewalld reload, which can remove Docker's rules; "
         "until then, the last command allows the traffic"
     )
-    return RuleFix(FIREWALLD, (*lines, insert_command(hit.visited[0], opening)), note)
+    return RuleFix(FIREWALLD, Fix.chain(creation, insert_command(hit.visited[0], opening)), note)

@@ -13,6 +13,7 @@ from backends.diagnosis.firewall.packet import FirewallPacket, Traversal
 from backends.diagnosis.firewall.peers import PeerPort, packets
 from backends.diagnosis.firewall.ruleset import Chain
 from backends.diagnosis.firewall.walk import PacketWalk, RuleHit, parse
+from backends.diagnosis.fix import Fix, FixEffect
 from backends.model import Snapshot
 from backends.nodes.probe import responses
 from backends.nodes.swarm_ports import ESP, data_path_port, manager_port, tcp_ports, udp_ports
@@ -89,8 +90,8 @@ class NodeFirewall:
 
         Commands for outgoing and forwarded traffic are included only if the node's rules are known to deny it.
         """
-        lines = self._ufw() if format == UFW else self._firewalld() if format == FIREWALLD else self._plain(format)
-        return list(dict.fromkeys(filter(None, lines)))
+        fixes = self._ufw() if format == UFW else self._firewalld() if format == FIREWALLD else self._plain(format)
+        return list(dict.fromkeys(step.command for fix in fixes for step in fix.steps))
 
     def _defaults(self, traversal: Traversal, peer: str) -> list[RuleHit]:
         """Returns the default-deny rules or policies that apply to traffic between this node and another host.
@@ -115,23 +116,23 @@ class NodeFirewall:
         hits = (hit for peer in peers for hit in self._defaults(traversal, peer) if hit.visited[0].hook == traversal)
         return list(dict.fromkeys(hit.visited[0] for hit in hits if owner_of(hit.chain, hit.rule) != FIREWALLD))
 
-    def _ufw(self) -> Iterator[str]:
+    def _ufw(self) -> Iterator[Fix]:
         yield from map(commands.ufw_allow, self._incoming)
         yield from (commands.ufw_allow(one) for one in self._traffic.published if one.protocol != "sctp")
         if self._closed(Traversal.OUTPUT):
             yield from (commands.ufw_allow(one, "output") for one in self._outgoing)
 
-    def _firewalld(self) -> Iterator[str]:
+    def _firewalld(self) -> Iterator[Fix]:
         def zone(peer: str) -> Iterable[str]:
             return filter(None, [zone_option(hit.visited) for hit in self._defaults(Traversal.INPUT, peer)][-1:])
 
         for peer in dict.fromkeys(one.source for one in self._incoming):
             rules = (commands.rich_rule(one) for one in self._incoming if one.source == peer)
-            yield from commands.firewall_cmd(*zone(peer), *rules)
+            yield commands.firewall_cmd(*zone(peer), *rules)
         if ports := [f"--add-port={one.port}/{one.protocol}" for one in self._traffic.published]:
-            yield from commands.firewall_cmd(*zone(_STRANGER), *ports)
+            yield commands.firewall_cmd(*zone(_STRANGER), *ports)
 
-    def _plain(self, format: str) -> Iterator[str]:
+    def _plain(self, format: str) -> Iterator[Fix]:
         is_nft = format == "nft"
 
         def closed(traversal: Traversal) -> list[Chain]:
@@ -139,8 +140,10 @@ class NodeFirewall:
 
         inputs = closed(Traversal.INPUT)
         if not inputs and is_nft:
-            yield "nft add table inet filter"
-            yield "nft add chain inet filter input '{ type filter hook input priority 0; }'"
+            yield Fix.of(FixEffect.ADD_RULE, "nft add table inet filter")
+            yield Fix.of(
+                FixEffect.ADD_RULE, "nft add chain inet filter input", "{ type filter hook input priority 0; }"
+            )
             inputs = [Chain("nft", "inet", "filter", "input", {})]
         elif not inputs:
             inputs = [Chain("iptables", "ip", "filter", "INPUT", {})]

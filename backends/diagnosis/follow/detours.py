@@ -15,6 +15,7 @@ import msgspec
 from backends.diagnosis.faults.fault import FaultCause, NetworkFault
 from backends.diagnosis.firewall.decide import FirewallOutcome
 from backends.diagnosis.firewall.matching import within
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.follow.ip_routes import (
     MAIN_TABLE,
     RouteChoice,
@@ -26,7 +27,6 @@ from backends.diagnosis.follow.ip_routes import (
 from backends.diagnosis.follow.journey import Journey, PathLink
 from backends.diagnosis.follow.transits import Leg, Transit
 from backends.nodes.probe.packet_responses import RoutingState
-from backends.util.quoting import command_line
 
 
 class _ExpectedExit(NamedTuple):
@@ -151,8 +151,8 @@ def _wrong_exit(
     if used in names and (not expected.subnet or route is None or route.gateway in usual_gateways):
         return None
     if not any(one.details.up for one in expected.links):
-        fix = command_line("ip link set", link.details.name, "up")
-        return fault_in(transit.namespace, FaultCause.INTERFACE_DOWN, f"Interface {link} is down.", fix)
+        fix = Fix.of(FixEffect.INTERFACE, "ip link set", link.details.name, "up")
+        return fault_in(transit.namespace, FaultCause.INTERFACE_DOWN, f"Interface {link} is down.", fix=fix)
     routes = [one for one in state.routes if one.interface in names and within(choice.address, one.to)]
     is_connected = any(one.table == MAIN_TABLE and not one.gateway for one in routes)
     is_wider = route is None or prefix_length(route.to) < prefix_length(expected.subnet or "/0")
@@ -163,7 +163,9 @@ def _wrong_exit(
     if expected.subnet and not choice.is_special:
         message = f"{used} and {link} both have a route to {choice.address}, and the route via {used} is used."
         hint = f"{used} may be left over from a removed network"
-        return fault_in(transit.namespace, FaultCause.SUBNET_OVERLAP, message, choice.removal, expected.reason, hint)
+        return fault_in(
+            transit.namespace, FaultCause.SUBNET_OVERLAP, message, expected.reason, hint, fix=choice.removal
+        )
     fault = blame_choice(transit, choice, expected.reason)
     if route.connected and not choice.by_policy:
         message = (
@@ -176,10 +178,10 @@ def _wrong_exit(
         return fault
     # Do not suggest deleting a broad route: other traffic, such as a VPN's, depends on it.
     if not routes:
-        return fault if choice.is_special else replace(fault, fix="")
+        return fault if choice.is_special else fault.with_steps(NO_FIX)
     via = ("via", routes[0].gateway) if routes[0].gateway else ()
-    fix = command_line("ip route add", choice.address, *via, "dev", routes[0].interface)
-    return replace(fault, fix=transit.namespace.command(fix))
+    fix = Fix.of(FixEffect.ROUTING, "ip route add", choice.address, *via, "dev", routes[0].interface)
+    return fault.with_steps(transit.namespace.enter(fix))
 
 
 def _lost_route(transit: Transit, expected: _ExpectedExit, used: str) -> NetworkFault:
@@ -190,12 +192,13 @@ def _lost_route(transit: Transit, expected: _ExpectedExit, used: str) -> Network
         f"{link} has lost its {'route to' if has_address else 'address in'} {subnet}: "
         f"{transit.what} to {transit.destination} {effect}."
     )
-    addition = (
-        ("route", "add", str(subnet)) if has_address else ("address", "add", f"{expected.gateway}/{subnet.prefixlen}")
-    )
-    fix = command_line("ip", *addition, "dev", link.details.name) if has_address or expected.gateway else ""
+    fix, name = NO_FIX, link.details.name
+    if has_address:
+        fix = Fix.of(FixEffect.ROUTING, "ip route add", str(subnet), "dev", name)
+    elif expected.gateway:
+        fix = Fix.of(FixEffect.ADD_ADDRESS, "ip address add", f"{expected.gateway}/{subnet.prefixlen}", "dev", name)
     hint = "" if transit.namespace.at else "a network manager may have reset the interface"
-    return fault_in(transit.namespace, FaultCause.NO_ROUTE, message, fix, expected.reason, hint)
+    return fault_in(transit.namespace, FaultCause.NO_ROUTE, message, expected.reason, hint, fix=fix)
 
 
 def _kept_locally(journey: Journey, transit: Transit, choice: RouteChoice) -> NetworkFault | None:
@@ -206,8 +209,8 @@ def _kept_locally(journey: Journey, transit: Transit, choice: RouteChoice) -> Ne
     link = journey.link(space, choice.route.interface).details
     message = f"{to} is also assigned to {link.name} of {space}, so {transit.what} to it are delivered locally."
     own = next((text for text in link.addresses if text.partition("/")[0] == to), "")
-    fix = command_line("ip address del", own, "dev", link.name) if own else ""
-    return fault_in(space, FaultCause.DUPLICATE_ADDRESS, message, fix)
+    fix = Fix.of(FixEffect.DELETE_ADDRESS, "ip address del", own, "dev", link.name) if own else NO_FIX
+    return fault_in(space, FaultCause.DUPLICATE_ADDRESS, message, fix=fix)
 
 
 def _into_empty_bridge(
@@ -229,7 +232,7 @@ def _into_empty_bridge(
         f"but no container there has that address: {transit.what} to it never leave the node."
     )
     hint = "if the address belongs to another machine, change the subnet of the overlapping Docker network"
-    return fault_in(space, FaultCause.SUBNET_OVERLAP, message, "", hint)
+    return fault_in(space, FaultCause.SUBNET_OVERLAP, message, hint)
 
 
 def _dead_end(journey: Journey, transit: Transit, choice: RouteChoice) -> NetworkFault | None:
@@ -270,10 +273,10 @@ def _wrong_tunnel_source(journey: Journey, sent: Transit, last: Transit) -> Netw
     message = f"VXLAN packets from {space} come from {source} instead of {expected}, so {last.namespace} drops them."
     route, decision = sent.routing.route, sent.decision()
     if decision is not None and (rule := decision.rewrite) is not None:
-        return fault_in(space, FaultCause.NODE_ADDRESS, message, rule.fix, f"NAT sets the source: {rule.rule}", why)
+        return fault_in(space, FaultCause.NODE_ADDRESS, message, f"NAT sets the source: {rule.rule}", why, fix=rule.fix)
     if sent.packet.source != source or expected not in journey.addresses(space):
         hint = f"{space} must advertise the address that the other nodes see, and NAT must not change it"
-        return fault_in(space, FaultCause.NODE_ADDRESS, message, "", hint, why)
+        return fault_in(space, FaultCause.NODE_ADDRESS, message, hint, why)
     via = ("via", route.gateway) if route.gateway else ()
-    fix = command_line("ip route replace", sent.destination, *via, "dev", route.interface, "src", expected)
-    return fault_in(space, FaultCause.NODE_ADDRESS, message, fix, "the route to that node sets the source IP", why)
+    fix = Fix.of(FixEffect.ROUTING, "ip route replace", sent.destination, *via, "dev", route.interface, "src", expected)
+    return fault_in(space, FaultCause.NODE_ADDRESS, message, "the route to that node sets the source IP", why, fix=fix)

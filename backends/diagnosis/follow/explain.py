@@ -13,7 +13,9 @@ from itertools import product
 
 from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.diagnosis.firewall.decide import Decision, FirewallOutcome, decide_all
+from backends.diagnosis.firewall.owners import DOCKER
 from backends.diagnosis.firewall.packet import FirewallPacket, Traversal
+from backends.diagnosis.firewall.ruleset import RuleEffect
 from backends.diagnosis.follow import ip_routes, links, stack
 from backends.diagnosis.follow.collect import FollowedPacket
 from backends.diagnosis.follow.detours import first_detour
@@ -89,7 +91,7 @@ def explain(followed: FollowedPacket) -> PacketFate:
     fate = replace(fate, next_hop=final.next_hop, is_routed=route is not None and ip_routes.prefix_length(route.to) > 1)
     if (fault := next(filter(None, _culprits(followed, leg, delivered)), None)) is not None:
         evidence = (*fault.evidence, where)
-        further = tuple(one for one in _tunnel_rules(followed, leg) if one.fix_on != fault.fix_on)[:1]
+        further = tuple(one for one in _tunnel_rules(followed, leg) if one.fix.node != fault.fix.node)[:1]
         return replace(fate, fault=replace(fault, evidence=evidence), certain=True, further=further)
     refusal = journey.refusal
     if leg is request and delivered and (refusal or journey.plan.protocol != "tcp" or _is_overloaded(followed)):
@@ -103,7 +105,7 @@ def explain(followed: FollowedPacket) -> PacketFate:
         leg = reply  # it waits for ARP
     fault = _place(followed, leg, where, fate.unread)
     rewrites = (decision.rewrite for one in request.transits if one.translated and (decision := one.decision()))
-    redirections = (f"redirected by {rule.rule}" for rule in rewrites if rule is not None and rule.owner != "Docker")
+    redirections = (f"redirected by {rule.rule}" for rule in rewrites if rule is not None and rule.owner != DOCKER)
     fault = replace(fault, evidence=(*fault.evidence, *redirections))
     left = fault.cause is FaultCause.NO_ANSWER and (leg.tunnel or leg.transits)[-1].departure is not None
     return replace(fate, fault=fault, left=left)
@@ -184,7 +186,7 @@ def _culprits(followed: FollowedPacket, leg: Leg, delivered: bool) -> Iterator[N
     if leg is request and delivered and journey.refusal is not None:
         # The server or a reject rule refused the request, so nothing that silently drops packets is the cause.
         decision = request.transits[-1].decision()
-        if decision is not None and decision.outcome is FirewallOutcome.BLOCKS and decision.action == "rejects":
+        if decision is not None and decision.outcome is FirewallOutcome.BLOCKS and decision.effect is RuleEffect.REJECT:
             yield _firewall(request.transits[-1], decision)
         yield first_detour(journey, request, request)
         yield stack.untranslated(request.transits[-1])
@@ -398,9 +400,9 @@ def _no_neighbour(followed: FollowedPacket, transit: Transit, sender: PathLink) 
     if choice.route.gateway and sender.details.carrier and not journey.is_node_local(sender):
         message = f"The default gateway of {transit.namespace}, {transit.next_hop}, does not respond."
         hint = "check the gateway's address; a macvlan or ipvlan network takes it from --gateway"
-        return fault_in(transit.namespace, FaultCause.NO_ROUTE, message, "", silent, hint)
+        return fault_in(transit.namespace, FaultCause.NO_ROUTE, message, silent, hint)
     if choice.route.gateway and journey.is_node_local(sender):
-        return replace(ip_routes.blame_choice(transit, choice, silent), fix=ip_routes.default_route(journey, transit))
+        return ip_routes.blame_choice(transit, choice, silent).with_steps(ip_routes.default_route(journey, transit))
     return None
 
 
@@ -485,7 +487,7 @@ def _place(followed: FollowedPacket, leg: Leg, where: str, unread: str) -> Netwo
         message = (
             f"The {what} to {to} vanish {'in' if inside.at else 'on'} {inside}{f': {where}' if leg.steps else ''}."
         )
-        return fault_in(inside, FaultCause.PACKET_DROPPED, message, "", checked, route if inside == space else "")
+        return fault_in(inside, FaultCause.PACKET_DROPPED, message, checked, route if inside == space else "")
     node, other = final.namespace.node, _expected_node(followed, last)
     if refusal is not None and refusal.seen.role == "error" and not refusal.seen.outgoing:
         if refusal.seen.prohibited or refusal.seen.source == to:  # a host always has a route to itself

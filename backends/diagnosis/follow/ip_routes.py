@@ -2,30 +2,34 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
+from functools import partial
 from ipaddress import ip_interface
 
 from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.diagnosis.firewall.matching import within
 from backends.diagnosis.firewall.packet import FirewallPacket
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.follow.journey import Journey, PathNamespace
 from backends.diagnosis.follow.transits import Transit
 from backends.nodes.probe.packet_responses import PolicyRule, RoutingState, TableRoute
-from backends.util.quoting import command_line, join
+from backends.util.quoting import command_line
 
 MAIN_TABLE, _LOCAL_TABLE = 254, 255
 _LOOPBACK = "127.0.0.0/8"
 _STANDARD_RULES = (PolicyRule(priority=0, table=_LOCAL_TABLE), PolicyRule(priority=32766, table=MAIN_TABLE))
 
 
-def fault_in(namespace: PathNamespace, cause: FaultCause, message: str, fix: str = "", *evidence: str) -> NetworkFault:
+def fault_in(
+    namespace: PathNamespace, cause: FaultCause, message: str, *evidence: str, fix: Fix = NO_FIX
+) -> NetworkFault:
     """Builds the description of a network problem in ``namespace``.
 
-    The shell command ``fix`` is wrapped so that it runs in that network namespace.
+    ``fix`` is wrapped so that it runs in that network namespace.
     """
     node = namespace.node
     return NetworkFault(
-        cause, message, FaultLocation(node), namespace.command(fix), node, tuple(filter(None, evidence))
+        cause, message, FaultLocation(node), namespace.enter(fix).on(node), tuple(filter(None, evidence))
     )
 
 
@@ -67,19 +71,19 @@ class RouteChoice:
         return f"{rule} (which selects the {route})" if route else rule
 
     @property
-    def removal(self) -> str:
+    def removal(self) -> Fix:
         """The ``ip`` command that stops this route or policy rule from applying to ``address``.
 
         Usually the command deletes the route or rule. But a rule that selects a table for any destination may be needed
         by other traffic. The command then adds a rule with higher priority, for ``address`` only.
         """
-        ip, rule = "ip -6" if ":" in self.address else "ip", self.rule
+        ip, rule = partial(Fix.of, FixEffect.ROUTING, "ip -6" if ":" in self.address else "ip"), self.rule
         if rule is not None and self.by_policy:
             if rule.kind or (rule.destination and not rule.inverted) or rule.priority < 2:
-                return f"{ip} {command_line('rule del pref', rule.priority, *_rule_text(rule).split())}"
+                return ip("rule", "del", "pref", rule.priority, *_rule_text(rule).split())
             # Do not delete a broad rule: other traffic, such as a VPN's, depends on it.
-            return f"{ip} {command_line('rule add to', self.address, 'lookup', 'main', 'pref', rule.priority - 1)}"
-        return f"{ip} route del {join(_route_arguments(self.route))}" if self.route is not None else ""
+            return ip("rule", "add", "to", self.address, "lookup", "main", "pref", rule.priority - 1)
+        return ip("route", "del", *_route_arguments(self.route)) if self.route is not None else NO_FIX
 
 
 def _route_arguments(route: TableRoute) -> list[str]:
@@ -156,7 +160,7 @@ def blame_choice(transit: Transit, choice: RouteChoice, *evidence: str) -> Netwo
     message = (
         f"{'In' if space.at else 'On'} {space}, {choice} {effect}{'' if choice.rejects else ', where they are lost'}."
     )
-    return fault_in(space, FaultCause.NO_ROUTE, message, choice.removal, *evidence)
+    return fault_in(space, FaultCause.NO_ROUTE, message, *evidence, fix=choice.removal)
 
 
 def unroutable(journey: Journey, transit: Transit) -> NetworkFault | None:
@@ -187,11 +191,11 @@ def unroutable(journey: Journey, transit: Transit) -> NetworkFault | None:
     disabled = next((name for name in ("ipv6/conf/all/disable_ipv6", *names) if settings.get(name)), "")
     if choice.route is None and ":" in transit.destination and disabled and not has_ipv6:
         message = f"{space} has no route to {transit.destination}, and IPv6 is off: {setting_name(disabled)} is 1."
-        return fault_in(space, FaultCause.KERNEL_SETTING, message, "", lookup)
+        return fault_in(space, FaultCause.KERNEL_SETTING, message, lookup)
     if choice.route is None:
         message = f"{space} has no route to {transit.destination}, and no default route."
-        fault = fault_in(space, FaultCause.NO_ROUTE, message, "", lookup, _ignored_advertisements(journey, transit))
-        return replace(fault, fix=default_route(journey, transit))
+        fault = fault_in(space, FaultCause.NO_ROUTE, message, lookup, _ignored_advertisements(journey, transit))
+        return fault.with_steps(default_route(journey, transit))
     return _source_refused(journey, transit, state)
 
 
@@ -210,9 +214,9 @@ def _loopback_source(journey: Journey, transit: Transit, choice: RouteChoice) ->
         f"{space} does not forward {transit.what} for {dialled} to {transit.destination}: {setting_name(name)} is 0."
     )
     # On other interfaces, the setting would open the node's loopback ports to its neighbours.
-    fix = sysctl(name, 1) if route.interface == "docker_gwbridge" else ""
+    fix = sysctl(name, 1) if route.interface == "docker_gwbridge" else NO_FIX
     hint = "connecting to the node's IP address instead of localhost works without that setting"
-    return fault_in(space, FaultCause.KERNEL_SETTING, message, fix, hint)
+    return fault_in(space, FaultCause.KERNEL_SETTING, message, hint, fix=fix)
 
 
 def _ignored_advertisements(journey: Journey, transit: Transit) -> str:
@@ -227,10 +231,10 @@ def _ignored_advertisements(journey: Journey, transit: Transit) -> str:
     return f"IPv6 forwarding is on, so router advertisements are ignored; to accept them, run {sysctl(path, 2)}"
 
 
-def default_route(journey: Journey, transit: Transit) -> str:
+def default_route(journey: Journey, transit: Transit) -> Fix:
     """Returns an ``ip route`` command that repairs a container's default route.
 
-    The new gateway is the address of the host bridge that the container is attached to. Returns an empty string if
+    The new gateway is the address of the host bridge that the container is attached to. Returns no fix if
     there is no such bridge address.
     """
     namespace, address = transit.namespace, transit.destination
@@ -238,8 +242,10 @@ def default_route(journey: Journey, transit: Transit) -> str:
         bridge = journey.bridge(journey.peer(link)) if link.namespace == namespace and namespace.at else None
         for text in bridge.details.addresses if bridge is not None and not bridge.namespace.at else ():
             if (":" in text) == (":" in address) and not ip_interface(text).is_link_local:
-                return namespace.command(command_line("ip route replace default via", text.partition("/")[0]))
-    return ""
+                return namespace.enter(
+                    Fix.of(FixEffect.ROUTING, "ip route replace default via", text.partition("/")[0])
+                )
+    return NO_FIX
 
 
 def _forwarding_off(journey: Journey, transit: Transit) -> NetworkFault | None:
@@ -251,7 +257,7 @@ def _forwarding_off(journey: Journey, transit: Transit) -> NetworkFault | None:
     name = "ipv4/ip_forward" if name == own and not settings.get("ipv4/ip_forward", 1) else name
     cause = FaultCause.VIP_FORWARDING if space.at else FaultCause.FORWARDING_OFF
     message = f"IP forwarding is off on {space}: it does not forward {transit.what} to {transit.destination}."
-    return fault_in(space, cause, message, sysctl(name, 1), f"{setting_name(name)} is 0")
+    return fault_in(space, cause, message, f"{setting_name(name)} is 0", fix=sysctl(name, 1))
 
 
 def setting_name(path: str) -> str:
@@ -262,8 +268,8 @@ def setting_name(path: str) -> str:
     return "net." + path.translate(str.maketrans("./", "/."))
 
 
-def sysctl(path: str, value: int) -> str:
-    return command_line("sysctl -w", f"{setting_name(path)}={value}")
+def sysctl(path: str, value: int) -> Fix:
+    return Fix.of(FixEffect.SYSCTL, "sysctl -w", f"{setting_name(path)}={value}")
 
 
 def _source_refused(journey: Journey, transit: Transit, state: RoutingState) -> NetworkFault | None:
@@ -278,7 +284,7 @@ def _source_refused(journey: Journey, transit: Transit, state: RoutingState) -> 
     if within(packet.source, _LOOPBACK):
         message = f"{space} ignores {transit.what} from {packet.source}: no MASQUERADE rule has replaced that address."
         hint = "Docker adds that rule for docker_gwbridge at startup; connecting to the node's IP works without it"
-        return fault_in(space, FaultCause.DOCKER_RULES_LOST, message, "", hint)
+        return fault_in(space, FaultCause.DOCKER_RULES_LOST, message, hint)
     if back.local:
         message = f"The sender's address {packet.source} is also assigned to {space}, which drops its {transit.what}."
         return fault_in(space, FaultCause.DUPLICATE_ADDRESS, message)
@@ -294,6 +300,6 @@ def _source_refused(journey: Journey, transit: Transit, state: RoutingState) -> 
         f"they arrive on {packet.in_interface}, but the route back {leads}."
     )
     # Loosening the filter alone would send the replies down the same wrong route.
-    fix = choice.removal if choice.is_special else sysctl(name, 2) if back.interface else ""
+    fix = choice.removal if choice.is_special else sysctl(name, 2) if back.interface else NO_FIX
     evidence = (f"rp_filter is {mode}", f"the route back is {choice}" if choice.rule is not None else "")
-    return fault_in(space, FaultCause.REVERSE_PATH_FILTER, message, fix, *evidence)
+    return fault_in(space, FaultCause.REVERSE_PATH_FILTER, message, *evidence, fix=fix)

@@ -8,8 +8,9 @@ from functools import cached_property
 from itertools import groupby
 from typing import NamedTuple
 
-from backends.diagnosis.faults.entering import in_named, in_netns, in_overlay
+from backends.diagnosis.faults.entering import in_named, in_overlay
 from backends.diagnosis.firewall.owners import DOCKER_BRIDGE
+from backends.diagnosis.fix import Fix
 from backends.model.network import LAN_DRIVERS
 from backends.nodes.probe.packet_responses import LinkDetails, NamespaceCapture, PacketSighting
 from backends.nodes.probe.responses import DockerdLayout
@@ -44,19 +45,16 @@ class PathNamespace:
     def is_balancer(self) -> bool:
         return self.at.startswith(("lb_", "ingress_"))
 
-    def command(self, command: str) -> str:
-        """Wraps a shell command in ``nsenter``, so that it runs in this network namespace.
-
-        The result must be run on this namespace's node. For the host namespace, the command is returned unchanged.
-        """
-        if not self.at or not command:
-            return command
+    def enter(self, fix: Fix) -> Fix:
+        """Wraps a fix in ``nsenter``, unless this is the host's namespace. It must run on this namespace's node."""
+        if not self.at:
+            return fix
         if self.is_balancer or len(self.at) == _SANDBOX_NAME:
-            return in_named(self.netns_dir, self.at, command)
+            return in_named(self.netns_dir, self.at, fix)
         if len(self.at) == _OVERLAY_NAME:
-            return in_overlay(self.netns_dir, self.at, command)
+            return in_overlay(self.netns_dir, self.at, fix)
         quoted_pid = f"$({command_line('docker inspect -f', '{{.State.Pid}}', self.at[:12])})"
-        return in_netns(f"nsenter -t {quoted_pid} -n", command)
+        return fix.inside(f"nsenter -t {quoted_pid} -n")
 
 
 @dataclass(frozen=True, slots=True)

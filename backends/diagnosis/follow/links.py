@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from dataclasses import replace
 from ipaddress import ip_interface
 
 from backends.diagnosis.faults.fault import FaultCause, NetworkFault
 from backends.diagnosis.firewall.matching import within
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.follow.ip_routes import choice_of, fault_in, setting_name, sysctl
 from backends.diagnosis.follow.journey import Journey, PathLink, PathStep
 from backends.diagnosis.follow.transits import Transit
@@ -28,9 +28,9 @@ def broken(journey: Journey, segment: list[PathLink], size: int) -> Iterator[Net
     """
     for link in segment:
         if not link.details.up:
-            fix = command_line("ip link set", link.details.name, "up")
+            fix = Fix.of(FixEffect.INTERFACE, "ip link set", link.details.name, "up")
             yield fault_in(
-                link.namespace, FaultCause.INTERFACE_DOWN, f"Interface {link}{_role(journey, link)} is down.", fix
+                link.namespace, FaultCause.INTERFACE_DOWN, f"Interface {link}{_role(journey, link)} is down.", fix=fix
             )
     for link in segment:
         own, space, peer = link.details, link.namespace, journey.peer(link)
@@ -38,31 +38,36 @@ def broken(journey: Journey, segment: list[PathLink], size: int) -> Iterator[Net
         if is_port and not own.master and (own.kind == "vxlan" or (peer is not None and _has_address(peer))):
             bridge = _bridge_for(journey, link, peer)
             message = f"{link}{_role(journey, link)} is not attached to a bridge."
-            fix = command_line("ip link set", own.name, "master", bridge) if bridge else ""
+            fix = Fix.of(FixEffect.INTERFACE, "ip link set", own.name, "master", bridge) if bridge else NO_FIX
             hint = "a program such as NetworkManager may have taken over the interface"
-            yield fault_in(space, FaultCause.INTERFACE_TAKEN_OVER, message, fix, hint)
+            yield fault_in(space, FaultCause.INTERFACE_TAKEN_OVER, message, hint, fix=fix)
         if not own.forwarding and own.up and own.carrier:
             message = f"The bridge port {link}{_role(journey, link)} is not in the forwarding state."
             yield fault_in(
-                space, FaultCause.BRIDGE_PORT, message, command_line("bridge link set dev", own.name, "state", 3)
+                space,
+                FaultCause.BRIDGE_PORT,
+                message,
+                fix=Fix.of(FixEffect.INTERFACE, "bridge link set dev", own.name, "state", 3),
             )
     isolated = [one for one in segment if one.details.isolated]
     if len(isolated) > 1 and isolated[0].namespace == isolated[1].namespace:
         first, second = isolated[0].details.name, isolated[1].details.name
         message = f"The bridge ports {first} and {isolated[1]} are isolated from each other."
-        fix = command_line("bridge link set dev", second, "isolated", "off")
-        yield fault_in(isolated[0].namespace, FaultCause.BRIDGE_PORT, message, fix)
+        fix = Fix.of(FixEffect.INTERFACE, "bridge link set dev", second, "isolated", "off")
+        yield fault_in(isolated[0].namespace, FaultCause.BRIDGE_PORT, message, fix=fix)
     siblings = [one for one in (*segment[:1], *segment[1:][-1:]) if one.details.mode]
     apart = [one for one in siblings if one.details.mode != "bridge"]
     if len(siblings) > 1 and apart and journey.peer(siblings[0]) == journey.peer(siblings[1]):
         mode, space = apart[0].details.mode, apart[0].namespace
         message = f"{apart[0]} is a macvlan interface in {mode} mode: containers on the same parent cannot reach it."
         commands = (
-            one.namespace.command(command_line("ip link set", one.details.name, "type", "macvlan", "mode", "bridge"))
+            one.namespace.enter(
+                Fix.of(FixEffect.INTERFACE, "ip link set", one.details.name, "type", "macvlan", "mode", "bridge")
+            )
             for one in apart
         )
         hint = "to keep this, create the network with -o macvlan_mode=bridge"
-        yield fault_in(space.host, FaultCause.BRIDGE_PORT, message, "; ".join(commands), hint)
+        yield fault_in(space.host, FaultCause.BRIDGE_PORT, message, hint, fix=Fix.chain(*commands))
     tunnels = [one for one in segment if one.details.kind == "vxlan"]
     if len({(one.details.port, one.details.vni) for one in tunnels}) > 1:
         ends = " and ".join(f"{one} (port {one.details.port}, VNI {one.details.vni})" for one in tunnels)
@@ -72,8 +77,10 @@ def broken(journey: Journey, segment: list[PathLink], size: int) -> Iterator[Net
             message = (
                 f"{link}{_role(journey, link)} has an MTU of {link.details.mtu}, and drops packets of {size} bytes."
             )
-            fix = command_line("ip link set", link.details.name, "mtu", max(one.details.mtu for one in segment))
-            yield fault_in(link.namespace, FaultCause.MTU, message, fix, "connections open, then hang")
+            fix = Fix.of(
+                FixEffect.MTU, "ip link set", link.details.name, "mtu", max(one.details.mtu for one in segment)
+            )
+            yield fault_in(link.namespace, FaultCause.MTU, message, "connections open, then hang", fix=fix)
     for link in segment:
         if link.details.up and not link.details.carrier and link.details.kind != "bridge":
             message = f"Interface {link} has no carrier: its cable or its other end is down."
@@ -126,14 +133,14 @@ def traffic_control(
                 verb = "stops" if counted else "probably stops"
                 message = f"The {queue.kind} qdisc (tc) of {link}{_role(journey, link)} {verb} the packets."
                 where = queue.kind if queue.kind in _FILTER_QDISCS else "root"
-                fix = command_line("tc qdisc del dev", queue.interface, where)
+                fix = Fix.of(FixEffect.TRAFFIC_CONTROL, "tc qdisc del dev", queue.interface, where)
                 count = (
                     f"packets that it dropped or queued during the test: {queue.drops}"
                     if counted
                     else "no other cause was found there"
                 )
-                fault = fault_in(link.namespace, FaultCause.TRAFFIC_CONTROL, message, fix, count)
-                return replace(fault, fix_warning="this also removes all of its filters, eBPF programs included")
+                fix = fix.warned("this also removes all of its filters, eBPF programs included")
+                return fault_in(link.namespace, FaultCause.TRAFFIC_CONTROL, message, count, fix=fix)
     return None
 
 
@@ -144,7 +151,7 @@ def xdp(links: Iterable[PathLink]) -> NetworkFault | None:
         return None
     message = f"The packets vanish at {link}, which has an XDP program."
     show = command_line("ip -d link show", link.details.name)
-    return fault_in(link.namespace, FaultCause.TRAFFIC_CONTROL, message, "", f"to identify the program, run {show}")
+    return fault_in(link.namespace, FaultCause.TRAFFIC_CONTROL, message, f"to identify the program, run {show}")
 
 
 def wrong_mac(transit: Transit, sender: PathLink, owner: PathLink) -> NetworkFault | None:
@@ -155,9 +162,7 @@ def wrong_mac(transit: Transit, sender: PathLink, owner: PathLink) -> NetworkFau
     cached, address = transit.routing.next_mac if transit.routing is not None else None, transit.next_hop
     if sender.details.mac == owner.details.mac != "" and sender.details.kind in ("veth", "macvlan"):
         message = f"{sender} and {owner} have the same MAC address, {owner.details.mac}."
-        return fault_in(
-            owner.namespace, FaultCause.DUPLICATE_ADDRESS, message, "", "check mac_address in their settings"
-        )
+        return fault_in(owner.namespace, FaultCause.DUPLICATE_ADDRESS, message, "check mac_address in their settings")
     # Tunnels never use ARP.
     for link in (sender, owner) if (choice := choice_of(transit)) is not None and not choice.is_special else ():
         if (
@@ -165,17 +170,17 @@ def wrong_mac(transit: Transit, sender: PathLink, owner: PathLink) -> NetworkFau
             and link.details.kind in ("", "veth", "bridge", "macvlan")
             and link.details.mac.strip("0:")
         ):
-            fix = command_line("ip link set", link.details.name, "arp", "on")
-            return fault_in(link.namespace, FaultCause.KERNEL_SETTING, f"ARP is switched off on {link}.", fix)
+            fix = Fix.of(FixEffect.INTERFACE, "ip link set", link.details.name, "arp", "on")
+            return fault_in(link.namespace, FaultCause.KERNEL_SETTING, f"ARP is switched off on {link}.", fix=fix)
     if not cached or cached == owner.details.mac or not owner.details.mac:
         return None
     if transit.routing is not None and cached in transit.routing.claims:
         return None  # proxy ARP, as in many clouds
     message = f"{transit.namespace} sends {transit.what} for {address} to the wrong MAC address."
-    fix = command_line("ip neigh del", address, "dev", sender.details.name)
+    fix = Fix.of(FixEffect.NEIGHBOUR, "ip neigh del", address, "dev", sender.details.name)
     entry = f"its neighbour entry is {cached}, but {owner} has {owner.details.mac}"
     hint = "the entry is static or out of date, or another host uses the same IP address"
-    return fault_in(transit.namespace, FaultCause.STALE_NEIGHBOUR, message, fix, entry, hint)
+    return fault_in(transit.namespace, FaultCause.STALE_NEIGHBOUR, message, entry, hint, fix=fix)
 
 
 def contested(transit: Transit, sender: PathLink) -> NetworkFault | None:
@@ -185,15 +190,13 @@ def contested(transit: Transit, sender: PathLink) -> NetworkFault | None:
         return None
     if len(state.claims) > 1:
         message = f"Several hosts reply to ARP from {transit.namespace} for {address}: {' and '.join(state.claims)}."
-        return fault_in(
-            transit.namespace, FaultCause.DUPLICATE_ADDRESS, message, "", f"its packets go to {state.next_mac}"
-        )
+        return fault_in(transit.namespace, FaultCause.DUPLICATE_ADDRESS, message, f"its packets go to {state.next_mac}")
     if state.next_mac in state.claims:
         return None
     message = f"{transit.namespace} sends {transit.what} for {address} to the wrong MAC address."
-    fix = command_line("ip neigh del", address, "dev", sender.details.name)
+    fix = Fix.of(FixEffect.NEIGHBOUR, "ip neigh del", address, "dev", sender.details.name)
     entry = f"its neighbour entry is {state.next_mac}, but {state.claims[0]} responds to ARP"
-    return fault_in(transit.namespace, FaultCause.STALE_NEIGHBOUR, message, fix, entry)
+    return fault_in(transit.namespace, FaultCause.STALE_NEIGHBOUR, message, entry, fix=fix)
 
 
 def wrong_port(journey: Journey, tail: Iterable[PathStep], owner: PathLink) -> NetworkFault | None:
@@ -208,9 +211,9 @@ def wrong_port(journey: Journey, tail: Iterable[PathStep], owner: PathLink) -> N
         return None
     name = used[0].details.name
     message = f"The bridge sends frames for {owner.namespace.label} to {name} instead of {right}."
-    fix = command_line("bridge fdb del", owner.details.mac, "dev", name, "master")
+    fix = Fix.of(FixEffect.NEIGHBOUR, "bridge fdb del", owner.details.mac, "dev", name, "master")
     return fault_in(
-        right.namespace, FaultCause.STALE_FORWARDING, message, fix, "its forwarding entry (bridge fdb) is wrong"
+        right.namespace, FaultCause.STALE_FORWARDING, message, "its forwarding entry (bridge fdb) is wrong", fix=fix
     )
 
 
@@ -223,8 +226,11 @@ def unanswered(journey: Journey, address: str, owner: PathLink) -> NetworkFault 
     if address in own.duplicates:
         message = f"{owner} does not use its address {address}: another host had it when it was added (dadfailed)."
         text = next(one for one in own.addresses if one.partition("/")[0] == address)
-        fix = "; ".join(command_line("ip address", verb, text, "dev", own.name) for verb in ("del", "add"))
-        return fault_in(space, FaultCause.DUPLICATE_ADDRESS, message, fix, "first remove it from the other host")
+        fix = Fix.chain(
+            Fix.of(FixEffect.DELETE_ADDRESS, "ip address del", text, "dev", own.name),
+            Fix.of(FixEffect.ADD_ADDRESS, "ip address add", text, "dev", own.name),
+        )
+        return fault_in(space, FaultCause.DUPLICATE_ADDRESS, message, "first remove it from the other host", fix=fix)
     # The node's interface on the network that the request is broadcast on.
     others = (one for one in journey.links if one.namespace == space.host and one.details.name != "lo")
     lan = next((one for one in others if any(within(address, text) for text in one.details.addresses)), None)
@@ -234,14 +240,14 @@ def unanswered(journey: Journey, address: str, owner: PathLink) -> NetworkFault 
             f"{owner} is attached to {parent.details.name}, but {space.node} reaches its subnet on {lan.details.name}."
         )
         hint = f"create the network with -o parent={lan.details.name}"
-        return fault_in(space.host, FaultCause.NO_ROUTE, message, "", hint)
+        return fault_in(space.host, FaultCause.NO_ROUTE, message, hint)
     incoming = lan.details.name if lan is not None and not space.at else own.name
     settings = journey.captures[space].settings
     for name in (f"ipv4/conf/{one}/arp_ignore" for one in ("all", incoming) if ":" not in address):
         if settings.get(name, 0) > (2 if incoming == own.name else 0):
             which = "" if incoming == own.name else f" on {incoming} for {address}, which is on {own.name}"
             message = f"{space} ignores ARP requests{which}: {setting_name(name)} is {settings[name]}."
-            return fault_in(space, FaultCause.KERNEL_SETTING, message, sysctl(name, 0))
+            return fault_in(space, FaultCause.KERNEL_SETTING, message, fix=sysctl(name, 0))
     return None
 
 
@@ -261,16 +267,16 @@ def not_proxied(journey: Journey, transit: Transit) -> NetworkFault | None:
             return None
         path = f"ipv6/conf/{name}/proxy_ndp" if ":" in address else f"ipv4/conf/{name}/proxy_arp"
         is_off = journey.captures[space].settings.get(path) == 0
-        entry = command_line("ip -6 neigh replace proxy", address, "dev", name) if ":" in address else ""
-        if is_off or entry:
+        entry = Fix.of(FixEffect.NEIGHBOUR, "ip -6 neigh replace proxy", address, "dev", name)
+        if is_off or ":" in address:
             message = (
                 f"{transit.namespace} sends {'NDP' if ':' in address else 'ARP'} requests for {address}, but that "
                 f"container is behind a bridge on {space}, which does not proxy them."
             )
             why = f"{setting_name(path)} is 0" if is_off else "it needs a proxy entry for that address"
-            commands = "; ".join(filter(None, (sysctl(path, 1) if is_off else "", entry)))
+            commands = Fix.chain(sysctl(path, 1) if is_off else NO_FIX, entry if ":" in address else NO_FIX)
             advice = f"run {commands}; Docker's firewall rules must also allow packets that are routed to a container"
-            return fault_in(space, FaultCause.KERNEL_SETTING, message, "", why, advice)
+            return fault_in(space, FaultCause.KERNEL_SETTING, message, why, advice)
     return None
 
 
@@ -295,7 +301,7 @@ def foreign_subnet(journey: Journey, transit: Transit, sender: PathLink) -> Netw
         f"{transit.next_hop} is not a gateway on that network."
     )
     hint = f"create the {sender.details.kind} network on each node with the --subnet and --gateway of that LAN"
-    return fault_in(sender.namespace, FaultCause.NO_ROUTE, message, "", hint)
+    return fault_in(sender.namespace, FaultCause.NO_ROUTE, message, hint)
 
 
 def no_hairpin(journey: Journey, port: PathLink, destination: str) -> NetworkFault | None:
@@ -310,6 +316,6 @@ def no_hairpin(journey: Journey, port: PathLink, destination: str) -> NetworkFau
         f"NAT on {port.namespace} sends the packets of {sender.namespace.label} back to itself, "
         f"but hairpin mode is off on its bridge port {name}."
     )
-    fix = command_line("bridge link set dev", name, "hairpin", "on")
+    fix = Fix.of(FixEffect.INTERFACE, "bridge link set dev", name, "hairpin", "on")
     hint = f"these packets also need source NAT (MASQUERADE) on {port.namespace}"
-    return fault_in(port.namespace, FaultCause.BRIDGE_PORT, message, fix, hint)
+    return fault_in(port.namespace, FaultCause.BRIDGE_PORT, message, hint, fix=fix)

@@ -8,11 +8,14 @@ from ipaddress import ip_address, ip_interface, ip_network
 from backends.diagnosis.faults.fault import FaultCause, NetworkFault
 from backends.diagnosis.firewall.decide import Decision, FirewallOutcome
 from backends.diagnosis.firewall.matching import within
+from backends.diagnosis.firewall.owners import DOCKER
 from backends.diagnosis.firewall.packet import FirewallPacket
+from backends.diagnosis.firewall.ruleset import RuleEffect
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.follow.ip_routes import fault_in, setting_name, sysctl
 from backends.diagnosis.follow.journey import Journey, PathNamespace
 from backends.diagnosis.follow.transits import Leg, Transit
-from backends.util.quoting import command_line, join
+from backends.util.quoting import command_line
 from backends.util.wording import plural
 
 
@@ -38,14 +41,14 @@ def firewall_fault(
     message = f"The firewall {'in' if namespace.at else 'on'} {namespace}{tool} {action} {traffic}."
     count = f"it matched {plural(decision.packets, 'packet')} during the test" if decision.packets else ""
     cause = FaultCause.VXLAN_BLOCKED if tunnel else FaultCause.FIREWALL
-    return fault_in(namespace, cause, message, decision.fix, decision.rule, count, decision.note)
+    return fault_in(namespace, cause, message, decision.rule, count, decision.note, fix=decision.fix)
 
 
 def bad_translation(journey: Journey, transit: Transit) -> NetworkFault | None:
     """Detects a NAT rule that rewrites a test packet to a wrong destination, or to a source that cannot get replies."""
     plan, space, packet, decision = journey.plan, transit.namespace, transit.packet, transit.decision()
     rule = decision.rewrite if decision is not None else None
-    fix, text = (rule.fix, rule.rule) if rule is not None else ("", "")
+    fix, text = (rule.fix, rule.rule) if rule is not None else (NO_FIX, "")
     if transit.translated is not None:
         address, port = transit.translated
         relays = {one for other in journey.captures if other.is_balancer for one in journey.addresses(other)}
@@ -63,26 +66,26 @@ def bad_translation(journey: Journey, transit: Transit) -> NetworkFault | None:
             None,
             (packet.destination, packet.port),
         )
-        if not is_expected and is_rewritten_by_rule and rule is not None and not (rule.owner == "Docker" and is_alive):
+        if not is_expected and is_rewritten_by_rule and rule is not None and not (rule.owner == DOCKER and is_alive):
             message = f"A NAT rule {'in' if space.at else 'on'} {space} redirects {change}."
-            cause = FaultCause.STALE_PORT_RULE if rule.owner == "Docker" else FaultCause.FIREWALL
-            return fault_in(space, cause, message, fix, text, rule.note)
+            cause = FaultCause.STALE_PORT_RULE if rule.owner == DOCKER else FaultCause.FIREWALL
+            return fault_in(space, cause, message, text, rule.note, fix=fix)
     sent = transit.departure.seen.source if transit.departure is not None and not transit.is_tunnel else ""
     if sent and sent != packet.source and packet.source and sent not in packet.local_addresses:
         message = (
             f"A NAT rule on {space} changes the source to {sent}, which is not a local address: replies cannot return."
         )
-        return fault_in(space, FaultCause.FIREWALL, message, fix, text)
+        return fault_in(space, FaultCause.FIREWALL, message, text, fix=fix)
     return None
 
 
 def untranslated(transit: Transit) -> NetworkFault | None:
     """Detects a packet that was not NATed because a NOTRACK firewall rule exempted it from connection tracking."""
     decision = transit.decision()
-    if decision is None or (rule := decision.altered) is None or "NOTRACK" not in rule.rule.upper():
+    if decision is None or (rule := decision.altered) is None or rule.effect is not RuleEffect.NOTRACK:
         return None
     message = f"A NOTRACK rule on {transit.namespace} exempts the {transit.what} from NAT."
-    return fault_in(transit.namespace, FaultCause.FIREWALL, message, rule.fix, rule.rule, rule.note)
+    return fault_in(transit.namespace, FaultCause.FIREWALL, message, rule.rule, rule.note, fix=rule.fix)
 
 
 def wrong_reply_source(journey: Journey, request: Transit, reply: Transit) -> NetworkFault | None:
@@ -101,9 +104,7 @@ def wrong_reply_source(journey: Journey, request: Transit, reply: Transit) -> Ne
         if journey.plan.protocol == "udp"
         else "a NAT rule changes the source address"
     )
-    return fault_in(
-        request.namespace, FaultCause.NO_ROUTE, message, "", hint * (journey.plan.protocol == "udp"), advice
-    )
+    return fault_in(request.namespace, FaultCause.NO_ROUTE, message, hint * (journey.plan.protocol == "udp"), advice)
 
 
 def wrong_reply_port(request: Transit, reply: Leg) -> NetworkFault | None:
@@ -118,7 +119,7 @@ def wrong_reply_port(request: Transit, reply: Leg) -> NetworkFault | None:
     port = first.seen.source_port
     message = f"{first.seen.source} replies from port {port} instead of {requested}, so conntrack does not expect it."
     hint = "protocols such as TFTP need a conntrack helper, or a client on the host network"
-    return fault_in(last.namespace, FaultCause.FIREWALL, message, "", hint) if request.departure is not None else None
+    return fault_in(last.namespace, FaultCause.FIREWALL, message, hint) if request.departure is not None else None
 
 
 def bypassed_translation(journey: Journey, transit: Transit, reply: Leg) -> NetworkFault | None:
@@ -136,22 +137,23 @@ def bypassed_translation(journey: Journey, transit: Transit, reply: Leg) -> Netw
     if not space.is_balancer:
         if last.namespace != journey.plan.client or last.packet.source == journey.plan.destination:
             return None
-        rule = join(("-s", source, "-d", server, "-j", "MASQUERADE"))
-        fix = f"{'ip6tables' if ':' in source else 'iptables'} -t nat -I POSTROUTING {rule}"
+        fix = _masquerade(source, "-d", server)
         hint = (
             f"the client connects to {journey.plan.destination}, "
             f"but the replies come from {last.packet.source} (hairpin NAT)"
         )
-        return fault_in(space, FaultCause.FIREWALL, message, fix, hint)
+        return fault_in(space, FaultCause.FIREWALL, message, hint, fix=fix)
     if journey.captures[space].settings.get("ipv4/vs/conntrack") == 0:
         hint = "net.ipv4.vs.conntrack is 0 there, so the SNAT rule has no effect"
-        return fault_in(space, FaultCause.KERNEL_SETTING, message, sysctl("ipv4/vs/conntrack", 1), hint)
+        return fault_in(space, FaultCause.KERNEL_SETTING, message, hint, fix=sysctl("ipv4/vs/conntrack", 1))
     rules, own = transit.rules, next((ip_interface(text) for text in link.addresses if within(server, text)), None)
     if own is None or rules is None or rules.unread or any("--ipvs" in text for text in rules.iptables.values()):
         return None
     snat = ("-m", "ipvs", "--ipvs", "-j", "SNAT", "--to-source", str(own.ip))
-    fix = command_line("iptables -t nat -A POSTROUTING -d", str(own.network), *snat)
-    return fault_in(space, FaultCause.DOCKER_RULES_LOST, message, fix, "Docker's SNAT rule for IPVS is missing there")
+    fix = Fix.of(FixEffect.ADD_RULE, "iptables -t nat -A POSTROUTING -d", str(own.network), *snat)
+    return fault_in(
+        space, FaultCause.DOCKER_RULES_LOST, message, "Docker's SNAT rule for IPVS is missing there", fix=fix
+    )
 
 
 def not_masqueraded(journey: Journey, transit: Transit) -> NetworkFault | None:
@@ -169,21 +171,32 @@ def not_masqueraded(journey: Journey, transit: Transit) -> NetworkFault | None:
         return exempted
     bridge = arrival.link.details
     subnet = next((str(ip_network(text, strict=False)) for text in bridge.addresses if within(source, text)), source)
-    rule = join(("-s", subnet, "!", "-o", bridge.name, "-j", "MASQUERADE"))
     message = f"Packets leave {transit.namespace} with the container's private address {source}: no reply can return."
-    fix = f"{'ip6tables' if ':' in source else 'iptables'} -t nat -I POSTROUTING {rule}"
+    fix = _masquerade(subnet, "!", "-o", bridge.name)
     hint = "Docker adds that rule when it starts, unless iptables or enable_ip_masquerade is false"
     return fault_in(
-        transit.namespace, FaultCause.DOCKER_RULES_LOST, message, fix, f"no MASQUERADE rule applies to {subnet}", hint
+        transit.namespace,
+        FaultCause.DOCKER_RULES_LOST,
+        message,
+        f"no MASQUERADE rule applies to {subnet}",
+        hint,
+        fix=fix,
     )
 
 
-def clamp_command(address: str, mtu: int) -> str:
+def _masquerade(source: str, *match: str) -> Fix:
+    rule = ("-t", "nat", "-I", "POSTROUTING", "-s", source, *match, "-j", "MASQUERADE")
+    return Fix.of(FixEffect.ADD_RULE, "ip6tables" if ":" in source else "iptables", *rule)
+
+
+def clamp_command(address: str, mtu: int) -> Fix:
     """Returns the commands that make new TCP connections with ``address`` use packets of at most ``mtu`` bytes."""
     program, headers = ("ip6tables", 60) if ":" in address else ("iptables", 40)
     clamp = ("-p", "tcp", "--tcp-flags", "SYN,RST", "SYN", "-j", "TCPMSS", "--set-mss", str(mtu - headers))
     places = (("POSTROUTING", "-d"), ("PREROUTING", "-s"))
-    return "; ".join(join((program, "-t", "mangle", "-I", *place, address, *clamp)) for place in places)
+    return Fix.chain(
+        *(Fix.of(FixEffect.ADD_RULE, program, "-t", "mangle", "-I", *place, address, *clamp) for place in places)
+    )
 
 
 def kernel_faults(journey: Journey, transit: Transit, earlier: Sequence[Transit]) -> Iterator[NetworkFault]:
@@ -197,7 +210,7 @@ def kernel_faults(journey: Journey, transit: Transit, earlier: Sequence[Transit]
     if 0 < limit <= count:
         message = f"The conntrack table of {space} is full, so it drops new connections."
         advice = f"to enlarge it, run {sysctl('netfilter/nf_conntrack_max', max(2 * limit, 262144))}"
-        yield fault_in(space.host, FaultCause.KERNEL_SETTING, message, "", f"{count} of {limit} entries", advice)
+        yield fault_in(space.host, FaultCause.KERNEL_SETTING, message, f"{count} of {limit} entries", advice)
     if transit.arrival is not None and not transit.is_local and transit.arrival.seen.ttl <= 1 and not transit.is_tunnel:
         yield _expired(journey, transit, earlier)
     route = transit.routing.route if transit.routing is not None else None
@@ -209,7 +222,7 @@ def kernel_faults(journey: Journey, transit: Transit, earlier: Sequence[Transit]
             "and the sender gets no ICMP error that says so."
         )
         hint = "path MTU discovery fails; a firewall may drop the ICMP error"
-        yield fault_in(space, FaultCause.MTU, message, clamp_command(packet.destination, mtu), hint)
+        yield fault_in(space, FaultCause.MTU, message, hint, fix=clamp_command(packet.destination, mtu))
     yield from _ipsec(journey, transit)
     if transit.is_local and journey.plan.protocol != "udp" and capture.counters.get("InCsumErrors"):
         yield _corrupt(journey, transit)
@@ -217,7 +230,7 @@ def kernel_faults(journey: Journey, transit: Transit, earlier: Sequence[Transit]
     if ":" in packet.destination and capture.settings.get(off):
         message = f"IPv6 is switched off on {packet.in_interface} of {space}."
         advice = f"run {sysctl(off, 0)}, then restore the interface's IPv6 addresses and routes"
-        yield fault_in(space, FaultCause.KERNEL_SETTING, message, "", advice)
+        yield fault_in(space, FaultCause.KERNEL_SETTING, message, advice)
 
 
 def _ipsec(journey: Journey, transit: Transit) -> Iterator[NetworkFault]:
@@ -237,13 +250,15 @@ def _ipsec(journey: Journey, transit: Transit) -> Iterator[NetworkFault]:
             continue
         traffic = f"{transit.what} from {policy.source} to {policy.destination}"
         if policy.blocks:
-            fix = command_line("ip xfrm policy delete index", policy.index, "dir", policy.direction)
-            yield fault_in(space, FaultCause.ENCRYPTION, f"An IPsec policy on {space} blocks {traffic}.", fix)
+            fix = Fix.of(
+                FixEffect.DELETE_IPSEC_POLICY, "ip xfrm policy delete index", policy.index, "dir", policy.direction
+            )
+            yield fault_in(space, FaultCause.ENCRYPTION, f"An IPsec policy on {space} blocks {traffic}.", fix=fix)
         elif failures:
             message = f"An IPsec policy on {space} requires encryption for {traffic}, but no tunnel carries them."
             hint = "repair that tunnel; if the policy is left over, remove it with ip xfrm policy delete"
             detail = f"the IPsec error counter {failures[0]} increased during the test"
-            yield fault_in(space, FaultCause.ENCRYPTION, message, "", detail, hint)
+            yield fault_in(space, FaultCause.ENCRYPTION, message, detail, hint)
 
 
 def _expired(journey: Journey, transit: Transit, earlier: Sequence[Transit]) -> NetworkFault:
@@ -253,14 +268,16 @@ def _expired(journey: Journey, transit: Transit, earlier: Sequence[Transit]) -> 
         f"The TTL of the {transit.what} expires on {transit.namespace}: they leave {sender} with TTL {leg[0].seen.ttl}."
     )
     if (ttl := journey.captures[sender].settings.get(name, 64)) == leg[0].seen.ttl < 8:
-        return fault_in(sender, FaultCause.KERNEL_SETTING, message, sysctl(name, 64), f"{setting_name(name)} is {ttl}")
+        return fault_in(
+            sender, FaultCause.KERNEL_SETTING, message, f"{setting_name(name)} is {ttl}", fix=sysctl(name, 64)
+        )
     for other in earlier:
         if (decision := other.decision()) is not None and (rule := decision.altered) is not None:
             message = (
                 f"The TTL of the {transit.what} expires on {transit.namespace}: a rule on {other.namespace} lowers it."
             )
-            return fault_in(other.namespace, FaultCause.FIREWALL, message, rule.fix, rule.rule, rule.note)
-    return fault_in(transit.namespace, FaultCause.NO_ROUTE, message, "", "a routing loop or a TTL rule lowers it")
+            return fault_in(other.namespace, FaultCause.FIREWALL, message, rule.rule, rule.note, fix=rule.fix)
+    return fault_in(transit.namespace, FaultCause.NO_ROUTE, message, "a routing loop or a TTL rule lowers it")
 
 
 def _corrupt(journey: Journey, transit: Transit) -> NetworkFault:
@@ -270,8 +287,8 @@ def _corrupt(journey: Journey, transit: Transit) -> NetworkFault:
     sender = next((one.link for one in others if not one.namespace.at), None)
     if sender is None:
         message = f"{transit.namespace} drops the {transit.what} as corrupt."
-        return fault_in(transit.namespace, FaultCause.CHECKSUM_OFFLOAD, message, "", count)
+        return fault_in(transit.namespace, FaultCause.CHECKSUM_OFFLOAD, message, count)
     message = f"{transit.what.capitalize()} from {sender.namespace} are dropped as corrupt by {transit.namespace}."
     advice = f"try {command_line('ethtool -K', sender.details.name, 'tx-checksum-ip-generic', 'off')}"
     hint = "the NIC, or a hypervisor's virtual NIC, miscalculates the checksums of VXLAN packets"
-    return fault_in(sender.namespace, FaultCause.CHECKSUM_OFFLOAD, message, "", count, hint, advice)
+    return fault_in(sender.namespace, FaultCause.CHECKSUM_OFFLOAD, message, count, hint, advice)

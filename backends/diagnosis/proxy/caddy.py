@@ -8,6 +8,7 @@ from dataclasses import replace
 from difflib import get_close_matches
 
 from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.fix import NO_FIX
 from backends.diagnosis.proxy import checks
 from backends.diagnosis.proxy.model import (
     Listeners,
@@ -91,8 +92,8 @@ def _template_problems(owner: Workload, labels: Mapping[str, str], *, on_service
                 message = (
                     f"The label {key} of {owner.name} calls the template function {call[1]}, which does not exist."
                 )
-                fix = owner.relabel({key: corrected}) if on_service else ""
-                yield problem(FaultCause.INVALID_LABELS, owner, "invalid template", message, fix)
+                fix = owner.relabel({key: corrected}) if on_service else NO_FIX
+                yield problem(FaultCause.INVALID_LABELS, owner, "invalid template", message, fix=fix)
         if value.count("{{") > value.count("}}"):
             message = f"The label {key} of {owner.name} opens a template with {{{{, but does not close it."
             yield problem(FaultCause.INVALID_LABELS, owner, "invalid template", message)
@@ -194,8 +195,8 @@ def _with_backend(
             f"but they share only {listing([one.name for one in shared])}."
         )
         effect = RouteEffect.UNRELIABLE if any(one in shared for one in networks) else effect
-        fix = owner.relabel({_NETWORK_LABEL: shared[0].name}) if label else ""
-        problems.append(problem(FaultCause.PROXY_NETWORK, backend, "wrong network", message, fix, effect=effect))
+        fix = owner.relabel({_NETWORK_LABEL: shared[0].name}) if label else NO_FIX
+        problems.append(problem(FaultCause.PROXY_NETWORK, backend, "wrong network", message, fix=fix, effect=effect))
     return replace(
         route,
         backend=backend,

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 
 from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.proxy.model import (
     TRAEFIK,
     ProxyRoute,
@@ -17,7 +18,6 @@ from backends.diagnosis.proxy.model import (
 )
 from backends.model import Snapshot
 from backends.state.relations import relations
-from backends.util.quoting import command_line
 from backends.util.wording import listing
 
 _HTTP_PORTS = frozenset({80, 3000, 5000, 8000, 8080})
@@ -40,16 +40,24 @@ def misplaced(owner: Workload, labels: Mapping[str, str], why: str) -> RouteProb
     """
     message = f"The proxy labels of {owner.name} are on its containers instead of the service: {why}."
     hint = "in the stack file, move them from labels: to deploy.labels:"
-    return problem(FaultCause.MISPLACED_LABELS, owner, "labels on the container", message, owner.relabel(labels), hint)
+    return problem(
+        FaultCause.MISPLACED_LABELS, owner, "labels on the container", message, hint, fix=owner.relabel(labels)
+    )
 
 
 def stopped(snapshot: Snapshot, backend: Workload, effect: RouteEffect) -> RouteProblem:
     service = snapshot.services.get(backend.key.id)
-    fix = command_line("docker service scale", f"{backend.name}=1") if service and service.replicas == 0 else ""
+    fix = (
+        Fix.of(FixEffect.SWARM, "docker service scale", f"{backend.name}=1")
+        if service and service.replicas == 0
+        else NO_FIX
+    )
     tasks = sorted(relations(snapshot).tasks_of(backend.key.id), key=lambda one: -(one.created or 0.0))
     error = "" if fix else next((one.error for one in tasks if one.error), "")
     message = f"{backend.name} has no running task{f': {error}' if error else ''}."
-    return problem(FaultCause.NO_RUNNING_TASK, backend, "no running task", message, fix, effect=effect, certain=False)
+    return problem(
+        FaultCause.NO_RUNNING_TASK, backend, "no running task", message, fix=fix, effect=effect, certain=False
+    )
 
 
 def no_shared_network(
@@ -67,15 +75,15 @@ def no_shared_network(
         name = wanted if wanted in users else users.most_common(1)[0][0]
         fix = backend.update("--network-add", name, *(("--label-add", f"{label}={name}") if label else ()))
     else:
-        fix = proxy.workload.update("--network-add", wanted if wanted in theirs else theirs[0]) if theirs else ""
+        fix = proxy.workload.update("--network-add", wanted if wanted in theirs else theirs[0]) if theirs else NO_FIX
     return problem(
         FaultCause.PROXY_NETWORK,
         backend,
         "no shared network",
         f"{proxy.name} and {backend.name} share no network.",
-        fix,
         f"{proxy.name} is on {listing(list(users)) or 'no overlay network'}",
         f"{backend.name} is on {listing(theirs) or 'no overlay network'}",
+        fix=fix,
         effect=effect,
     )
 
@@ -94,8 +102,8 @@ def wrong_port(route: ProxyRoute, listening: Mapping[int, bool]) -> RouteProblem
         f"which listens on {listing([str(one) for one in ports])}."
     )
     labelled = route.backend if route.proxy.kind == TRAEFIK else route.owner
-    fix = labelled.relabel({label: value.replace("PORT", str(port))}) if port and label else ""
+    fix = labelled.relabel({label: value.replace("PORT", str(port))}) if port and label else NO_FIX
     hint = f"{label} must name the port inside the container" if label else ""
     return problem(
-        FaultCause.PORT_LABEL, route.backend, "wrong port", message, fix, hint, effect=RouteEffect.UNREACHABLE
+        FaultCause.PORT_LABEL, route.backend, "wrong port", message, hint, fix=fix, effect=RouteEffect.UNREACHABLE
     )

@@ -7,6 +7,7 @@ from dataclasses import replace
 from difflib import get_close_matches
 
 from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.diagnosis.fix import NO_FIX, Fix
 from backends.diagnosis.proxy.model import TRAEFIK, ProxyRoute, ReverseProxy, RouteEffect
 from backends.diagnosis.proxy.rules import RoutedRequest, RouterRule
 from backends.diagnosis.proxy.traefik import entry_points
@@ -71,7 +72,7 @@ def no_route(proxy: ReverseProxy, routes: Sequence[ProxyRoute], request: RoutedR
         )
         fix, is_new = _add_binding(route, request), all(port != request.port for port, _ in route.bindings)
         warning = f"The fix opens {route.name} to anyone who can reach port {request.port} of {proxy.name}."
-        return replace(fault, message=message, fix=fix, fix_warning=warning if fix and is_new else "")
+        return replace(fault, message=message, fix=fix.warned(warning) if fix and is_new else fix)
     if same_host := [one for one in routes if knows_host([one], request.host)]:
         return replace(fault, evidence=tuple(f"{one.owner.name} has {one.rule_text}" for one in same_host[:4]))
     by_host = {host: one for one in routes for host, _ in one.places if host}
@@ -85,18 +86,18 @@ def no_route(proxy: ReverseProxy, routes: Sequence[ProxyRoute], request: RoutedR
     return replace(fault, evidence=(f"its labels name {listing(sorted(by_host)) or 'no host'}", *evidence))
 
 
-def _add_host(route: ProxyRoute, near: str, host: str) -> str:
+def _add_host(route: ProxyRoute, near: str, host: str) -> Fix:
     if route.proxy.kind != TRAEFIK:
         sites = route.owner.labels.get(route.name, "")
         added = next((one.replace(near, host) for one in sites.replace(",", " ").split() if near in one), "")
-        return route.owner.relabel({route.name: f"{sites}, {added}"}) if added else ""
+        return route.owner.relabel({route.name: f"{sites}, {added}"}) if added else NO_FIX
     old, new = RouterRule("Host", (near,)), RouterRule("Host", (host,))
     rule = route.rule_text.replace(str(old), f"{old} || {new}" if route.rule == old else f"({old} || {new})")
     label = f"traefik.http.routers.{route.name}.rule"
-    return route.owner.relabel({label: rule}) if rule != route.rule_text else ""
+    return route.owner.relabel({label: rule}) if rule != route.rule_text else NO_FIX
 
 
-def _add_binding(route: ProxyRoute, request: RoutedRequest) -> str:
+def _add_binding(route: ProxyRoute, request: RoutedRequest) -> Fix:
     """Returns a command that makes a Traefik router also serve the port and protocol of an HTTP request.
 
     The command changes the router's labels. The result is empty if Traefik has no entry point on that port. It is also
@@ -105,7 +106,7 @@ def _add_binding(route: ProxyRoute, request: RoutedRequest) -> str:
     ports = entry_points(route.proxy) if route.proxy.kind == TRAEFIK else {}
     name = next((name for name, port in ports.items() if port == request.port), "")
     if not name or (not request.tls and any(tls for _, tls in route.bindings)):
-        return ""
+        return NO_FIX
     prefix, options = f"traefik.http.routers.{route.name}", route.options
     if all(tls == request.tls for _, tls in route.bindings):
         names = [one for one, port in ports.items() if (port, request.tls) in route.bindings]

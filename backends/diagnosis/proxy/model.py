@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 
 from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.proxy.patterns import search
 from backends.diagnosis.proxy.rules import RoutedRequest, RouterRule
 from backends.model import Container, Key, Kind, Network, Service, Snapshot
 from backends.state.relations import relations
-from backends.util.quoting import command_line
 from backends.util.redaction import redacted_text
 
 TRAEFIK, CADDY = "Traefik", "Caddy"
@@ -43,16 +43,16 @@ class Workload:
     def on_host_network(self) -> bool:
         return any(network.name == "host" for network in self.networks)
 
-    def update(self, *options: str) -> str:
+    def update(self, *options: str, effect: FixEffect = FixEffect.REPLACE_TASKS) -> Fix:
         """Returns a ``docker service update`` command with ``options``.
 
-        Returns an empty string for a standalone container, or if the command would reveal a secret.
+        Returns no fix for a standalone container, or if the command would reveal a secret.
         """
         if not self.is_service or not options or any(redacted_text(one, is_argument=True) != one for one in options):
-            return ""
-        return command_line("docker service update", *options, self.name)
+            return NO_FIX
+        return Fix.of(effect, "docker service update", *options, self.name)
 
-    def relabel(self, add: Mapping[str, str], remove: Iterable[str] = ()) -> str:
+    def relabel(self, add: Mapping[str, str], remove: Iterable[str] = ()) -> Fix:
         """Returns the ``docker service update`` command that adds and removes labels.
 
         If an existing key differs from an added key only in upper or lower case, the existing key is updated.
@@ -62,7 +62,8 @@ class Workload:
         options = [word for key in removed for word in ("--label-rm", key)]
         for key, value in add.items():
             options += ["--label-add", f"{spelled.get(key.lower(), key)}={value}"]
-        return self.update(*options)
+        fix = self.update(*options, effect=FixEffect.SWARM)
+        return fix and replace(fix, labels=tuple(add.items()))
 
 
 def workload_of(snapshot: Snapshot, item: Service | Container) -> Workload:
@@ -145,13 +146,13 @@ def problem(
     owner: Workload,
     summary: str,
     message: str,
-    fix: str = "",
     *evidence: str,
+    fix: Fix = NO_FIX,
     effect: RouteEffect = RouteEffect.IGNORED,
     certain: bool = True,
     rival: Workload | None = None,
 ) -> RouteProblem:
-    fault = NetworkFault(cause, message, FaultLocation(target=owner.name), fix, "", tuple(filter(None, evidence)))
+    fault = NetworkFault(cause, message, FaultLocation(target=owner.name), fix, tuple(filter(None, evidence)))
     return RouteProblem(fault, effect, summary, certain, rival.key if rival is not None else None)
 
 

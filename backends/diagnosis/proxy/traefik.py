@@ -9,6 +9,7 @@ from dataclasses import replace
 from difflib import get_close_matches
 
 from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.fix import NO_FIX, Fix
 from backends.diagnosis.proxy import checks
 from backends.diagnosis.proxy.model import (
     Listeners,
@@ -135,14 +136,16 @@ class TraefikRoutes:
                     owner, names = source.owner, self._used_entry_points(options)
                     spare = [one for one in names if self._entry_points[one] not in (80, 443)]
                     label = f"traefik.tcp.routers.{name}.entrypoints"
-                    fix = owner.relabel({label: spare[0]}) if len(spare) == 1 and source.swarm else ""
+                    fix = owner.relabel({label: spare[0]}) if len(spare) == 1 and source.swarm else NO_FIX
                     message = (
                         f"The TCP router {name} on {owner.name} takes all non-TLS connections on the entry points "
                         f"{listing(names)}, before any HTTP router."
                     )
                     hint = f"give it an entry point of its own, in {label}"
                     cause, effect = FaultCause.INVALID_LABELS, RouteEffect.OUTRANKED
-                    taken = problem(cause, owner, "taken by TCP router", message, fix, hint, effect=effect, rival=owner)
+                    taken = problem(
+                        cause, owner, "taken by TCP router", message, hint, fix=fix, effect=effect, rival=owner
+                    )
                     yield {self._entry_points[one] for one in names}, taken
 
     # -- services and containers -----------------------------------------------------------------------------
@@ -193,13 +196,13 @@ class TraefikRoutes:
             message = f"Traefik ignores {owner.name}, which has both traefik.docker.* and traefik.swarm.* labels."
             certain = self._proxy.version >= (3, 3)
             problems.append(
-                problem(FaultCause.INVALID_LABELS, owner, "conflicting labels", message, fix, certain=certain)
+                problem(FaultCause.INVALID_LABELS, owner, "conflicting labels", message, fix=fix, certain=certain)
             )
         service = self._snapshot.services.get(owner.key.id)
         if swarm and service is not None and service.endpoint_mode == "dnsrr" and self._uses_virtual_ip(source):
             fix = owner.relabel({}, [key for key in own if key.lower().endswith(".lbswarm")])
             message = f"Traefik ignores {owner.name}: lbswarm needs a virtual IP, but its endpoint mode is dnsrr."
-            problems.append(problem(FaultCause.INVALID_LABELS, owner, "no virtual IP", message, fix))
+            problems.append(problem(FaultCause.INVALID_LABELS, owner, "no virtual IP", message, fix=fix))
         if not owner.running:
             keeps = is_true(self._setting(source, "allowemptyservices")) or self._uses_virtual_ip(source)
             problems.append(
@@ -240,30 +243,30 @@ class TraefikRoutes:
             }
             added += [f"{flag}.{name}={value}" for name, value in kept.items() if value]
             added.append(f"{flag}.exposedByDefault={self._settings.get('providers.docker.exposedbydefault', 'false')}")
-        fix = proxy.workload.update("--args", join((*proxy.arguments, *added))) if proxy.arguments else ""
+        fix = proxy.workload.update("--args", join((*proxy.arguments, *added))) if proxy.arguments else NO_FIX
         message = f"{proxy.name} does not read the labels of services: its static configuration lacks {flag[2:]}."
         hint = "Traefik ignores its arguments if it finds a configuration file" if proxy.files and not fix else ""
         certain = self._reads_containers  # if this proxy reads no labels at all, they are meant for another proxy
-        return problem(FaultCause.NO_ROUTER, owner, "no Swarm provider", message, fix, hint, certain=certain)
+        return problem(FaultCause.NO_ROUTER, owner, "no Swarm provider", message, hint, fix=fix, certain=certain)
 
     def _exclusions(self, source: LabelSource, enable: str | None) -> Iterator[RouteProblem]:
         owner, name = source.owner, self._proxy.name
-        fix = owner.relabel({"traefik.enable": "true"}) if source.swarm else ""
+        fix = owner.relabel({"traefik.enable": "true"}) if source.swarm else NO_FIX
         if enable is not None and not is_true(enable):
             message = f"{name} ignores {owner.name}, which has the label traefik.enable={enable}."
-            yield problem(FaultCause.NO_ROUTER, owner, "disabled", message, fix, certain=False)
+            yield problem(FaultCause.NO_ROUTER, owner, "disabled", message, fix=fix, certain=False)
         elif enable is None and self._proxy.settings is not None and not self._exposes_by_default(source):
             message = f"{name} ignores {owner.name}: exposedByDefault is false, and it lacks traefik.enable=true."
-            yield problem(FaultCause.NO_ROUTER, owner, "not enabled", message, fix)
+            yield problem(FaultCause.NO_ROUTER, owner, "not enabled", message, fix=fix)
         constraints, labels = (
             self._setting(source, "constraints"),
             owner.labels if source.swarm else owner.container_labels,
         )
         if allows(constraints, labels) is False:
             needed = required_labels(constraints)
-            fix = owner.relabel(needed) if source.swarm and allows(constraints, {**labels, **needed}) else ""
+            fix = owner.relabel(needed) if source.swarm and allows(constraints, {**labels, **needed}) else NO_FIX
             message = f"{name} ignores {owner.name}, whose labels do not satisfy the constraint {constraints}."
-            yield problem(FaultCause.NO_ROUTER, owner, "excluded by a constraint", message, fix, certain=False)
+            yield problem(FaultCause.NO_ROUTER, owner, "excluded by a constraint", message, fix=fix, certain=False)
 
     def _server_problems(self, source: LabelSource) -> Iterator[RouteProblem]:
         """Checks the address of each Traefik service. One mistake, even for TCP, makes Traefik ignore all labels."""
@@ -278,7 +281,7 @@ class TraefikRoutes:
             if options.get(_URL) and (options.get(_PORT) or options.get("loadbalancer.server.scheme")):
                 message = f"Traefik ignores {owner.name}: its service {name} has both a URL and a port or scheme."
                 hint = "remove either server.url, or server.port and server.scheme"
-                yield problem(cause, owner, "conflicting labels", message, "", hint)
+                yield problem(cause, owner, "conflicting labels", message, hint)
             elif source.swarm and not options.get(_URL) and not options.get(_PORT):
                 yield self._port_problem(owner, name, "")
 
@@ -294,15 +297,15 @@ class TraefikRoutes:
         port = checks.likely_port(listening or owner.ports)
         if owner.key == self._proxy.workload.key:
             port = port or 80  # required, but not used by routers to api@internal
-        fix = owner.relabel({label: str(port)}) if port else ""
+        fix = owner.relabel({label: str(port)}) if port else NO_FIX
         evidence = f"it listens on {listing([str(one) for one in listening])}" if listening else ""
         if not value:
             message = f"Traefik ignores {owner.name}, which has no port label: a swarm service needs {label}."
-            return problem(FaultCause.PORT_LABEL, owner, "no port label", message, fix, evidence)
+            return problem(FaultCause.PORT_LABEL, owner, "no port label", message, evidence, fix=fix)
         message, effect = f"The label {label} of {owner.name} is {value}, which is not a port.", RouteEffect.UNREACHABLE
         if value == "0":  # the usual way to make a router respond with an error
-            return problem(FaultCause.PORT_LABEL, owner, "port 0", message, "", evidence, effect=effect, certain=False)
-        return problem(FaultCause.PORT_LABEL, owner, "invalid port", message, fix, evidence, effect=effect)
+            return problem(FaultCause.PORT_LABEL, owner, "port 0", message, evidence, effect=effect, certain=False)
+        return problem(FaultCause.PORT_LABEL, owner, "invalid port", message, evidence, fix=fix, effect=effect)
 
     # -- routers ---------------------------------------------------------------------------------------------
 
@@ -342,12 +345,12 @@ class TraefikRoutes:
                 "service",
                 max((one for one in source.services if name.startswith(one)), key=len, default=""),
             )
-            problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "ambiguous service", message, fix))
+            problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "ambiguous service", message, fix=fix))
             return replace(route, problems=tuple(problems))
         if service == "api@internal" and self._settings and not is_enabled(self._settings, "api"):
             message = f"The router {name} on {source.owner.name} uses api@internal, but {self._proxy.name} has no API."
             hint = "enable api in the static configuration, but first protect the router with a middleware"
-            problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "API not enabled", message, "", hint))
+            problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "API not enabled", message, hint))
             return replace(route, upstream=service, problems=tuple(problems))
         target = self._reference(source, name, "services", service, (service,), problems) if service else source
         if target is None:
@@ -437,9 +440,11 @@ class TraefikRoutes:
                 is_usable = not contradiction(rule) and (
                     dialect != "v2" or not re.search("Regexp|Header|Query", str(rule))
                 )
-                fix = _relabel(source, name, "rule", str(rule)) if is_usable else ""
+                fix = _relabel(source, name, "rule", str(rule)) if is_usable else NO_FIX
                 hint = "&& requires both to match; use || to match either"
-                problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "impossible rule", message, fix, hint))
+                problems.append(
+                    problem(FaultCause.INVALID_LABELS, source.owner, "impossible rule", message, hint, fix=fix)
+                )
             return text, rule, None
         corrected = repaired(text, syntax or "v3")
         meant = parse_rule(corrected, syntax or "v3") if corrected else None
@@ -449,7 +454,7 @@ class TraefikRoutes:
             working, verdict = None, "is not valid"
         message = f"The rule of the router {name} on {source.owner.name} {verdict}: {errors[0]}."
         fix = _relabel(source, name, "rule", corrected)
-        invalid = problem(FaultCause.INVALID_LABELS, source.owner, "invalid rule", message, fix, f"rule: {text}")
+        invalid = problem(FaultCause.INVALID_LABELS, source.owner, "invalid rule", message, f"rule: {text}", fix=fix)
         if working is not None:
             return text, working, (meant, invalid.fault) if meant else None
         problems.append(invalid)
@@ -473,8 +478,8 @@ class TraefikRoutes:
                 f"but {self._proxy.name} has only {listing(list(ports))}."
             )
             # A router for Traefik's own entry point is not meant to be public.
-            fix = "" if "traefik" in named else _relabel(source, name, "entrypoints", ",".join(used))
-            problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "unknown entry point", message, fix))
+            fix = NO_FIX if "traefik" in named else _relabel(source, name, "entrypoints", ",".join(used))
+            problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "unknown entry point", message, fix=fix))
         return tuple((ports[one], tls or self._enables_tls(one)) for one in used)
 
     def _used_entry_points(self, options: Mapping[str, str]) -> list[str]:
@@ -530,7 +535,7 @@ class TraefikRoutes:
         value = ",".join(corrected if one == text else one for one in named) if corrected else ""
         fix = _relabel(source, router, "service" if kind == "services" else kind, value)
         message = f"The router {router} on {source.owner.name} uses the {kind[:-1]} {text}, which does not exist."
-        problems.append(problem(FaultCause.INVALID_LABELS, source.owner, f"unknown {kind[:-1]}", message, fix))
+        problems.append(problem(FaultCause.INVALID_LABELS, source.owner, f"unknown {kind[:-1]}", message, fix=fix))
         return None
 
     def _lost_middleware(
@@ -551,10 +556,10 @@ class TraefikRoutes:
         is_copyable = (
             source.swarm and definer.swarm and not any(key.startswith(("chain.", "plugin.")) for key in options)
         )
-        fix = owner.relabel(copy) if is_copyable else ""
-        fix = fix if redacted_text(fix) == fix else ""  # it would show the middleware's credentials
+        fix = owner.relabel(copy) if is_copyable else NO_FIX
+        fix = fix if redacted_text(str(fix)) == str(fix) else NO_FIX  # it would show the middleware's credentials
         hint = f"define the middleware on {owner.name}, or let Traefik read {other}, which also exposes that service"
-        return problem(FaultCause.INVALID_LABELS, owner, "ignored middleware", message, fix, hint)
+        return problem(FaultCause.INVALID_LABELS, owner, "ignored middleware", message, hint, fix=fix)
 
     # -- backends --------------------------------------------------------------------------------------------
 
@@ -604,7 +609,7 @@ class TraefikRoutes:
             effect = RouteEffect.UNREACHABLE if backend.networks else RouteEffect.IGNORED
             problems.append(checks.no_shared_network(self._snapshot, proxy, backend, wanted, label, effect))
         elif foreign := [one.name for one in candidates if one not in shared]:
-            fix = backend.relabel({label: shared[0].name}) if source.swarm else ""
+            fix = backend.relabel({label: shared[0].name}) if source.swarm else NO_FIX
             only = f"{proxy.name} reaches it only on {listing([one.name for one in shared])}"
             if len(candidates) == 1:
                 message = f"{proxy.name} is configured to reach {backend.name} on {wanted}, but is not on that network."
@@ -618,7 +623,9 @@ class TraefikRoutes:
                 effect, summary = RouteEffect.UNRELIABLE, "ambiguous network"
             certain = proxy.settings is not None or len(candidates) == 1
             problems.append(
-                problem(FaultCause.PROXY_NETWORK, backend, summary, message, fix, only, effect=effect, certain=certain)
+                problem(
+                    FaultCause.PROXY_NETWORK, backend, summary, message, only, fix=fix, effect=effect, certain=certain
+                )
             )
         return candidates
 
@@ -628,21 +635,21 @@ def _dropped(source: LabelSource, router: str, summary: str, why: str) -> RouteP
     return problem(FaultCause.INVALID_LABELS, source.owner, summary, message)
 
 
-def _relabel(source: LabelSource, router: str, option: str, value: str) -> str:
+def _relabel(source: LabelSource, router: str, option: str, value: str) -> Fix:
     """Returns the docker command that sets one option of a Traefik router, by changing the option's label.
 
-    Returns an empty string if no safe command exists.
+    Returns no fix if no safe command exists.
 
     A catch-all router matches every request, so fixing it could divert requests from other routers. The command
     therefore gives a catch-all router priority 1. If the router's labels set a higher priority, no command is offered.
     """
     if not value or not source.swarm:
-        return ""
+        return NO_FIX
     changed = {option: value}
     options = source.routers.get(router, {}) | changed
     if is_catch_all(options.get("rule", "")):
         if _priority(options) > 1:
-            return ""
+            return NO_FIX
         if not _priority(options):
             changed["priority"] = "1"
     return source.owner.relabel({f"traefik.http.routers.{router}.{key}": one for key, one in changed.items()})

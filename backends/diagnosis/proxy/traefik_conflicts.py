@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 
 from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.fix import Fix
 from backends.diagnosis.proxy.model import RouteEffect, RouteProblem, problem
 from backends.diagnosis.proxy.traefik_labels import LabelSource, items
 from backends.util.wording import listing
@@ -41,7 +42,7 @@ def conflicts(
             message = f"{subject}, so Traefik spreads the requests of their routers over both."
         summary = f"duplicate {kind[:-1]}"
         problems[kind, name] = (
-            problem(FaultCause.INVALID_LABELS, owner, summary, message, fix, effect=effect, rival=rival),
+            problem(FaultCause.INVALID_LABELS, owner, summary, message, fix=fix, effect=effect, rival=rival),
         )
     return problems
 
@@ -82,7 +83,7 @@ def _are_unrelated(a: LabelSource, b: LabelSource, service: str) -> bool:
     return all(rules) and rules[0].isdisjoint(rules[1])
 
 
-def _renaming(source: LabelSource, definitions: Collection[Definition]) -> str:
+def _renaming(source: LabelSource, definitions: Collection[Definition]) -> Fix:
     """Returns a command that fixes a swarm service's conflicting Traefik names by renaming them.
 
     Each name in ``definitions`` gets the swarm service's name as a suffix. References in the service's own router

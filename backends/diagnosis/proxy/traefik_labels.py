@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from difflib import get_close_matches
 
 from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.fix import NO_FIX
 from backends.diagnosis.proxy.model import RouteProblem, Workload, problem
 from backends.diagnosis.proxy.traefik_fields import expectation, fields_after, type_of
 
@@ -88,9 +89,9 @@ def from_version_1(owner: Workload, labels: Mapping[str, str]) -> tuple[dict[str
     # Offer a fix only if the translation loses nothing, such as a path, authentication or an IP allowlist.
     is_complete = hosts[0] == hosts.string and sum(".frontend." in key for key in labels) == 1
     message = f"{owner.name} has Traefik 1 labels, such as traefik.frontend.rule, which later versions ignore."
-    fix = owner.relabel(added) if is_complete else ""
+    fix = owner.relabel(added) if is_complete else NO_FIX
     return {**labels, **added}, problem(
-        FaultCause.INVALID_LABELS, owner, "Traefik 1 labels", message, fix, certain=False
+        FaultCause.INVALID_LABELS, owner, "Traefik 1 labels", message, fix=fix, certain=False
     )
 
 
@@ -108,9 +109,9 @@ def read_labels(owner: Workload, labels: Mapping[str, str], version: tuple[int, 
             continue  # Traefik reads only the prefixes that it knows
         if unknown:
             message = f"Traefik ignores {owner.name}: its label {key} has the unknown field {unknown}."
-            fix = "" if ".middlewares." in name else owner.relabel({}, [key])  # it may be meant to restrict access
+            fix = NO_FIX if ".middlewares." in name else owner.relabel({}, [key])  # it may be meant to restrict access
             parsed.problems.append(
-                problem(FaultCause.INVALID_LABELS, owner, "unknown label", message, fix, certain=False)
+                problem(FaultCause.INVALID_LABELS, owner, "unknown label", message, fix=fix, certain=False)
             )
             continue
         if name != key[8:].lower() or not key.startswith("traefik."):
@@ -123,13 +124,13 @@ def read_labels(owner: Workload, labels: Mapping[str, str], version: tuple[int, 
             parsed.problems.append(problem(FaultCause.INVALID_LABELS, owner, "invalid label", message))
         is_text = kind == "duration" and version < (3,) and name.startswith("http.services.")
         if not is_text and (expected := expectation(kind, value)):
-            message, fix = f"Traefik ignores {owner.name}: {key} is {value or 'empty'}, not {expected}.", ""
+            message, fix = f"Traefik ignores {owner.name}: {key} is {value or 'empty'}, not {expected}.", NO_FIX
             if kind == "bool":
                 word = value.strip("\"' ").lower()
                 value = "false" if word in ("no", "off", "false") else "true"
                 is_clear = len(parts) < 3 or value == "false" or word in ("yes", "on", "true")
-                fix = owner.relabel({key: value}) if is_clear and (name, value) != ("enable", "false") else ""
-            parsed.problems.append(problem(FaultCause.INVALID_LABELS, owner, "invalid label", message, fix))
+                fix = owner.relabel({key: value}) if is_clear and (name, value) != ("enable", "false") else NO_FIX
+            parsed.problems.append(problem(FaultCause.INVALID_LABELS, owner, "invalid label", message, fix=fix))
         parsed.values[name] = value
         if len(parts) > 2:
             parsed.spelling.setdefault(parts[2].lower(), parts[2])
@@ -137,7 +138,7 @@ def read_labels(owner: Workload, labels: Mapping[str, str], version: tuple[int, 
         wrong, right = next(iter(misspelled.items()))
         fix = owner.relabel({new: labels[old] for old, new in misspelled.items()}, misspelled)
         message = f"The label {wrong} of {owner.name} is misspelled: Traefik expects {right}."
-        parsed.problems.insert(0, problem(FaultCause.INVALID_LABELS, owner, "misspelled label", message, fix))
+        parsed.problems.insert(0, problem(FaultCause.INVALID_LABELS, owner, "misspelled label", message, fix=fix))
     return parsed
 
 

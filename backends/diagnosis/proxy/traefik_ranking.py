@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.fix import NO_FIX, Fix
 from backends.diagnosis.proxy.model import ProxyRoute, RouteEffect, RouteProblem, problem
 from backends.diagnosis.proxy.rules import RoutedRequest, is_catch_all
 from backends.util.wording import listing
@@ -28,7 +29,7 @@ def with_ranking(
         for host in {host if host[:1] not in "~*" else "" for host, _ in route.places}:
             by_host[host].append(route)
     # By the fix that would activate a router: the router, and the owners of the routes that it would outrank.
-    activated: dict[str, tuple[ProxyRoute, set[str]]] = {}
+    activated: dict[Fix, tuple[ProxyRoute, set[str]]] = {}
     ranked = []
     for route in routes:
         lost: list[RouteProblem] = []
@@ -47,7 +48,7 @@ def with_ranking(
         fix: f"The fix activates the router {rival.name} ({rival.rule_text}), "
         f"which {'redirects' if rival.only_redirects else 'takes'} requests that now go to {listing(sorted(losers))}."
         for fix, (rival, losers) in activated.items()
-        if fix and f".{rival.name}.priority=1" not in fix
+        if fix and (f"traefik.http.routers.{rival.name}.priority", "1") not in fix.labels
     }
     return [
         replace(one, problems=tuple(_warned(each, warnings.get(each.fault.fix, "")) for each in one.problems))
@@ -88,21 +89,22 @@ def _lost_to(rival: ProxyRoute, route: ProxyRoute) -> Iterator[RouteProblem]:
         message = f"The routers {names} have the same rule and priority, so only one of them gets its requests."
         hint = f"rule: {route.rule_text}"
         yield problem(
-            cause, route.owner, "duplicate rule", message, "", hint, effect=RouteEffect.UNRELIABLE, rival=rival.backend
+            cause, route.owner, "duplicate rule", message, hint, effect=RouteEffect.UNRELIABLE, rival=rival.backend
         )
     elif rival.priority > route.priority and is_catch_all(rival.rule_text):
         message = f"The catch-all router {rival.name} on {owner.name} takes the requests of {route.owner.name}."
         prefix = f"traefik.http.routers.{rival.name}"
         is_on_service = any(key.startswith(prefix) for key in owner.labels)
-        fix = owner.relabel({f"{prefix}.priority": "1"}) if is_on_service else ""
+        fix = owner.relabel({f"{prefix}.priority": "1"}) if is_on_service else NO_FIX
         hint = f"without a priority, the longer rule wins: {rival.rule_text} over {route.rule_text}"
         yield problem(
-            cause, route.owner, "outranked", message, fix, hint, effect=RouteEffect.OUTRANKED, rival=rival.backend
+            cause, route.owner, "outranked", message, hint, fix=fix, effect=RouteEffect.OUTRANKED, rival=rival.backend
         )
 
 
 def _warned(route_problem: RouteProblem, warning: str) -> RouteProblem:
     if not warning:
         return route_problem
-    fault = replace(route_problem.fault, fix_warning=warning, evidence=(*route_problem.fault.evidence, warning))
+    fault = route_problem.fault
+    fault = replace(fault, fix=fault.fix.warned(warning), evidence=(*fault.evidence, warning))
     return replace(route_problem, fault=fault)

@@ -7,11 +7,11 @@ from collections.abc import Iterator
 from backends.diagnosis.faults.fault import FaultCause, NetworkFault
 from backends.diagnosis.faults.networks import to_free_subnet
 from backends.diagnosis.firewall.matching import within
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.trace.ends import TraceEndpoint
 from backends.diagnosis.trace.pair import Pair
 from backends.model import RUNNING, Container, Network, Snapshot
 from backends.model.network import LAN_DRIVERS
-from backends.util.quoting import command_line
 from backends.util.wording import listing
 
 _SHARED = "container:"
@@ -64,7 +64,7 @@ def _lost_interface(pair: Pair, source: TraceEndpoint, network: Network) -> Netw
         return None
     message, parent = f"{source.name} has lost its address on {network.name}, {address}.", network.options.get("parent")
     hint = f"the kernel removes a {network.driver} interface together with its parent, {parent}" if parent else ""
-    return pair.fault(FaultCause.INTERFACE_DOWN, message, *pair.restart(source), hint, node=pair.node(source))
+    return pair.fault(FaultCause.INTERFACE_DOWN, message, hint, fix=pair.restart(source), node=pair.node(source))
 
 
 def unpublishable(pair: Pair, backend: TraceEndpoint) -> NetworkFault | None:
@@ -78,7 +78,7 @@ def unpublishable(pair: Pair, backend: TraceEndpoint) -> NetworkFault | None:
     kinds = listing([f"{one.name} ({'internal' if one.internal else one.driver})" for one in networks])
     message = f"Docker does not publish port {pair.port} of {backend.name}, which is only on {kinds}."
     cause = FaultCause.INTERNAL_NETWORK if networks[0].internal else FaultCause.PORT_NOT_PUBLISHED
-    return pair.fault(cause, message, "", "", "attach it to an ordinary network as well", node=pair.node(backend))
+    return pair.fault(cause, message, "attach it to an ordinary network as well", node=pair.node(backend))
 
 
 def _duplicate(pair: Pair, end: TraceEndpoint, network: Network) -> NetworkFault | None:
@@ -94,9 +94,7 @@ def _duplicate(pair: Pair, end: TraceEndpoint, network: Network) -> NetworkFault
             if driver in LAN_DRIVERS and address in (text.partition("/")[0] for text in (attached.ipv4, attached.ipv6)):
                 ends = f"{end.name} on {pair.node(end)} and {other.name} on {pair.view.name(other.node_id)}"
                 hint = f"each node assigns addresses on {network.name} independently: give each node its own --ip-range"
-                return pair.fault(
-                    FaultCause.DUPLICATE_ADDRESS, f"{ends} have the same address, {address}.", "", "", hint
-                )
+                return pair.fault(FaultCause.DUPLICATE_ADDRESS, f"{ends} have the same address, {address}.", hint)
     return None
 
 
@@ -120,17 +118,18 @@ def _lost_shared_network(pair: Pair, container: Container) -> NetworkFault | Non
         return None
     if current is not None and current.network_mode == "none":
         return None
-    message, fix, hint = f"{container.name} has no network: the container whose network it shared was removed.", "", ""
+    fix, hint = NO_FIX, ""
+    message = f"{container.name} has no network: the container whose network it shared was removed."
     if current is None:
         hint = f"recreate {container.name}, for example with docker compose up --force-recreate"
     else:
         is_running = current.state in RUNNING
         change = "was restarted" if is_running else "has stopped"
         message = f"{container.name} has no network: it shares the network of {current.name}, which {change}."
-        start = () if is_running else (command_line("docker start", current.name),)
-        fix = "; ".join((*start, command_line("docker restart", container.name)))
+        start = () if is_running else (Fix.of(FixEffect.DOCKER, "docker start", current.name),)
+        fix = Fix.chain(*start, Fix.of(FixEffect.DOCKER, "docker restart", container.name))
     why = "it is still in the old network namespace"
-    return pair.fault(FaultCause.INTERFACE_DOWN, message, fix, node, why, hint, node=node)
+    return pair.fault(FaultCause.INTERFACE_DOWN, message, why, hint, fix=fix.on(node), node=node)
 
 
 def lost_listener(pair: Pair) -> NetworkFault | None:
@@ -172,13 +171,13 @@ def covering_subnet(pair: Pair, address: str) -> NetworkFault | None:
             if network.driver == "bridge" and (parent := network.options.get("parent")):
                 message = f"{network.name} is a bridge network, which ignores its parent {parent}: {message}"
                 hint = "create it again with -d macvlan or -d ipvlan; --config-from does not set the driver"
-                return pair.fault(FaultCause.SUBNET_OVERLAP, message, "", "", hint, node=pair.node(pair.a))
+                return pair.fault(FaultCause.SUBNET_OVERLAP, message, hint, node=pair.node(pair.a))
             members = (one for one in pair.snapshot.containers.values() if one.node_id == pair.a.node_id)
             stopped = [one.name for one in members if one.state not in RUNNING and _is_attached(one, network)]
             if stopped:
                 hint = f"it may be the fixed address of a stopped container: {listing(stopped, 4)}"
-                return pair.fault(FaultCause.SUBNET_OVERLAP, message, "", "", hint)
+                return pair.fault(FaultCause.SUBNET_OVERLAP, message, hint)
             hint = "check the address first: the fix helps only if the address belongs to another machine"
-            fault = pair.fault(FaultCause.SUBNET_OVERLAP, message, "", "", hint)
+            fault = pair.fault(FaultCause.SUBNET_OVERLAP, message, hint)
             return to_free_subnet(pair.view, fault, network, avoid=address)
     return None

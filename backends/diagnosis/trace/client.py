@@ -11,10 +11,10 @@ from ipaddress import ip_address
 
 from backends.change.network.subnets import read
 from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.trace.evidence import names_of
 from backends.diagnosis.trace.pair import HopOutcome, Pair, failed, passed, unknown
 from backends.nodes.probe.responses import MAX_CONNECTIONS
-from backends.util.quoting import command_line
 from backends.util.wording import listing, plural
 
 CLIENT = "client"
@@ -65,17 +65,15 @@ def _faults(pair: Pair) -> Iterator[NetworkFault]:
         yield pair.fault(
             FaultCause.CACHED_ADDRESS,
             f"{process} in {pair.a.name} still connects to {listing(old)}, which {name} no longer uses.",
-            *pair.restart(pair.a),
             f"{name} → {listing(sorted(usable))} now",
             "the client cached an old DNS answer; use a service's virtual IP, which does not change",
+            fix=pair.restart(pair.a),
         )
     elsewhere = sorted({address for address, _ in calls if address in pair.addresses - usable})
     if elsewhere:
         yield pair.fault(
             FaultCause.OTHER_NETWORK_ADDRESS,
             f"{pair.a.name} connects to {name} at {listing(elsewhere)}, but is not attached to that network.",
-            "",
-            "",
             f"on the shared network, {name} is at {listing(sorted(usable))}",
             "point the client at the address on the shared network, or at the plain service name",
         )
@@ -104,10 +102,11 @@ def _idle(pair: Pair) -> Iterator[NetworkFault]:
                 yield pair.fault(
                     FaultCause.IDLE_TIMEOUT,
                     f"{pair.a.name} has {connections} to {pair.target.name} that its load balancer no longer tracks.",
-                    command_line(_KEEPALIVE, service.name) if (service := pair.evidence.source.service) else "",
-                    "",
                     "the load balancer drops connections after 15 idle minutes; the next request on them hangs",
                     "a shorter net.ipv4.tcp_keepalive_time helps only if the client sets SO_KEEPALIVE",
+                    fix=Fix.of(FixEffect.REPLACE_TASKS, _KEEPALIVE, service.name)
+                    if (service := pair.evidence.source.service)
+                    else NO_FIX,
                 )
 
 
@@ -151,7 +150,7 @@ def _proxy(pair: Pair, name: str) -> Iterator[NetworkFault]:
     if own and not any((one.state, one.port) == ("listening", int(own[1])) for one in sockets):
         message = f"{key} sends the HTTP requests of {pair.a.name} to localhost:{own[1]}, where nothing listens."
         hint = "each container has its own loopback interface: give the proxy's address on the node instead"
-        yield pair.fault(FaultCause.HTTP_PROXY, message, "", "", hint, "only programs that use the proxy fail")
+        yield pair.fault(FaultCause.HTTP_PROXY, message, hint, "only programs that use the proxy fail")
     if pair.target.host or pair.target.is_node:
         return  # using a proxy is normal for destinations outside Docker
     source = pair.evidence.source
@@ -161,10 +160,11 @@ def _proxy(pair: Pair, name: str) -> Iterator[NetworkFault]:
     yield pair.fault(
         FaultCause.HTTP_PROXY,
         f"HTTP requests from {pair.a.name} to {name} go to the proxy {value}, which cannot resolve it.",
-        command_line("docker service update", *flags, source.service.name) if source.service is not None else "",
-        "",
         f"{key}={value}, and {name} is not in NO_PROXY",
         "direct connections work; only programs that use the proxy fail",
+        fix=Fix.of(FixEffect.REPLACE_TASKS, "docker service update", *flags, source.service.name)
+        if source.service is not None
+        else NO_FIX,
     )
 
 

@@ -87,7 +87,7 @@ def _evaluate_path(pair: Pair, checks: tuple[Callable[[Pair], HopOutcome], ...])
     fate = pair.fate
     is_explained = fate is not None and (fate.certain or fate.delivered)
     cut, lost = path.unreachable_node_fault(pair), pair.lost(fate)
-    if cut is not None and lost is not None and cut.fix and cut.fix_on == lost.fix_on:
+    if cut is not None and lost is not None and cut.fix and cut.fix.node == lost.fix.node:
         # A firewall that stops all traffic between the nodes needs the fix for all of Swarm's ports.
         is_explained = is_explained and (cut.cause, lost.cause) != (FaultCause.FIREWALL, FaultCause.VXLAN_BLOCKED)
     non_blocking = {path.NODE, path.GOSSIP} if pair.works or is_explained else set()

@@ -10,6 +10,7 @@ from backends.diagnosis.faults.names import (
     with_missing_record_fix,
     with_stale_record_fix,
 )
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.trace.evidence import DOCKER_DNS
 from backends.diagnosis.trace.network import DEFAULT_BRIDGE
 from backends.diagnosis.trace.owners import group_of, owner_of
@@ -88,9 +89,10 @@ def unreadable_settings(pair: Pair, answer: responses.LookupResult) -> NetworkFa
     message = (
         f"User {inside.denied_user} in {pair.a.name} may not read /etc/resolv.conf, so it cannot resolve {answer.name}."
     )
-    fix = f"chmod 644 $({command_line('docker inspect -f', '{{.ResolvConfPath}}', pair.a.id[:12])})"
+    quoted_file = f"$({command_line('docker inspect -f', '{{.ResolvConfPath}}', pair.a.id[:12])})"
+    fix = Fix.quoted(FixEffect.FILE_MODE, f"chmod 644 {quoted_file}")
     hint = "a default ACL or a umask on Docker's data directory can cause this for every new container"
-    return pair.fault(FaultCause.RESOLV_CONF, message, fix, node, hint, node=node)
+    return pair.fault(FaultCause.RESOLV_CONF, message, hint, fix=fix.on(node), node=node)
 
 
 def _leads_to_target(pair: Pair, address: str) -> bool:
@@ -117,9 +119,13 @@ def _hosts_fault(pair: Pair, name: str, address: str) -> NetworkFault:
         is_shared = owner.network_id in pair.a.addresses
         what = f"which is {group_of(pair.snapshot, owner.key)[1]}{'' if is_shared else ' on another network'}"
     # --force replaces the tasks even if the entry was written into the file by hand, and so is not in the service spec.
-    fix = command_line("docker service update --force --host-rm", f"{name}:{address}", source.name) if source else ""
+    fix = (
+        Fix.of(FixEffect.REPLACE_TASKS, "docker service update --force --host-rm", f"{name}:{address}", source.name)
+        if source
+        else NO_FIX
+    )
     message = f"In {pair.a.name}, {name} resolves to {address}, {what}."
-    return pair.fault(FaultCause.FOREIGN_NAME, message, fix, "", "set by an entry in its /etc/hosts")
+    return pair.fault(FaultCause.FOREIGN_NAME, message, "set by an entry in its /etc/hosts", fix=fix)
 
 
 def _unexpected_fault(
@@ -151,13 +157,13 @@ def _unexpected_fault(
             owners = listing(sorted({pair.target.name, *others}))
             message = f"In {pair.a.name}, {name} resolves to {owners}: some requests go to the wrong service."
         hint = f"both use the name {name} on a shared network; give one of them a different alias"
-        return pair.fault(FaultCause.AMBIGUOUS_NAME, message, "", "", f"{name} → {listing(answer.addresses)}", hint)
+        return pair.fault(FaultCause.AMBIGUOUS_NAME, message, f"{name} → {listing(answer.addresses)}", hint)
     outside = [one for one, (cause, _) in causes.items() if cause is FaultCause.FOREIGN_NAME]
     if outside:
         message = f"In {pair.a.name}, {name} resolves to {listing(outside)}, which is not in the swarm."
         by = f"DNS server {answer.by} answered for the full name {answer.full}"
         hint = "use tasks.NAME instead: Docker never forwards that name to external DNS"
-        return pair.fault(FaultCause.FOREIGN_NAME, message, "", "", by, hint)
+        return pair.fault(FaultCause.FOREIGN_NAME, message, by, hint)
     if (stale := list(unlisted)) and service is not None:
         message = f"In {pair.a.name}, {name} still resolves to {listing(stale)}, which no task uses any more."
         fault = pair.fault(FaultCause.STALE_ENDPOINT, message)
@@ -175,23 +181,23 @@ def lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> Netwo
     if pair.networks and all(one.name == DEFAULT_BRIDGE for one in pair.networks):
         message = f"{pair.a.name} cannot resolve {name}: Docker's default bridge network has no DNS for containers."
         shared, hint = unused_name(pair.snapshot, "shared"), "user-defined networks have DNS"
-        connect = (command_line("docker network connect", shared, end) for end in both)
-        fix = "; ".join((command_line("docker network create", shared), *connect))
-        return pair.fault(FaultCause.NAME_NOT_FOUND, message, fix, node, f"its address is {pair.address}", hint)
+        connect = (Fix.of(FixEffect.DOCKER, "docker network connect", shared, end) for end in both)
+        fix = Fix.chain(Fix.of(FixEffect.DOCKER, "docker network create", shared), *connect)
+        return pair.fault(FaultCause.NAME_NOT_FOUND, message, f"its address is {pair.address}", hint, fix=fix.on(node))
     if pair.a.addresses and DOCKER_DNS not in servers and pair.a.id:
         used = listing(servers) or "no server"
         message = f"{pair.a.name} uses {used} for DNS instead of Docker: {name} does not resolve there."
-        fix = command_line("docker exec -u 0", pair.a.id[:12], "sh", "-c", _RESET_DNS)
-        return pair.fault(FaultCause.RESOLV_CONF, message, fix, node, "its /etc/resolv.conf was overwritten")
+        fix = Fix.of(FixEffect.EXEC, "docker exec -u 0", pair.a.id[:12], "sh", "-c", _RESET_DNS)
+        return pair.fault(FaultCause.RESOLV_CONF, message, "its /etc/resolv.conf was overwritten", fix=fix.on(node))
     if answer.result != "no such name":
         return blocked_query(pair, name) or pair.fault(
             FaultCause.DNS_BROKEN,
             f"Docker's DNS server does not respond in {pair.a.name}: {answer.result}.",
-            *pair.restart(pair.a),
             f"queried {answer.by or DOCKER_DNS} for {name}",
             "the container has lost the firewall rules that redirect queries to Docker's DNS server"
             if answer.result == "refused"
             else "",
+            fix=pair.restart(pair.a),
         )
     if pair.cross_node and (lost := pair.gossip_fault()):
         return lost

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from backends.diagnosis.faults.fault import FaultCause, NetworkFault
 from backends.diagnosis.firewall.matching import within
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.trace import attachments
 from backends.diagnosis.trace.ends import TraceEnd, TraceEndpoint
 from backends.diagnosis.trace.pair import HopOutcome, Pair, failed, in_namespace, passed, unknown
@@ -56,13 +57,11 @@ def check(pair: Pair) -> HopOutcome:
     ]
     target_networks = sorted(pair.target.networks, key=lambda one: not one.attachable)
     source = pair.evidence.source
-    fix, on = _connect(pair, target_networks, source, pair.a)
-    if not fix:
-        fix, on = _connect(pair, source_networks, pair.target, pair.b)
+    fix = _connect(pair, target_networks, source, pair.a) or _connect(pair, source_networks, pair.target, pair.b)
     ends = ((source, source_networks), (pair.target, target_networks))
     details = (f"{end.name} is on {listing([one.name for one in networks]) or 'none'}" for end, networks in ends)
     message = f"{source.name} and {pair.target.name} share no network."
-    return pair.fail(NETWORK, FaultCause.NO_COMMON_NETWORK, message, fix, on, *details)
+    return pair.fail(NETWORK, FaultCause.NO_COMMON_NETWORK, message, *details, fix=fix)
 
 
 def _is_bridge_address(pair: Pair) -> bool:
@@ -91,11 +90,11 @@ def _interface_fault(pair: Pair, network: Network) -> NetworkFault | None:
             return pair.lost(pair.fate) if pair.fate is not None else pair.overlay_interface_fault(address)
         if own is not None:
             message = f"Interface {own.name} is down, so {endpoint.name} is disconnected from {network.name}."
-            fix = in_namespace(pair, endpoint, command_line("ip link set", own.name, "up")), pair.node(endpoint)
+            fix = in_namespace(pair, endpoint, Fix.of(FixEffect.INTERFACE, "ip link set", own.name, "up"))
         else:
             message = f"{endpoint.name} has lost its address on {network.name}, {address}."
             fix = pair.restart(endpoint)
-        return pair.fault(FaultCause.INTERFACE_DOWN, message, *fix, node=pair.node(endpoint))
+        return pair.fault(FaultCause.INTERFACE_DOWN, message, fix=fix, node=pair.node(endpoint))
     return None
 
 
@@ -114,25 +113,24 @@ def _route_fault(pair: Pair, network: Network) -> NetworkFault | None:
         leads = f"leave via {route.interface} instead of {own[0]}"
     message, node = f"Packets from {pair.a.name} to {pair.address} {leads}.", pair.node(pair.a)
     hint = "a route was added in the container; a restart removes it"
-    return pair.fault(FaultCause.NO_ROUTE, message, *pair.restart(pair.a), hint, node=node)
+    return pair.fault(FaultCause.NO_ROUTE, message, hint, fix=pair.restart(pair.a), node=node)
 
 
-def _connect(pair: Pair, networks: list[Network], end: TraceEnd, endpoint: TraceEndpoint | None) -> tuple[str, str]:
-    """Returns a shell command that attaches a service or container to one of ``networks``.
-
-    The result is (command, name of the node to run it on). The node name is empty for a service. Both strings are empty
-    if the service or container cannot join any of the networks.
-    """
+def _connect(pair: Pair, networks: list[Network], end: TraceEnd, endpoint: TraceEndpoint | None) -> Fix:
+    """Attaches a service or container to the first of ``networks`` that it can join."""
     for network in networks:
         if end.service is not None and network.is_swarm:
-            return command_line("docker service update --network-add", network.name, end.service.name), ""
+            return Fix.of(
+                FixEffect.REPLACE_TASKS, "docker service update --network-add", network.name, end.service.name
+            )
         joins = endpoint is not None and (network.attachable or network.node_id == endpoint.node_id)
         if end.service is None and endpoint is not None and joins and network.name != DEFAULT_BRIDGE:
             container = pair.snapshot.containers.get(endpoint.id)
             has_no_network = container is not None and container.network_mode == "none"
-            leave = command_line("docker network disconnect none", endpoint.name) + "; " if has_no_network else ""
-            return leave + command_line("docker network connect", network.name, endpoint.name), pair.node(endpoint)
-    return "", ""
+            leave = Fix.of(FixEffect.DOCKER, "docker network disconnect none", endpoint.name)
+            connect = Fix.of(FixEffect.DOCKER, "docker network connect", network.name, endpoint.name)
+            return Fix.chain(leave if has_no_network else NO_FIX, connect).on(pair.node(endpoint))
+    return NO_FIX
 
 
 def without_subnet(pair: Pair) -> NetworkFault | None:
@@ -155,7 +153,7 @@ def _routed_interface(pair: Pair) -> bool:
 def macvlan_host(pair: Pair, network: Network) -> HopOutcome:
     message = f"Node {pair.node(pair.a)} and its own containers on {network.name} cannot reach each other."
     why = "the kernel passes no traffic between an interface and its macvlan or ipvlan networks"
-    return pair.fail(NETWORK, FaultCause.MACVLAN_HOST, message, "", "", why, "other machines are not affected")
+    return pair.fail(NETWORK, FaultCause.MACVLAN_HOST, message, why, "other machines are not affected")
 
 
 def _from_node(pair: Pair) -> HopOutcome:
@@ -182,4 +180,4 @@ def _from_node(pair: Pair) -> HopOutcome:
         ports = [one.published for one in service.ports if one.target == pair.port]
         publish = command_line("docker service update --publish-add", f"PORT:{pair.port or 80}", service.name)
         hint = f"connect to port {ports[0]} of a node" if ports else f"publish a port and connect to a node: {publish}"
-    return pair.fail(NETWORK, FaultCause.NO_COMMON_NETWORK, message, "", "", hint)
+    return pair.fail(NETWORK, FaultCause.NO_COMMON_NETWORK, message, hint)

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from ipaddress import ip_address
 
 from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.trace import attachments, client, target
 from backends.diagnosis.trace.evidence import Evidence, mesh_of
 from backends.diagnosis.trace.names import NAME, unreadable_settings
@@ -20,7 +21,6 @@ from backends.model.access.names import is_address
 from backends.model.network import LAN_DRIVERS
 from backends.state.ports import PublishedAt
 from backends.state.relations import relations
-from backends.util.quoting import command_line
 from backends.util.wording import listing
 
 PUBLISHED, FILTER, BALANCER = "published", "filter", "balancer"
@@ -64,7 +64,7 @@ def _name(pair: Pair) -> HopOutcome:
             f"In {pair.a.name}, a search domain turns {host} into {answer.full}, which resolves to a different address."
         )
         hint = f"use {host}. with the final dot, lower ndots, or remove that search domain"
-        fault = pair.fault(FaultCause.FOREIGN_NAME, message, "", "", f"{host}. → {listing(plain.addresses)}", hint)
+        fault = pair.fault(FaultCause.FOREIGN_NAME, message, f"{host}. → {listing(plain.addresses)}", hint)
         return failed(NAME, fault, seen)
     if answer.addresses:
         return passed(NAME, seen, ms=answer.ms)
@@ -73,7 +73,7 @@ def _name(pair: Pair) -> HopOutcome:
         return unknown(NAME, f"{host}: {answer.result}, since it has no default route")
     if answer.result == "no such name":
         message = f"{host} does not resolve, either in the swarm or on the DNS servers that {pair.a.name} uses."
-        return pair.fail(NAME, FaultCause.NAME_NOT_FOUND, message, "", "", f"queried {answer.by or 'Docker'}")
+        return pair.fail(NAME, FaultCause.NAME_NOT_FOUND, message, f"queried {answer.by or 'Docker'}")
     return failed(NAME, blocked_query(pair, host) or silent_servers(pair, host, answer.result))
 
 
@@ -100,8 +100,17 @@ def _route(pair: Pair) -> HopOutcome:
         names = [one.name for one in networks]
         message = f"{pair.a.name} is only on internal networks, which have no outside access."
         source = pair.evidence.source.service
-        fix = command_line("docker service update --network-add NETWORK", source.name) if source is not None else ""
-        return pair.fail(NETWORK, FaultCause.INTERNAL_NETWORK, message, fix, "", f"it is on {listing(names)}")
+        fix = (
+            Fix.of(
+                FixEffect.REPLACE_TASKS,
+                "docker service update --network-add NETWORK",
+                source.name,
+                placeholders=("NETWORK",),
+            )
+            if source is not None
+            else NO_FIX
+        )
+        return pair.fail(NETWORK, FaultCause.INTERNAL_NETWORK, message, f"it is on {listing(names)}", fix=fix)
     if route is not None and route.problem:
         return unknown(NETWORK, f"no route to {address}: {route.problem}")
     route_text = (
@@ -153,7 +162,7 @@ def _published(pair: Pair) -> HopOutcome:
         hint = "a port published as 127.0.0.1:PORT:PORT is local to the node; PORT:PORT is reachable from outside"
         if not all(ip_address(one).is_loopback for one in bound_to):
             hint = "connect to that address, or bind the port to all addresses (0.0.0.0)"
-        return pair.fail(PUBLISHED, FaultCause.LISTENS_ON_LOOPBACK, message, "", "", hint, node=node)
+        return pair.fail(PUBLISHED, FaultCause.LISTENS_ON_LOOPBACK, message, hint, node=node)
     publications = _publications(pair)
     for backend in () if pair.works else pair.target.backends[:1]:
         if unpublished := attachments.unpublishable(pair, backend):
@@ -175,17 +184,23 @@ def _published(pair: Pair) -> HopOutcome:
     if (Kind.CONTAINER, pair.b.node_id) not in pair.snapshot.listed_on:
         message += " by a service (standalone containers were not checked)"
     protocol = pair.evidence.protocol
-    fix = command_line("docker service update --publish-add", f"{pair.port}:PORT/{protocol}", "SERVICE")
+    fix = Fix.of(
+        FixEffect.SWARM,
+        "docker service update --publish-add",
+        f"{pair.port}:PORT/{protocol}",
+        "SERVICE",
+        placeholders=("PORT", "SERVICE"),
+    )
     if similar := next((one for one in relations(pair.snapshot).ports if pair.port in (one.target, one.port)), None):
         message += f"; {similar.name} publishes container port {similar.target} as port {similar.port}"
         message += f" on {listing([pair.view.name(id) for id in similar.node_ids])}" if similar.node_ids else ""
         message += f", for {similar.protocol.upper()} only" if similar.protocol != protocol else ""
         if similar.service_id and (similar.mode == "ingress" or similar.protocol != protocol):
             port = f"published={pair.port},target={similar.target},protocol={protocol},mode={similar.mode}"
-            fix = command_line("docker service update --publish-add", port, similar.name)
+            fix = Fix.of(FixEffect.SWARM, "docker service update --publish-add", port, similar.name)
         else:
-            fix = ""
-    return pair.fail(PUBLISHED, FaultCause.PORT_NOT_PUBLISHED, f"{message}.", fix, node=node)
+            fix = NO_FIX
+    return pair.fail(PUBLISHED, FaultCause.PORT_NOT_PUBLISHED, f"{message}.", fix=fix, node=node)
 
 
 def _forwarded_to(pair: Pair) -> str:
@@ -234,7 +249,7 @@ def _balancer(pair: Pair) -> HopOutcome:
         message = f"IPv6 connections to port {pair.port} on {node} hang: the routing mesh supports only IPv4."
         why = "dockerd reserves the port with a socket, and never accepts the connections that wait on it"
         hint = "use the node's IPv4 address and remove its AAAA record, or publish the port with mode=host"
-        return pair.fail(BALANCER, FaultCause.ADDRESS_FAMILY, message, "", "", why, hint, node=node)
+        return pair.fail(BALANCER, FaultCause.ADDRESS_FAMILY, message, why, hint, node=node)
     if _connect_result(pair) == "open":
         return passed(BALANCER, f"forwards to the tasks of {publications[0].name}")
     causes = (
@@ -265,8 +280,8 @@ def _balancer(pair: Pair) -> HopOutcome:
     ):
         message = f"The routing mesh on {node} refuses port {port}: Docker's rule that hands it to IPVS is missing."
         hint = "no MARK rule for it was found in the mangle table of ingress_sbox"
-        fix = pair.view.restart_command(node)
-        return pair.fail(BALANCER, FaultCause.DOCKER_RULES_LOST, message, fix, node, hint, node=node)
+        fix = pair.view.engine_restart(node)
+        return pair.fail(BALANCER, FaultCause.DOCKER_RULES_LOST, message, hint, fix=fix, node=node)
     if balancer is None or not balancer.targets.get(port):
         return unknown(BALANCER, f"no backends for port {pair.port} were found on {node}")
     return passed(BALANCER, f"has the tasks of {publications[0].name} as backends")
@@ -307,10 +322,10 @@ def _stale_flow(pair: Pair) -> NetworkFault | None:
                 f"A conntrack entry on {name} still sends a UDP flow from {source} to {server}, which no task has."
             )
             fix, hint = (
-                command_line("conntrack -D -p udp --dport", pair.port),
+                Fix.of(FixEffect.DELETE_CONNTRACK, "conntrack -D -p udp --dport", pair.port),
                 "new flows work; a client that keeps its source port does not",
             )
-            return pair.fault(FaultCause.STALE_PORT_RULE, message, fix, name, hint, node=name)
+            return pair.fault(FaultCause.STALE_PORT_RULE, message, hint, fix=fix.on(name), node=name)
     return None
 
 
@@ -346,12 +361,12 @@ def _listener(pair: Pair) -> HopOutcome:
         if state is not None and state.firewall.iptables_off:
             message = f"{node} does not forward port {pair.port} to {backends[0].name}: its engine has iptables=false."
             hint = "remove that setting from daemon.json or dockerd's options, and restart Docker"
-            return pair.fail(target.LISTENER, FaultCause.FIREWALL, message, "", "", hint, node=node)
+            return pair.fail(target.LISTENER, FaultCause.FIREWALL, message, hint, node=node)
         message = (
             f"{node} does not forward port {pair.port} to {backends[0].name}: Docker's NAT rule for it is missing."
         )
         return pair.fail(
-            target.LISTENER, FaultCause.DOCKER_RULES_LOST, message, pair.view.restart_command(node), node, node=node
+            target.LISTENER, FaultCause.DOCKER_RULES_LOST, message, fix=pair.view.engine_restart(node), node=node
         )
     if backends and fate is not None and fate.delivered and not fate.ended.at:
         message = f"{node} does not forward port {pair.port} for IPv6; the routing mesh supports only IPv4."
@@ -371,4 +386,4 @@ def _listener(pair: Pair) -> HopOutcome:
     is_known = is_known and all(hop.result is HopResult.PASS for hop, _ in outcomes)
     why = "although a process listens there" if is_known else "and the process or task behind it could not be inspected"
     message = f"Port {pair.port} on {node} refuses connections, {why}."
-    return pair.fail(target.LISTENER, FaultCause.NO_ANSWER, message, "", "", fate.where if fate is not None else "")
+    return pair.fail(target.LISTENER, FaultCause.NO_ANSWER, message, fate.where if fate is not None else "")

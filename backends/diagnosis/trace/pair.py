@@ -13,6 +13,7 @@ from backends.diagnosis.faults.rules import faults
 from backends.diagnosis.faults.view import NetworkState
 from backends.diagnosis.firewall.decide import FirewallOutcome
 from backends.diagnosis.firewall.peers import decide_port
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.follow.explain import PacketFate
 from backends.diagnosis.follow.journey import PathNamespace
 from backends.diagnosis.trace.ends import TraceEnd, TraceEndpoint
@@ -20,7 +21,6 @@ from backends.diagnosis.trace.evidence import MAX_REPLICAS, SMALL, Evidence, vir
 from backends.diagnosis.trace.report import HopResult, TraceHop
 from backends.model import Network, Snapshot
 from backends.nodes.probe import responses
-from backends.util.quoting import command_line
 
 #: Result of one step (hop) of a connectivity test, and the problem that it found if it failed.
 HopOutcome = tuple[TraceHop, NetworkFault | None]
@@ -138,14 +138,9 @@ class Pair:
         """
         return FaultLocation(node, self.a.name, self.b.name if self.b is not None else self.target.name)
 
-    def fault(
-        self, cause: FaultCause, message: str, fix: str = "", on: str = "", *evidence: str, node: str = ""
-    ) -> NetworkFault:
-        """Describes a problem that a connectivity test found between this pair's source and destination.
-
-        ``fix`` is a shell command that repairs the problem, and ``on`` is the name of the node on which to run it.
-        """
-        return NetworkFault(cause, message, self.where(node), fix, on, tuple(filter(None, evidence)))
+    def fault(self, cause: FaultCause, message: str, *evidence: str, fix: Fix = NO_FIX, node: str = "") -> NetworkFault:
+        """Describes a problem that a connectivity test found between this pair's source and destination."""
+        return NetworkFault(cause, message, self.where(node), fix, tuple(filter(None, evidence)))
 
     def lost(self, fate: PacketFate | None) -> NetworkFault | None:
         """Returns the network problem that caused a test packet to be dropped, or ``None`` if no drop was found.
@@ -181,7 +176,7 @@ class Pair:
         The test covered traffic from only some nodes. But a rule that blocks one node usually blocks all of them.
         """
         view = self.view
-        node_id = next((id for id in view.nodes if view.name(id) == fault.fix_on), None)
+        node_id = next((id for id in view.nodes if view.name(id) == fault.fix.node), None)
         if node_id is None:
             return fault
         ends = {one.node_id for one in (self.a, self.b, *self.target.backends) if one is not None}
@@ -189,31 +184,28 @@ class Pair:
         tested = [address for id, address in peers.items() if id in ends]
         port = f"{view.data_port} udp"
         decision = decide_port(view.nodes[node_id], view.data_address(node_id), port, tested, peers.values())
-        return (
-            replace(fault, fix=decision.fix) if decision.outcome is FirewallOutcome.BLOCKS and decision.fix else fault
-        )
+        return fault.with_steps(decision.fix) if decision.outcome is FirewallOutcome.BLOCKS and decision.fix else fault
 
     @property
     def _backend_addresses(self) -> set[str]:
         return {address for one in self.target.backends for address in one.addresses.values()}
 
     def fail(
-        self, hop: str, cause: FaultCause, message: str, fix: str = "", on: str = "", *evidence: str, node: str = ""
+        self, hop: str, cause: FaultCause, message: str, *evidence: str, fix: Fix = NO_FIX, node: str = ""
     ) -> HopOutcome:
         """Returns a failed result for the test step named ``hop``. The other arguments are passed to ``Pair.fault``."""
-        return failed(hop, self.fault(cause, message, fix, on, *evidence, node=node))
+        return failed(hop, self.fault(cause, message, *evidence, fix=fix, node=node))
 
-    def restart(self, endpoint: TraceEndpoint) -> tuple[str, str]:
-        """Returns the command that restarts a container, and the name of the node on which to run the command.
+    def restart(self, endpoint: TraceEndpoint) -> Fix:
+        """Returns the fix that restarts a container.
 
         A standalone container is restarted with ``docker restart``. That would detach a task's container from Swarm's
-        control, so a task is restarted with ``docker service update --force``. Any manager can run a service update, so
-        the node name is then empty.
+        control, so a task is restarted with ``docker service update --force``.
         """
         service = (self.evidence.source if endpoint == self.a else self.target).service
         if service is not None:
-            return command_line("docker service update --force", service.name), ""
-        return command_line("docker restart", endpoint.name), self.node(endpoint)
+            return Fix.of(FixEffect.REPLACE_TASKS, "docker service update --force", service.name)
+        return Fix.of(FixEffect.DOCKER, "docker restart", endpoint.name).on(self.node(endpoint))
 
     def blocked(
         self, source: str, target: str, ports: tuple[str, ...], message: str, *evidence: str, arrived: bool = False
@@ -226,7 +218,7 @@ class Pair:
         """
         view = self.view
         fix = open_ports(view, source, target, *ports, arrived=arrived)
-        fault = self.fault(blocked_cause(ports[0]), message, fix, view.name(target), *evidence)
+        fault = self.fault(blocked_cause(ports[0]), message, *evidence, fix=fix.on(view.name(target)))
         return blocking_rule(view, fault, source, target, *ports)
 
     def overlay_interface_fault(self, address: str) -> NetworkFault | None:
@@ -259,10 +251,10 @@ class Pair:
                 yield fault
 
 
-def in_namespace(pair: Pair, endpoint: TraceEndpoint, command: str) -> str:
-    """Wraps a command so that it runs in a container's network namespace."""
+def in_namespace(pair: Pair, endpoint: TraceEndpoint, fix: Fix) -> Fix:
+    """Wraps a fix so that it runs in a container's network namespace."""
     netns_dir = pair.view.dockerd(endpoint.node_id).netns_dir
-    return PathNamespace(endpoint.node_id, endpoint.id, netns_dir=netns_dir).command(command)
+    return PathNamespace(endpoint.node_id, endpoint.id, netns_dir=netns_dir).enter(fix).on(pair.node(endpoint))
 
 
 def passed(name: str, evidence: str, *details: str, ms: float = 0.0) -> HopOutcome:

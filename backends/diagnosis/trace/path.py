@@ -11,6 +11,7 @@ from dataclasses import replace
 from backends.diagnosis.faults import between, peers
 from backends.diagnosis.faults.fault import FaultCause, NetworkFault, see
 from backends.diagnosis.faults.node import missing_module
+from backends.diagnosis.fix import Fix, FixEffect
 from backends.diagnosis.follow.explain import PacketFate
 from backends.diagnosis.follow.stack import clamp_command
 from backends.diagnosis.trace.evidence import LOOPBACK, SMALL, SizeTest
@@ -62,7 +63,7 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
     if fate is None:
         message = f"The virtual IP {address} of {pair.target.name} did not respond on {node}, but its tasks did."
         why = "cause unknown: the failure is intermittent, or the test packet could not be captured"
-        return pair.fail(VIRTUAL, FaultCause.NO_ANSWER, message, "", "", seen, why, node=node)
+        return pair.fail(VIRTUAL, FaultCause.NO_ANSWER, message, seen, why, node=node)
     is_past = fate.ended.at not in ("", pair.a.id) and not fate.in_balancer
     lacking = next((one for one in pair.known_faults(FaultCause.KERNEL_MODULE) if "ip_vs" in one.message), None)
     if fault is not None and (fate.certain or is_past or not (lacking or fate.in_balancer)):
@@ -71,12 +72,12 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
         return failed(VIRTUAL, lacking, seen)
     cause = FaultCause.VIP_WITHOUT_TASKS if call.result == "refused" else FaultCause.VIP_FORWARDING
     message = f"The virtual IP {address} of {pair.target.name} does not respond on {node}, but its tasks do."
-    fault, service = pair.fault(cause, message, "", "", f"{address}: {call.result}", node=node), pair.target.service
+    fault, service = pair.fault(cause, message, f"{address}: {call.result}", node=node), pair.target.service
     # The routing mesh needs a virtual IP, and so does a client that uses the address.
     if service is not None and not pair.target.address and all(one.mode != "ingress" for one in service.ports):
-        fix = command_line("docker service update --endpoint-mode dnsrr", service.name)
+        fix = Fix.of(FixEffect.REPLACE_TASKS, "docker service update --endpoint-mode dnsrr", service.name)
         warning = f"{service.name} loses its virtual IP: its name then resolves to the addresses of its tasks."
-        fault = replace(fault, fix=fix, fix_warning=warning)
+        fault = replace(fault, fix=fix.warned(warning))
     return failed(VIRTUAL, fault)
 
 
@@ -92,9 +93,9 @@ def no_source_port(pair: Pair, call: responses.ConnectResult, fate: PacketFate |
     inside, node = pair.view.containers.get(pair.a.id), pair.node(pair.a)
     held = sum(one.count for one in (inside.sockets if inside else ()) if one.remote == call.host)
     message = f"{pair.a.name} has run out of source ports for connections to {call.host}, port {call.port}."
-    fix = in_namespace(pair, pair.a, "sysctl -w net.ipv4.ip_local_port_range='10000 60999'")
+    fix = in_namespace(pair, pair.a, Fix.of(FixEffect.SYSCTL, "sysctl -w net.ipv4.ip_local_port_range='10000 60999'"))
     count = f"it has {plural(held, 'connection')} to that address; it may leak them" if held else ""
-    return pair.fault(FaultCause.KERNEL_SETTING, message, fix, node, call.result, count, node=node)
+    return pair.fault(FaultCause.KERNEL_SETTING, message, call.result, count, fix=fix, node=node)
 
 
 def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
@@ -125,14 +126,14 @@ def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
         if down or responds_to_us:
             return down
         message = f"{b} is down or disconnected: neither {a} nor dnet-tui can reach it."
-        return pair.fault(FaultCause.NODE_DOWN, message, "", "", detail, node=b)
+        return pair.fault(FaultCause.NODE_DOWN, message, detail, node=b)
     others = listing(can_reach) or "dnet-tui"
     if call == "timed out":
         message = f"All traffic from {a} to {b} is dropped, although {others} can reach {b}."
-        fault, data = pair.fault(FaultCause.FIREWALL, message, "", b, detail), f"{view.data_port} udp"
+        fault, data = pair.fault(FaultCause.FIREWALL, message, detail, fix=Fix(node=b)), f"{view.data_port} udp"
         return between.blocking_rule(view, fault, pair.a.node_id, id, GOSSIP_TCP, GOSSIP_UDP, data)
     message, lookup = f"{a} has no route to {b}, {address}: {call}.", see(command_line("ip route get", address), a)
-    return pair.fault(FaultCause.NO_ROUTE, message, "", "", f"{others} can reach it", lookup, node=a)
+    return pair.fault(FaultCause.NO_ROUTE, message, f"{others} can reach it", lookup, node=a)
 
 
 def _misaddressed(pair: Pair, id: str) -> NetworkFault | None:
@@ -252,10 +253,10 @@ def _stale(pair: Pair) -> NetworkFault | None:
     message = f"{pair.a.name} has cached the wrong MAC address for {pair.b.name} ({pair.address})."
     detail = f"its neighbour entry is {actual_mac}, {pair.b.name} has {expected_mac}"
     fix, node = (
-        in_namespace(pair, pair.a, command_line("ip neigh flush to", pair.address, "nud", "all")),
+        in_namespace(pair, pair.a, Fix.of(FixEffect.NEIGHBOUR, "ip neigh flush to", pair.address, "nud", "all")),
         pair.node(pair.a),
     )
-    return pair.fault(FaultCause.STALE_NEIGHBOUR, message, fix, node, detail, node=node)
+    return pair.fault(FaultCause.STALE_NEIGHBOUR, message, detail, fix=fix, node=node)
 
 
 def _packet_loss_fault(pair: Pair, ping: responses.PingResult) -> NetworkFault:
@@ -302,7 +303,7 @@ def _encryption_fault(pair: Pair) -> NetworkFault | None:
     if keys := blocked["passed"]:
         message = f"Encrypted packets from {a} cannot be decrypted on {b}: the IPsec key is missing."
         count = f"at least {keys} packets arrived without a known key"
-        fault = pair.fault(FaultCause.ENCRYPTION, message, "", b, detail, count)
+        fault = pair.fault(FaultCause.ENCRYPTION, message, detail, count, fix=Fix(node=b))
         return between.undecrypted(view, [target], fault, detail)
     message, hint = f"Encrypted packets from {a} do not reach {b}.", "encrypted overlays need IP protocol 50 (ESP)"
     return pair.blocked(source, target, (ESP,), message, detail, hint, arrived=blocked["arrived"] > blocked["passed"])
@@ -369,9 +370,9 @@ def _size_outcome(pair: Pair, test: SizeTest, size: int) -> HopOutcome:
     network = next((one for one in pair.networks[:1] if one.driver == "overlay"), None)
     hint = "raise the MTU between the hosts, or use a network with a smaller one"
     details = (loss.message if loss is not None else "", *between.mtu_evidence(view, nodes), hint)
-    fault = pair.fault(FaultCause.MTU, message, "", "", *details)
+    fault = pair.fault(FaultCause.MTU, message, *details)
     fault = between.with_mtu_fix(view, fault, nodes, network, size, largest)
     if not fault.fix and network is None:
         # The MSS of new connections is all that can be changed here.
-        fault = replace(fault, fix=clamp_command(pair.address, largest), fix_on=pair.node(pair.a))
+        fault = replace(fault, fix=clamp_command(pair.address, largest).on(pair.node(pair.a)))
     return failed(SIZE, fault, f"{size} bytes: timed out", *seen)

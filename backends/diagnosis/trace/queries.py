@@ -104,11 +104,11 @@ def silent_servers(pair: Pair, name: str, result: str) -> NetworkFault:
     if server := pair.evidence.working_servers.get(pair.a.name):
         message = f"Docker's DNS server in {pair.a.name} cannot resolve {name} ({result}), although {server} can."
         hint = "it keeps forwarding to the servers that the node had when the container started"
-        return pair.fault(FaultCause.DNS_BROKEN, message, *pair.restart(pair.a), hint, node=pair.node(pair.a))
+        return pair.fault(FaultCause.DNS_BROKEN, message, hint, fix=pair.restart(pair.a), node=pair.node(pair.a))
     servers = [one for one in servers_of(pair.evidence, pair.a, external=True) if one != DOCKER_DNS]
     fates = {server: fate for (client, server), fate in pair.evidence.queries.items() if client == pair.a.name}
     places = {server: fate.fault for server, fate in fates.items() if fate.fault is not None and server in servers}
     details = [f"{server}: {fault.message}" for server, fault in places.items() if result == "timed out"]
     message = f"{name} does not resolve in {pair.a.name}: no answer from DNS server {' or '.join(servers)} ({result})."
     hint = "set a working server with --dns, or in the node's /etc/resolv.conf or daemon.json"
-    return pair.fault(FaultCause.DNS_BROKEN, message, "", "", *details, hint, node=pair.node(pair.a))
+    return pair.fault(FaultCause.DNS_BROKEN, message, *details, hint, node=pair.node(pair.a))

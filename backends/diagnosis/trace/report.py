@@ -10,6 +10,7 @@ from enum import StrEnum
 from typing import Any
 
 from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
+from backends.diagnosis.fix import NO_FIX
 from backends.nodes.probe.probes import NodeAccess
 from backends.util.redaction import redacted_text
 
@@ -117,13 +118,14 @@ class TraceReport:
     def record(self) -> dict[str, Any]:
         """Returns the report as a dictionary for JSON output."""
         fault = self.fault
+        fix = fault.fix if fault is not None else NO_FIX
         where = fault.where if fault is not None else FaultLocation("", self.first.source, self.first.target)
         return {
             "verdict": self.verdict.value,
             "cause": fault.cause.value if fault is not None else "",
             "sentence": self.message,
-            "mend": fault.fix if fault is not None else "",
-            "mend_on": fault.fix_on if fault is not None else "",
+            "mend": str(fix),
+            "mend_on": fix.node,
             "where": where.record(),
             "hops": [
                 {"name": hop.name, "result": hop.result.value, "evidence": hop.evidence, "details": list(hop.details)}
@@ -131,11 +133,11 @@ class TraceReport:
             ],
             "also": self.impact,
             "remarks": [
-                {"cause": one.cause.value, "message": one.message, "fix": one.fix, "fix_on": one.fix_on}
+                {"cause": one.cause.value, "message": one.message, "fix": str(one.fix), "fix_on": one.fix.node}
                 for one in self.remarks
             ],
             "seconds": round(self.seconds, 2),
             "message": self.message,
-            "fix": fault.fix if fault is not None else "",
-            "fix_on": fault.fix_on if fault is not None else "",
+            "fix": str(fix),
+            "fix_on": fix.node,
         }

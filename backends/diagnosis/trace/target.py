@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from backends.diagnosis.faults.fault import FaultCause, NetworkFault, see
 from backends.diagnosis.faults.moving import unused_name
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.trace import attachments
 from backends.diagnosis.trace.ends import STARTING_STATES, last_failed
 from backends.diagnosis.trace.evidence import LOOPBACK
@@ -41,7 +42,7 @@ def check_task(pair: Pair) -> HopOutcome:
     service, index = pair.target.service, relations(pair.snapshot)
     if service is None:
         if pair.b is None:
-            return pair.fail(TASK, FaultCause.NO_RUNNING_TASK, f"{pair.target.name} is not running.", *_start(pair))
+            return pair.fail(TASK, FaultCause.NO_RUNNING_TASK, f"{pair.target.name} is not running.", fix=_start(pair))
         return passed(TASK, f"running on {pair.node(pair.b)}")
     tasks = [task for task in index.tasks_of(service.id) if task.desired_state == "running" or task.state == "running"]
     waiting = [task for task in tasks if task.state == "starting" and _has_health_check(pair, task)]
@@ -53,7 +54,7 @@ def check_task(pair: Pair) -> HopOutcome:
         name, node = index.task_name(unhealthy), pair.view.name(unhealthy.node_id)
         message = f"{name} is running, but its health check has not passed yet: until then it is not in DNS."
         evidence = (f"{name} is starting on {node}", _see_health(unhealthy, node))
-        return pair.fail(TASK, FaultCause.NOT_HEALTHY_YET, message, "", "", *evidence, node=node)
+        return pair.fail(TASK, FaultCause.NOT_HEALTHY_YET, message, *evidence, node=node)
     if pair.b is not None and pair.target.is_replica:
         return passed(TASK, f"running on {pair.node(pair.b)}")
     if pair.b is not None:
@@ -79,7 +80,7 @@ def check_task(pair: Pair) -> HopOutcome:
         message = f"{name} has been {starting.state} on {node} for {age:.0f} s and is not running yet."
         log = command_line("journalctl -u", pair.view.dockerd(starting.node_id).unit, "--since", "-5min")
         hints = ("run :doctor to check that node", see(log, node))
-        return pair.fail(TASK, FaultCause.NO_RUNNING_TASK, message, "", "", *hints, node=node)
+        return pair.fail(TASK, FaultCause.NO_RUNNING_TASK, message, *hints, node=node)
     return failed(TASK, not_running(pair, service))
 
 
@@ -88,8 +89,8 @@ def not_running(pair: Pair, service: Service) -> NetworkFault:
     health = services_health(pair.snapshot, time.time()).get(service.id)
     reason, error = (health.reason, health.error) if health is not None else ("", "")
     if not service.replicas and service.mode == "replicated":
-        fix = command_line("docker service scale", f"{service.name}=1")
-        return pair.fault(FaultCause.NO_RUNNING_TASK, f"{service.name} is scaled to 0 replicas.", fix)
+        fix = Fix.of(FixEffect.SWARM, "docker service scale", f"{service.name}=1")
+        return pair.fault(FaultCause.NO_RUNNING_TASK, f"{service.name} is scaled to 0 replicas.", fix=fix)
     newest = last_failed(pair.snapshot, service)
     if newest is not None and pair.evidence.failed_health_check is not None:
         return _unhealthy(pair, service, newest)
@@ -100,7 +101,7 @@ def not_running(pair: Pair, service: Service) -> NetworkFault:
     cause = next((cause for text, cause in _TASK_ERRORS.items() if text in error.lower()), FaultCause.NO_RUNNING_TASK)
     more = see(command_line("docker service logs" if "exit" in error else "docker service ps --no-trunc", service.name))
     message = f"{service.name} has no running task{f': {why}' if why else ''}."
-    return _with_repair(pair, service, pair.fault(cause, message, "", "", reason if error else "", more, node=node))
+    return _with_repair(pair, service, pair.fault(cause, message, reason if error else "", more, node=node))
 
 
 def _with_repair(pair: Pair, service: Service, fault: NetworkFault) -> NetworkFault:
@@ -113,8 +114,8 @@ def _with_repair(pair: Pair, service: Service, fault: NetworkFault) -> NetworkFa
         fault = replace(fault, evidence=(placement.summary, *fault.evidence))
     if not options:
         return fault
-    others = (f"another fix: {one.command}" for one in options[1:3])
-    return replace(fault, fix=options[0].command, fix_warning=options[0].warning, evidence=(*fault.evidence, *others))
+    others = (f"another fix: {one}" for one in options[1:3])
+    return replace(fault, fix=options[0], evidence=(*fault.evidence, *others))
 
 
 def _see_health(task: Task, node: str) -> str:
@@ -125,7 +126,7 @@ def _unhealthy(pair: Pair, service: Service, task: Task) -> NetworkFault:
     node, output = pair.view.name(task.node_id), pair.evidence.failed_health_check
     message = f"{service.name} has no running task: its health check fails on {node}, so Swarm keeps replacing it."
     details = (f"the check printed: {output}" if output else "", task.error, _see_health(task, node))
-    return _with_repair(pair, service, pair.fault(FaultCause.NOT_HEALTHY_YET, message, "", "", *details, node=node))
+    return _with_repair(pair, service, pair.fault(FaultCause.NOT_HEALTHY_YET, message, *details, node=node))
 
 
 def _has_health_check(pair: Pair, task: Task) -> bool:
@@ -136,10 +137,11 @@ def _has_health_check(pair: Pair, task: Task) -> bool:
     )
 
 
-def _start(pair: Pair) -> tuple[str, str]:
-    """Returns a ``docker start`` command for the destination container, and the node to run it on."""
+def _start(pair: Pair) -> Fix:
     container = pair.snapshot.containers.get(pair.target.key.id) if pair.target.key is not None else None
-    return (command_line("docker start", container.name), pair.view.name(container.node_id)) if container else ("", "")
+    if container is None:
+        return NO_FIX
+    return Fix.of(FixEffect.DOCKER, "docker start", container.name).on(pair.view.name(container.node_id))
 
 
 def check_port(pair: Pair) -> HopOutcome:
@@ -164,7 +166,7 @@ def check_port(pair: Pair) -> HopOutcome:
         hint = "a stateful firewall may see only one direction, or lack a rule for established connections"
         rule = pair.evidence.stalls.get((pair.a.name, pair.address))
         stall = replace(rule, message=f"{message} {rule.message}") if rule is not None else None
-        return failed(PORT, stall or pair.fault(FaultCause.NO_ANSWER, message, "", "", hint), f"{where} stalls")
+        return failed(PORT, stall or pair.fault(FaultCause.NO_ANSWER, message, hint), f"{where} stalls")
     if call.result == "open" and fault is not None:
         message = f"Some packets from {pair.a.name} to {where} are lost: connections are slow or break."
         return failed(PORT, as_loss(pair, message, fate), f"{where} responds after {call.ms:.0f} ms", *seen)
@@ -190,17 +192,15 @@ def check_port(pair: Pair) -> HopOutcome:
     if call.result == "refused" and pair.b is not None and pair.b.id and pair.inside is None:
         message = f"{pair.b.name} refuses connections to port {pair.port}: nothing listens, or a rule rejects them."
         why = f"{pair.node(pair.b)} could not be inspected"
-        return pair.fail(PORT, FaultCause.NOT_LISTENING, message, "", "", why, node=pair.node(pair.b))
+        return pair.fail(PORT, FaultCause.NOT_LISTENING, message, why, node=pair.node(pair.b))
     if call.result == "refused" or _frozen(pair) or (fate is not None and fate.delivered):
         return unknown(PORT, f"{where}: {call.result}; see 'listener' below", *seen)
     if "reset" in call.result and pair.b is not None and pair.b.id:
         message = f"{pair.b.name} accepts connections on port {pair.port} and resets them immediately."
-        fault = pair.fault(FaultCause.NO_ANSWER, message, "", "", _see_log(pair))
+        fault = pair.fault(FaultCause.NO_ANSWER, message, _see_log(pair))
         return failed(PORT, fault, f"{where}: {call.result}")
     why = "cause unknown: the failure is intermittent, or the test packet could not be captured"
-    return pair.fail(
-        PORT, FaultCause.NO_ANSWER, f"{where} does not respond to {pair.a.name}: {call.result}.", "", "", why
-    )
+    return pair.fail(PORT, FaultCause.NO_ANSWER, f"{where} does not respond to {pair.a.name}: {call.result}.", why)
 
 
 def _isolating_network(pair: Pair, fault: NetworkFault) -> NetworkFault | None:
@@ -217,12 +217,13 @@ def _isolating_network(pair: Pair, fault: NetworkFault) -> NetworkFault | None:
     name = pair.networks[0].name
     # Docker's DNS answers from the alphabetically first network, so the new name has to sort before the old one.
     new = unused_name(pair.snapshot, f"0-{name}")
-    connect = (command_line("docker network connect", new, end.name) for end in (pair.a, pair.b))
-    fix = "; ".join((command_line("docker network create", new), *connect))
+    connect = (Fix.of(FixEffect.DOCKER, "docker network connect", new, end.name) for end in (pair.a, pair.b))
+    fix = Fix.chain(Fix.of(FixEffect.DOCKER, "docker network create", new), *connect)
     message = f"{name} isolates its containers: it was created with enable_icc=false."
     hint = "connect both to a network without that option, and use the target's name"
     # On another network, the target has another address.
-    return replace(fault, message=message, fix="" if pair.target.address else fix, evidence=(*fault.evidence, hint))
+    fault = fault.with_steps(NO_FIX if pair.target.address else fix)
+    return replace(fault, message=message, evidence=(*fault.evidence, hint))
 
 
 def _frozen(pair: Pair) -> bool:
@@ -264,7 +265,7 @@ def check_listener(pair: Pair) -> HopOutcome:
     if listeners:
         message = f"{listeners[0].process or 'The process'} in {name} listens on {_format_socket(listeners[0])} only."
         hint = "it accepts no connections from outside the container: it must listen on 0.0.0.0"
-        return pair.fail(LISTENER, FaultCause.LISTENS_ON_LOOPBACK, message, "", node, hint, node=node)
+        return pair.fail(LISTENER, FaultCause.LISTENS_ON_LOOPBACK, message, hint, fix=Fix(node=node), node=node)
     if left := attachments.lost_listener(pair):
         return failed(LISTENER, left)
     others = sorted(
@@ -276,12 +277,12 @@ def check_listener(pair: Pair) -> HopOutcome:
             ports = [f"{'UDP' if pair.evidence.protocol == 'tcp' else 'TCP'} {pair.port}", *ports]
         protocol = pair.evidence.protocol.upper()
         message = f"Nothing listens on {protocol} port {pair.port} in {name}, only on {listing(ports)}."
-        fix = _republish(pair, others[0][1]) if not others[0][0] else ""
-        return pair.fail(LISTENER, FaultCause.WRONG_PORT, message, fix, node=node)
+        fix = _republish(pair, others[0][1]) if not others[0][0] else NO_FIX
+        return pair.fail(LISTENER, FaultCause.WRONG_PORT, message, fix=fix, node=node)
     age_note = f"; it started {target.seconds:.0f} s ago" if target.seconds < 60 else ""
     what = f"on port {pair.port} " if pair.port else ""
     message = f"Nothing listens {what}in {name}{age_note}."
-    return pair.fail(LISTENER, FaultCause.NOT_LISTENING, message, "", "", _see_log(pair), node=node)
+    return pair.fail(LISTENER, FaultCause.NOT_LISTENING, message, _see_log(pair), node=node)
 
 
 def _see_log(pair: Pair) -> str:
@@ -297,15 +298,16 @@ def _frozen_fault(pair: Pair) -> NetworkFault:
     if (after is not None and after.stopped) or (pair.inside is not None and pair.inside.stopped):
         message = f"{name} is frozen: it never responds to connections."
         # docker kill would signal only the first process.
-        fix = f"{command_line('docker unpause', id)} || kill -CONT $({command_line('docker top', id)} -o pid | sed 1d)"
-        return pair.fault(FaultCause.PROCESS_FROZEN, message, fix, node, node=node)
+        resume = Fix.quoted(FixEffect.RESUME, f"kill -CONT $({command_line('docker top', id)} -o pid | sed 1d)")
+        fix = Fix.of(FixEffect.UNPAUSE, "docker unpause", id).branch("||", resume)
+        return pair.fault(FaultCause.PROCESS_FROZEN, message, fix=fix.on(node), node=node)
     what = "reading packets" if pair.evidence.protocol == "udp" else "accepting connections"
     for process, limit in (after or pair.inside or responses.ContainerNetState()).without_descriptors.items():
         message = f"{process} in {name} is not {what}: it has used all its {limit} file descriptors (EMFILE)."
         hint = "it may leak connections; if it needs more, raise its nofile ulimit"
-        return pair.fault(FaultCause.PROCESS_FROZEN, message, "", "", hint, _see_log(pair), node=node)
+        return pair.fault(FaultCause.PROCESS_FROZEN, message, hint, _see_log(pair), node=node)
     message = f"The process in {name} is not {what}: the socket's queue is backing up."
-    return pair.fault(FaultCause.PROCESS_FROZEN, message, "", "", _see_log(pair), node=node)
+    return pair.fault(FaultCause.PROCESS_FROZEN, message, _see_log(pair), node=node)
 
 
 def refused_fault(pair: Pair, address: str) -> NetworkFault:
@@ -327,38 +329,42 @@ def refused_fault(pair: Pair, address: str) -> NetworkFault:
         and own.result == "refused"
     ):
         message = f"{program} in {name} listens on IPv6 only, but the client uses IPv4."
-        return pair.fault(FaultCause.ADDRESS_FAMILY, message, "", node, "it must listen on 0.0.0.0 too", node=node)
+        return pair.fault(
+            FaultCause.ADDRESS_FAMILY, message, "it must listen on 0.0.0.0 too", fix=Fix(node=node), node=node
+        )
     if ":" in address and not any(":" in one.local for one in listeners):
         message = f"{program} in {name} listens on IPv4 only, but the client uses IPv6."
-        return pair.fault(FaultCause.ADDRESS_FAMILY, message, "", node, "it must listen on [::] too", node=node)
+        return pair.fault(
+            FaultCause.ADDRESS_FAMILY, message, "it must listen on [::] too", fix=Fix(node=node), node=node
+        )
     if all(one.local not in ("0.0.0.0", "::", address) for one in listeners):
         message = (
             f"{program} in {name} listens on {listing([_format_socket(one) for one in listeners])} only, "
             f"not on {address}."
         )
         hint = "it must listen on 0.0.0.0 to be reachable on all its networks"
-        return pair.fault(FaultCause.LISTENS_ON_LOOPBACK, message, "", node, hint, node=node)
+        return pair.fault(FaultCause.LISTENS_ON_LOOPBACK, message, hint, fix=Fix(node=node), node=node)
     message = (
         f"{address}:{pair.port} refuses connections although {program} listens there: it has just started, "
         "or a rule rejects them."
     )
-    return pair.fault(FaultCause.NO_ANSWER, message, "", node, node=node)
+    return pair.fault(FaultCause.NO_ANSWER, message, fix=Fix(node=node), node=node)
 
 
-def _republish(pair: Pair, port: int) -> str:
+def _republish(pair: Pair, port: int) -> Fix:
     """Returns a ``docker service update`` command that points a published port at a different container port.
 
     ``pair.port`` is the current container port, and ``port`` is the new one. For example, the command may change
-    ``8080:80`` to ``8080:3000``. Returns an empty string if the current port is not published.
+    ``8080:80`` to ``8080:3000``. Returns no fix if the current port is not published.
     """
     service = pair.target.service
     wanted, ports = (pair.port, pair.evidence.protocol), service.ports if service and pair.target.is_node else ()
     published_port = next((one for one in ports if (one.target, one.protocol) == wanted), None)
     if service is None or published_port is None or not published_port.published:
-        return ""
+        return NO_FIX
     options = f"published={published_port.published},protocol={published_port.protocol},mode={published_port.mode}"
     old, new = f"{options},target={published_port.target}", f"{options},target={port}"
-    return command_line("docker service update --publish-rm", old, "--publish-add", new, service.name)
+    return Fix.of(FixEffect.SWARM, "docker service update --publish-rm", old, "--publish-add", new, service.name)
 
 
 def _format_socket(listener: responses.Socket) -> str:

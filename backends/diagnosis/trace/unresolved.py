@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from difflib import get_close_matches
+from functools import partial
 
 from backends.diagnosis.faults.fault import FaultCause, NetworkFault
 from backends.diagnosis.faults.rules import faults
 from backends.diagnosis.faults.view import read
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.trace import owners
 from backends.diagnosis.trace.ends import TraceEnd, TraceEndpoint, end_of
 from backends.diagnosis.trace.evidence import DOCKER_DNS, Evidence
@@ -19,7 +21,6 @@ from backends.diagnosis.trace.queries import follow_queries
 from backends.model import Kind, Snapshot
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.probe import responses
-from backends.util.quoting import command_line
 from backends.util.wording import listing
 
 _HOST_NAME = "host.docker.internal"
@@ -72,8 +73,7 @@ async def diagnose(
         seen = f"Docker does not know {name}, and external DNS gave no answer: {answer.result}"
     if client.id and not elsewhere and (only_on_node := await _in_hosts_of_node(cluster, pair)):
         return failed(NAME, only_on_node, seen)
-    message, fix, on, *evidence = _not_found(pair, elsewhere, near)
-    return failed(NAME, pair.fault(FaultCause.NAME_NOT_FOUND, message, fix, on, *evidence), seen)
+    return failed(NAME, _not_found(pair, elsewhere, near), seen)
 
 
 async def _in_hosts_of_node(cluster: Cluster, pair: Pair) -> NetworkFault | None:
@@ -86,26 +86,35 @@ async def _in_hosts_of_node(cluster: Cluster, pair: Pair) -> NetworkFault | None
         f"{name} does not resolve in {pair.a.name}: it is only in /etc/hosts of {node}, which containers do not see."
     )
     entry = f"{name}:{'host-gateway' if answer.addresses[0].startswith('127.') else answer.addresses[0]}"
-    fix = command_line("docker service update --host-add", entry, service.name) if service is not None else ""
-    return pair.fault(FaultCause.NAME_NOT_FOUND, message, fix, "", "" if fix else f"start it with --add-host {entry}")
+    fix = (
+        Fix.of(FixEffect.REPLACE_TASKS, "docker service update --host-add", entry, service.name)
+        if service is not None
+        else NO_FIX
+    )
+    return pair.fault(FaultCause.NAME_NOT_FOUND, message, "" if fix else f"start it with --add-host {entry}", fix=fix)
 
 
-def _not_found(pair: Pair, elsewhere: Sequence[DnsName], near: DnsName | None) -> tuple[str, ...]:
-    """Explains why Docker's DNS does not know a name. Returns (message, fix command, node for the fix, *detail lines).
+def _not_found(pair: Pair, elsewhere: Sequence[DnsName], near: DnsName | None) -> NetworkFault:
+    """Explains why Docker's DNS does not know a name.
 
     ``elsewhere`` lists the services and containers that have this name on other networks. ``near`` is a similar name
     that the user may have meant.
     """
     source, client, name = pair.evidence.source, pair.a, pair.target.name
+    fault = partial(pair.fault, FaultCause.NAME_NOT_FOUND)
     start = f"{name} does not resolve in {source.name}"
     if not client.id:
         why = ": Docker's names resolve only in containers on the same network" if elsewhere or near else ""
-        return f"{start}{why}.", "", "", f"{source.name} uses the network and the DNS servers of its node"
+        return fault(f"{start}{why}.", f"{source.name} uses the network and the DNS servers of its node")
     if owners.canonical(name) == _HOST_NAME:
         entry = f"{_HOST_NAME}:host-gateway"
-        fix = command_line("docker service update --host-add", entry, source.service.name) if source.service else ""
+        fix = (
+            Fix.of(FixEffect.REPLACE_TASKS, "docker service update --host-add", entry, source.service.name)
+            if source.service
+            else NO_FIX
+        )
         hint = "" if fix else f"start the container with --add-host {entry}"
-        return f"{start}: only Docker Desktop defines it automatically.", fix, "", hint
+        return fault(f"{start}: only Docker Desktop defines it automatically.", hint, fix=fix)
     own = f"{source.name} is on {listing([one.name for one in source.networks]) or 'no network'}"
     if elsewhere:
         stack = source.service.stack if source.service is not None else ""
@@ -116,27 +125,25 @@ def _not_found(pair: Pair, elsewhere: Sequence[DnsName], near: DnsName | None) -
         instead = f"on {listing(shared)}, its name is {closest.owner}" if shared else ""
         holders = dict.fromkeys(f"{one.owner} has this name on {one.network.name}" for one in elsewhere)
         is_clear = len({one.key for one in elsewhere}) == 1 or closest.owner.startswith(f"{stack}_")
-        return message, *(_attach(pair, closest) if is_clear else ("", "")), *list(holders)[:4], instead, own
+        fix = _attach(pair, closest) if is_clear else NO_FIX
+        return fault(message, *list(holders)[:4], instead, own, fix=fix)
     if near is None:
-        return f"{start}: nothing on its networks has this name.", "", "", own
+        return fault(f"{start}: nothing on its networks has this name.", own)
     suggestion = _spelling(near, name)
     hint = f"{suggestion} is {'' if suggestion == near.owner else f'{near.owner} '}on {near.network.name}"
     if near.network.id not in client.addresses:
-        return f"{start}. Did you mean {suggestion}?", "", "", f"{hint}, to which {source.name} is not attached", own
-    return f"{start}. Did you mean {suggestion}?", "", "", hint
+        return fault(f"{start}. Did you mean {suggestion}?", f"{hint}, to which {source.name} is not attached", own)
+    return fault(f"{start}. Did you mean {suggestion}?", hint)
 
 
-def _attach(pair: Pair, dns_name: DnsName) -> tuple[str, str]:
-    """Returns (command, node to run it on) to attach a connectivity test's source to the network of ``dns_name``.
-
-    Both strings are empty if the source cannot be attached to that network.
-    """
+def _attach(pair: Pair, dns_name: DnsName) -> Fix:
+    """Attaches the trace's source to the network of ``dns_name``, if it can join that network."""
     service, network = pair.evidence.source.service, dns_name.network
     if service is not None and network.is_swarm:
-        return command_line("docker service update --network-add", network.name, service.name), ""
+        return Fix.of(FixEffect.REPLACE_TASKS, "docker service update --network-add", network.name, service.name)
     if service is None and (network.attachable or network.node_id == pair.a.node_id):
-        return command_line("docker network connect", network.name, pair.a.name), pair.node(pair.a)
-    return "", ""
+        return Fix.of(FixEffect.DOCKER, "docker network connect", network.name, pair.a.name).on(pair.node(pair.a))
+    return NO_FIX
 
 
 def nearest_name(snapshot: Snapshot, client: TraceEndpoint, name: str) -> DnsName | None:

@@ -15,6 +15,7 @@ from itertools import chain, product
 from backends.diagnosis.firewall.commands import admit, swarm_opening
 from backends.diagnosis.firewall.decide import Decision, FirewallOutcome
 from backends.diagnosis.firewall.peers import decide_peers
+from backends.diagnosis.fix import Fix
 from backends.model.access.names import is_address
 from backends.nodes.cluster_api import Machine
 from backends.nodes.node_program import NodeProgram
@@ -161,9 +162,9 @@ async def _fixes(
             decision = decide_peers(state, end.address, product(sources, [name]), product(targets, [name]))
         command, manager = decision.fix, end.facts.firewall if end.facts is not None else ""
         if decision.outcome is FirewallOutcome.UNKNOWN and (manager or key == _NEW):
-            command = "; ".join(line for source in sources for line in admit(manager, swarm_opening(name, source)))
+            command = Fix.chain(*(admit(manager, swarm_opening(name, source)) for source in sources))
         if command:
-            fixes.append(PortFix(*split_port(name), command, "" if key == _NEW else end.name))
+            fixes.append(PortFix(*split_port(name), str(command), "" if key == _NEW else end.name))
     return fixes
 
 

@@ -59,7 +59,7 @@ class FixOffer:
 
     async def run(self) -> None:
         ui = self.ui
-        match plan_fix(self.fault, ui.cluster.snapshot):
+        match plan_fix(self.fault.fix, ui.cluster.snapshot):
             case str(reason):
                 ui.show_toast(f"Nothing was run: {reason}.", "warn")
             case IncompleteFix(line, placeholders):
@@ -114,7 +114,7 @@ class FixOffer:
         if result.started and fix.stops_engine and not result.code:
             ui.hint(f"waiting for the engine of {fix.node}")
             await engine_is_back(ui.cluster, fix.node_id)
-        if result.started and (fix.stops_engine or fix.command.startswith("docker ")):
+        if result.started and fix.changes_docker:
             await reloaded(ui.cluster)
         ui.hint("")
         if not result.started or not self.on_changed(result):
@@ -131,7 +131,7 @@ class DockerFixDialog(PlanDialog):
         self, offer: FixOffer, later: Sequence[Request], prepared: Prepared, answer: Callable[[bool], None]
     ) -> None:
         super().__init__(offer.ui, prepared, offer.ui.session.mark == "production", answer)
-        self._warning, self._later = offer.fault.fix_warning, len(later)
+        self._warning, self._later = offer.fault.fix.warning, len(later)
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         sheet = Sheet(ctx, cells)

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from backends.diagnosis.dns.compare import NameComparison, NameState
 from backends.diagnosis.dns.lookup import DnsReport
 from backends.diagnosis.dns.targets import CHANGING, OK, UNKNOWN, BackendSet
+from backends.diagnosis.fix import FixEffect
 from backends.state.relations import relations
 from backends.util.wording import listing, plural
 from tui.text.span import Line, Span, line, muted
@@ -77,9 +78,9 @@ def detail(row: NameComparison, names: DnsReport, ctx: RenderContext, cells: int
     if fault is not None:
         sheet.text((f"{sym(SIGNS[row.state][0])} ", SIGNS[row.state][1]), (fault.message, "strong bold"), hang=2)
     if fault is not None and fault.fix:
-        on = f" on {fault.fix_on}" if fault.fix_on else ""
-        sheet.rows += command_lines(fault.fix, cells, "strong")
-        restarts = "service update --" in fault.fix and "--publish" not in fault.fix
+        on = f" on {fault.fix.node}" if fault.fix.node else ""
+        sheet.rows += command_lines(str(fault.fix), cells, "strong")
+        restarts = FixEffect.REPLACE_TASKS in fault.fix.effects
         side_effect = " (replaces its tasks one by one)" if restarts else ""
         sheet.text((f"run this{on} to fix it{side_effect}; ", "muted"), ctx.key_hint("c", "copy"))
     compact = sheet.lines
@@ -100,7 +101,7 @@ def detail(row: NameComparison, names: DnsReport, ctx: RenderContext, cells: int
             sheet.fact("servers", listing(inside.servers) or "none", _resolver_note(inside.servers))
             sheet.fact("search", listing(inside.domains) or "none")
         sheet.verbatim(inside.warning, "warn")
-    return Detail(row.entry.name, sheet.lines, compact, fault.fix if fault is not None else "")
+    return Detail(row.entry.name, sheet.lines, compact, str(fault.fix) if fault is not None else "")
 
 
 def _resolver_note(servers: Sequence[str]) -> Span:

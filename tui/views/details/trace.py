@@ -74,13 +74,13 @@ def fixable(report: TraceReport) -> NetworkFault | None:
 def _fix(sheet: Sheet, fault: NetworkFault, report: TraceReport, key: str) -> None:
     if not fault.fix:
         return
-    fix = line((fault.fix, "accent"), line(("   on ", "muted"), fault.fix_on) if fault.fix_on else line())
+    fix = line((str(fault.fix), "accent"), line(("   on ", "muted"), fault.fix.node) if fault.fix.node else line())
     run = line("  ", (key, "strong bold"), (" run", "muted")) if key else line()
     hints = line(sheet.ctx.key_hint("c", "copy"), run) if fault is fixable(report) else line()
     fits = _LABEL + line_width(fix) + 3 + line_width(hints) <= sheet.cells
     sheet.facts("fix", (spaced(fix, hints),) if fits else (fix, hints))
-    if fault.fix_warning not in fault.evidence:
-        sheet.fact("", (fault.fix_warning, "warn"))
+    if fault.fix.warning not in fault.evidence:
+        sheet.fact("", (fault.fix.warning, "warn"))
 
 
 def _drawing(path: TracedPath, cells: int) -> list[Line]:

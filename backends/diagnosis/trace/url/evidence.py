@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.diagnosis.fix import NO_FIX, Fix
 from backends.diagnosis.proxy.matching import chosen_route
 from backends.diagnosis.proxy.model import CADDY, ProxyRoute, ReverseProxy
 from backends.diagnosis.proxy.rules import RoutedRequest
@@ -152,9 +153,9 @@ class UrlEvidence:
             return address
         return relations(self.snapshot).node_names.get(node_id) or self.snapshot.node_name(node_id) or "this machine"
 
-    def fault(self, cause: FaultCause, message: str, *details: str, fix: str = "") -> NetworkFault:
+    def fault(self, cause: FaultCause, message: str, *details: str, fix: Fix = NO_FIX) -> NetworkFault:
         where = FaultLocation("", self.client.name, self.url.host)
-        return NetworkFault(cause, message, where, fix, "", tuple(filter(None, details)))
+        return NetworkFault(cause, message, where, fix, tuple(filter(None, details)))
 
 
 def node_addresses(snapshot: Snapshot) -> dict[str, str]:

@@ -8,6 +8,7 @@ import time
 from msgspec import structs
 
 from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.fix import NO_FIX
 from backends.diagnosis.proxy.model import TRAEFIK, ProxyRoute, ReverseProxy
 from backends.diagnosis.proxy.traefik import refresh_seconds
 from backends.diagnosis.proxy.traefik_labels import normalized
@@ -54,7 +55,7 @@ def provider_fault(evidence: UrlEvidence, proxy: ReverseProxy) -> NetworkFault |
     errors = [one for one in evidence.log if _PROVIDER_ERROR.search(one)]
     if not errors:
         return None
-    fix, why, hint, line = "", "", "", errors[-1]
+    fix, why, hint, line = NO_FIX, "", "", errors[-1]
     service = evidence.snapshot.services.get(proxy.workload.key.id)
     if "not a swarm manager" in line:
         workers = [
@@ -69,7 +70,7 @@ def provider_fault(evidence: UrlEvidence, proxy: ReverseProxy) -> NetworkFault |
         if service is not None and not any(
             matches(structs.replace(service, constraints=kept), one) for one in managers
         ):
-            fix, hint = "", f"move it to a manager; no active one meets its constraints: {listing(kept) or 'none'}"
+            fix, hint = NO_FIX, f"move it to a manager; no active one meets its constraints: {listing(kept) or 'none'}"
     elif "client version" in line:
         why = ": it is too old for this engine's API, and needs an upgrade"
     elif (

@@ -12,6 +12,7 @@ from backends.diagnosis.faults.fault import FaultCause, NetworkFault, node_fault
 from backends.diagnosis.firewall.decide import Decision, FirewallOutcome, decide
 from backends.diagnosis.firewall.owners import DOCKER
 from backends.diagnosis.firewall.packet import FirewallPacket, Traversal
+from backends.diagnosis.fix import NO_FIX
 from backends.diagnosis.trace.url import http
 from backends.diagnosis.trace.url.edge import PUBLISHED, Step, failed, passed, unknown
 from backends.diagnosis.trace.url.evidence import UrlEvidence
@@ -121,7 +122,7 @@ def _redirection(evidence: UrlEvidence) -> NetworkFault | None:
             continue
         node, fix, note = evidence.snapshot.node_name(node_id) or "this machine", rule.fix, rule.note
         if _KUBERNETES.search(rule.rule):
-            fix = ""
+            fix = NO_FIX
             note = (
                 f"Kubernetes maintains this rule: remove its Service or hostPort for port {port}, or use another port; "
                 "k3s has one for its own Traefik, unless it runs with --disable=traefik"
@@ -130,5 +131,5 @@ def _redirection(evidence: UrlEvidence) -> NetworkFault | None:
             f"A NAT rule on {node} redirects port {port} of {evidence.entry} to port {new_port} of {address}, "
             f"before the request reaches {evidence.front_name}."
         )
-        return node_fault(FaultCause.FIREWALL, node, message, fix, *filter(None, (rule.rule, note)))
+        return node_fault(FaultCause.FIREWALL, node, message, *filter(None, (rule.rule, note)), fix=fix)
     return None

@@ -12,6 +12,7 @@ from ipaddress import ip_address
 
 from backends.change.network.subnets import read
 from backends.diagnosis.faults.fault import FaultCause, NetworkFault, see
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.proxy.matching import chosen_route, ignored_route, knows_host, no_route
 from backends.diagnosis.proxy.model import TRAEFIK, ProxyRoute, RouteEffect
 from backends.diagnosis.trace.path import VIRTUAL
@@ -204,7 +205,11 @@ def _unowned(evidence: UrlEvidence, target: str) -> Step:
             (subnet := read(text)) is not None and address in subnet for text in network.subnets
         ):
             message = f"{front.name} connects to {target}, which no task or service on {network.name} has."
-            fix = command_line("docker service update --force", front.name) if front.service is not None else ""
+            fix = (
+                Fix.of(FixEffect.REPLACE_TASKS, "docker service update --force", front.name)
+                if front.service is not None
+                else NO_FIX
+            )
             hint = "proxies such as nginx resolve a name only when they start"
             return failed(ROUTE, evidence.fault(FaultCause.CACHED_ADDRESS, message, hint, fix=fix))
     if evidence.dialled.result != "refused":

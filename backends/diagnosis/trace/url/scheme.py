@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.fix import NO_FIX, Fix
 from backends.diagnosis.proxy.model import TRAEFIK, ProxyRoute
 from backends.diagnosis.proxy.settings import is_true
 from backends.diagnosis.trace.url.evidence import UrlEvidence
@@ -27,7 +28,7 @@ def scheme_fault(evidence: UrlEvidence, *, is_gateway_error: bool) -> NetworkFau
         message = f"{front} sends plain HTTP to port {evidence.backend_port} of {name}, which expects TLS."
         if route is None:
             return evidence.fault(FaultCause.WRONG_PORT, message)
-        fix = _set_scheme(route, "https") if verifies is False else ""
+        fix = _set_scheme(route, "https") if verifies is False else NO_FIX
         return evidence.fault(FaultCause.PORT_LABEL, message, _HINT if verifies else "", fix=fix)
     if route is None or direct is None or evidence.response is None or not is_gateway_error:
         return None
@@ -56,8 +57,8 @@ def _verifies(route: ProxyRoute) -> bool | None:
     return not is_true(settings.get("serverstransport.insecureskipverify", ""))
 
 
-def _set_scheme(route: ProxyRoute, scheme: str) -> str:
+def _set_scheme(route: ProxyRoute, scheme: str) -> Fix:
     label = route.port_label[0]
     if route.backend is None or not label.endswith(".port"):
-        return ""
+        return NO_FIX
     return route.backend.relabel({f"{label.removesuffix('port')}scheme": scheme})

@@ -47,7 +47,7 @@ def test_any_word_survives_ssh_and_plain_ones_stay_readable(tmp_path: Path) -> N
 
 def test_the_comment_of_a_firewall_rule_is_not_run(tmp_path: Path) -> None:
     rule = FirewallRule(r'! -i br+ -m comment --comment "it\'s $(touch x) \"a\"" -j DROP')
-    line = delete_command(Chain("iptables", "ip", "nat", "A;B", {}), rule)
+    line = str(delete_command(Chain("iptables", "ip", "nat", "A;B", {}), rule))
     assert arguments(f"show {line}", tmp_path) == [
         *("iptables", "-t", "nat", "-D", "A;B", "!", "-i", "br+"),
         *("-m", "comment", "--comment", 'it\'s $(touch x) "a"', "-j", "DROP"),

@@ -169,7 +169,7 @@ class NamesPage(ListPage):
     def _copy_fix(self) -> None:
         row = self.one_row()
         if row is not None:
-            fix = row.fault.fix if row.fault is not None else ""
+            fix = str(row.fault.fix) if row.fault is not None else ""
             self.ui.copy(fix or row.entry.name, "the fix" if fix else row.entry.name)
 
     # Drawing

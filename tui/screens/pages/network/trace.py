@@ -182,7 +182,7 @@ class TracePage(FactsPage):
     @property
     def idle_actions(self) -> frozenset[str]:
         fault = fixable(self._report) if self._report is not None else None
-        has = {"trace.fix": fault and fault.fix, "trace.shell": fault and fault.fix_on}
+        has = {"trace.fix": fault and fault.fix, "trace.shell": fault and fault.fix.node}
         return frozenset(id for id, value in has.items() if not value)
 
     def _show(self, *, keep: bool = True) -> None:
@@ -196,7 +196,7 @@ class TracePage(FactsPage):
         If there is no such command, returns the page's text.
         """
         fault = fixable(self._report) if self._report is not None else None
-        return fault.fix if fault is not None and fault.fix else super().clipboard_text()
+        return str(fault.fix) if fault is not None and fault.fix else super().clipboard_text()
 
     def file_name(self, ctx: RenderContext) -> str:
         names = [name_of(ctx.snapshot, key) for key in self.location.scope[-1:]]
@@ -241,7 +241,7 @@ class TracePage(FactsPage):
         """Opens a shell on the node where the connectivity trace says that a fix is needed."""
         fault = fixable(self._report) if self._report is not None else None
         nodes = relations(self.ui.cluster.snapshot).node_names
-        node_id = next((id for id, name in nodes.items() if fault is not None and name == fault.fix_on), None)
+        node_id = next((id for id, name in nodes.items() if fault is not None and name == fault.fix.node), None)
         if node_id is not None:
             self.ui.run_shell(Key(Kind.NODE, node_id), ExecRequest())
         else:

@@ -120,15 +120,15 @@ def _detail(row: DoctorRow, result: DoctorResult, ctx: RenderContext, cells: int
         sheet.section("Evidence", *fault.evidence, hang=2)
         if fault.fix:
             sheet.head("Fix", ctx.key_hint("c", "copy"))
-            sheet.note(f"on {fault.fix_on}" if fault.fix_on else "on a manager")
-            sheet.rows += command_lines(fault.fix, cells, "strong")
-        fix = f"{fault.fix}{f'   (on {fault.fix_on})' if fault.fix_on else ''}"
+            sheet.note(f"on {fault.fix.node}" if fault.fix.node else "on a manager")
+            sheet.rows += command_lines(str(fault.fix), cells, "strong")
+        fix = f"{fault.fix}{f'   (on {fault.fix.node})' if fault.fix.node else ''}"
         compact = (
             *wrap_line(line(row.text), cells)[:2],
             *(one_row("evidence" if at == 0 else "", text, cells=cells) for at, text in enumerate(fault.evidence[:2])),
             *([one_row("fix", fix, cells=cells)] if fault.fix else ()),
         )
-        return Detail(fault.location_text, sheet.lines, compact, fault.fix)
+        return Detail(fault.location_text, sheet.lines, compact, str(fault.fix))
     if row.label == "ports":
         sheet.rows += matrix(result.report, cells)
     elif row.label == "passed":

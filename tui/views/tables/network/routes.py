@@ -128,7 +128,7 @@ def _record(row: RouteRow, ctx: RenderContext) -> Record:
         "reason": row.reason,
         "cause": fault.cause.value if fault is not None else "",
         "message": fault.message if fault is not None else "",
-        "fix": fault.fix if fault is not None else "",
+        "fix": str(fault.fix) if fault is not None else "",
     }
 
 
@@ -146,14 +146,14 @@ def _detail(row: RouteRow, ctx: RenderContext, cells: int) -> Detail:
     sheet.fact("network", " or ".join(network.name for network in route.networks))
     for problem in route.problems:
         sheet.section("Problem", problem.fault.message, *map(muted, problem.fault.evidence))
-        sheet.quote("Fix", problem.fault.fix, "accent")
+        sheet.quote("Fix", str(problem.fault.fix), "accent")
     sheet.gap()
     sheet.note("The state is based only on labels and settings. Run a trace to test the route with a real request.")
     fault = route.problems[0].fault if route.problems else None
     compact = (
         one_row("rule", rule, cells=cells),
         one_row("problem", fault.message, cells=cells) if fault else one_row("target", target, cells=cells),
-        one_row("fix", fault.fix, cells=cells)
+        one_row("fix", str(fault.fix), cells=cells)
         if fault and fault.fix
         else one_row("proxy", route.proxy.name, cells=cells),
     )

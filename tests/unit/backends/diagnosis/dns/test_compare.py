@@ -96,7 +96,7 @@ def test_each_lookup_failure_has_its_own_fix() -> None:
     services = [service("web", 2, env=env), service("redis", 4, "back"), service("jobs", 5), service("db", 6)]
     tasks = [task("web", 21), task("redis", 41, "back"), task("db", 61)]
     faults = {item.entry.name: item.fault for item in compare(services, tasks, {"db": "192.0.2.7"}, by="hosts")}
-    assert {name: fault and (fault.cause, fault.fix) for name, fault in faults.items()} == {
+    assert {name: fault and (fault.cause, str(fault.fix)) for name, fault in faults.items()} == {
         "redis": (FaultCause.NO_COMMON_NETWORK, "docker service update --network-add back web"),
         "jobs": (FaultCause.NO_RUNNING_TASK, ""),
         "smtp": (FaultCause.NAME_NOT_FOUND, ""),

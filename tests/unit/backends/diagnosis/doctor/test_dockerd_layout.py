@@ -50,7 +50,7 @@ def test_fixes_use_the_nodes_paths_and_unit_and_keep_their_warnings() -> None:
         },
         balancers={("n", "net"): responses.Balancer(forwards=False, marked=("80/tcp",))},
     )
-    fixes = {one.cause.value: plan_fix(one, state.snapshot) for one in rules.faults(state)}
+    fixes = {one.cause.value: plan_fix(one.fix, state.snapshot) for one in rules.faults(state)}
     assert (fixes["engine-hung"].command, fixes["engine-hung"].stops_engine) == ("systemctl restart engine", True)
     assert fixes["interface-down"].command == """nsenter --net="$(ls '/run/my engine/netns'/*-net)" ip link set v up"""
     assert "/run/my engine/netns/ingress_sbox' sysctl" in fixes["vip-forwarding"].command

@@ -14,6 +14,7 @@ from backends.diagnosis.faults.between import open_ports, undecrypted
 from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
 from backends.diagnosis.faults.node import faults as node_faults
 from backends.diagnosis.faults.view import NetworkState
+from backends.diagnosis.fix import Fix
 from backends.model import EngineInfo, Network, Node, Snapshot
 from backends.nodes.probe import responses
 
@@ -68,8 +69,8 @@ def test_no_faults_when_all_ports_are_open() -> None:
 def test_one_way_block_names_the_firewall_rule() -> None:
     (fault,) = faults(view(rules=DROP), measured({("one", "two", DATA): "filtered"}))
     assert cause_and_location(fault) == (FaultCause.VXLAN_BLOCKED, FaultLocation("", "one", "two"))
-    assert fault.fix == "iptables -t raw -D PREROUTING -s 10.0.0.1/32 -p udp -m udp --dport 4789 -j DROP"
-    assert fault.fix_on == "two"
+    assert str(fault.fix) == "iptables -t raw -D PREROUTING -s 10.0.0.1/32 -p udp -m udp --dport 4789 -j DROP"
+    assert fault.fix.node == "two"
 
 
 def test_node_blocked_from_all_others_is_one_finding() -> None:
@@ -90,7 +91,7 @@ def test_both_gossip_ports_are_one_finding() -> None:
     lost = {("one", "two", port): "lost" for port in GOSSIP}
     (fault,) = faults(view(), measured(lost))
     assert cause_and_location(fault) == (FaultCause.GOSSIP_BLOCKED, FaultLocation("", "one", "two"))
-    assert fault.fix == ""  # blocked in transit, so there is nothing to fix on a node
+    assert str(fault.fix) == ""  # blocked in transit, so there is nothing to fix on a node
 
 
 def test_a_firewall_that_stops_everything_is_one_finding() -> None:
@@ -118,7 +119,7 @@ def test_working_overlay_overrides_blocked_data_port() -> None:
 def test_mtu_fault_names_the_smaller_interface(mtus: dict[str, int], fix: str) -> None:
     (fault,) = faults(view(mtus), measured({}, large=frozenset({"two"})))
     assert cause_and_location(fault) == (FaultCause.MTU, FaultLocation("two"))
-    assert fault.fix == fix
+    assert str(fault.fix) == fix
     assert fix or fault.evidence[-1].endswith("--opt com.docker.network.driver.mtu=1350")
     assert "packets of 1450 bytes are lost, 1350 bytes pass" in fault.evidence
 
@@ -137,12 +138,12 @@ def test_a_rule_for_a_longer_address_is_not_deleted(source, expected):
 def test_a_rule_of_the_sender_is_fixed_there() -> None:
     rules = "*filter\n:OUTPUT DROP [0:0]\n"
     (fault,) = faults(view(rules=rules), measured({("two", "one", DATA): "Operation not permitted"}))
-    assert (fault.fix, fault.fix_on) == ("iptables -I OUTPUT -p udp -d 10.0.0.1 --dport 4789 -j ACCEPT", "two")
+    assert (str(fault.fix), fault.fix.node) == ("iptables -I OUTPUT -p udp -d 10.0.0.1 --dport 4789 -j ACCEPT", "two")
 
 
 def test_no_fix_is_guessed_if_no_rule_blocks() -> None:
     (fault,) = faults(view(), measured({("one", "two", DATA): "filtered"}))
-    assert (fault.cause, fault.fix) == (FaultCause.VXLAN_BLOCKED, "")
+    assert (fault.cause, str(fault.fix)) == (FaultCause.VXLAN_BLOCKED, "")
 
 
 def test_nodes_with_the_same_firewall_share_a_fix_that_admits_only_nodes() -> None:
@@ -151,8 +152,8 @@ def test_nodes_with_the_same_firewall_share_a_fix_that_admits_only_nodes() -> No
     (fault,) = faults(
         replace(state, nodes=nodes), measured({(*pair, DATA): "filtered" for pair in permutations(NODES, 2)})
     )
-    assert fault.fix_on == "each of them"
-    assert fault.fix.split("; ") == [
+    assert fault.fix.node == "each of them"
+    assert str(fault.fix).split("; ") == [
         f"iptables -I INPUT -p udp -s 10.0.0.{at} --dport 4789 -j ACCEPT" for at in (1, 2, 3)
     ]
 
@@ -177,7 +178,7 @@ def test_no_restart_while_firewalld_has_a_docker_bridge_in_another_zone(zone: st
     firewall = responses.Rules(nftables=f"table inet firewalld {{\nchain filter_INPUT_ZONES {{\n{rule}\n}}\n}}\n")
     snapshot = Snapshot(engines={"two": EngineInfo(id="two", name="two", firewall="nftables")})
     (fault,) = node_faults(NetworkState(snapshot, nodes={"two": responses.NodeNetState(firewall=firewall)}))
-    assert (fault.fix, "ZONE_CONFLICT" in fault.evidence[-1]) == (fix, not fix)
+    assert (str(fault.fix), "ZONE_CONFLICT" in fault.evidence[-1]) == (fix, not fix)
 
 
 @pytest.mark.parametrize("value", ["", "true", "false"])
@@ -191,5 +192,7 @@ def test_an_overlay_is_encrypted_whatever_the_value_of_the_option(value):
 )
 def test_undecrypted_packets_are_due_to_esp4_or_keys(missing: tuple[str, ...], cause: FaultCause, fix: str) -> None:
     state = NetworkState(view().snapshot, nodes={"two": responses.NodeNetState(missing=missing)})
-    fault = undecrypted(state, NODES, NetworkFault(FaultCause.ENCRYPTION, "No keys.", fix_on="two"), "no traffic")
-    assert (fault.cause, fault.fix, fault.fix_on) == (cause, fix, "two" if fix else "")
+    fault = undecrypted(
+        state, NODES, NetworkFault(FaultCause.ENCRYPTION, "No keys.", fix=Fix(node="two")), "no traffic"
+    )
+    assert (fault.cause, str(fault.fix), fault.fix.node) == (cause, fix, "two" if fix else "")

@@ -168,7 +168,7 @@ async def test_a_blocked_port_is_reported_if_only_one_round_tests_all_nodes(monk
     async with world() as w:
         w.cluster.inside.one_shots = Tasks(lambda request: {"forwards": True})
         report = await examine(w.cluster)
-    assert [fault.fix_on for fault in report.faults if fault.cause is FaultCause.VXLAN_BLOCKED] == ["worker-1"]
+    assert [fault.fix.node for fault in report.faults if fault.cause is FaultCause.VXLAN_BLOCKED] == ["worker-1"]
 
 
 async def _examine_with(monkeypatch, *rounds):

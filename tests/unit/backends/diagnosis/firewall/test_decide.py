@@ -46,7 +46,7 @@ def test_firewalld_gets_a_rich_rule_in_the_packets_zone() -> None:
     decision = decide(Rules(nftables=FIREWALLD), VXLAN)
     rule = "--add-rich-rule=rule family=ipv4 source address=10.0.0.1 port port=4789 protocol=udp accept"
     assert (decision.outcome, decision.action, decision.owner) == (FirewallOutcome.BLOCKS, "rejects", "firewalld")
-    assert [shlex.split(line) for line in decision.fix.split("; ")] == [
+    assert [shlex.split(line) for line in str(decision.fix).split("; ")] == [
         ["firewall-cmd", "--zone=public", rule],
         ["firewall-cmd", "--permanent", "--zone=public", rule],
     ]
@@ -60,20 +60,20 @@ def test_firewalld_accepts_what_its_zone_allows(change: dict) -> None:
 def test_with_iptables_a_policy_of_firewalld_is_not_taken_for_a_zone() -> None:
     rules = ["INPUT -j INPUT_ZONES", "INPUT_ZONES -g IN_home", "IN_home -j IN_extra", "IN_home -j REJECT"]
     rules += ["IN_home_allow -j RETURN", "IN_extra -j RETURN", "IN_extra_allow -j RETURN"]
-    assert decide(saved(*rules), VXLAN).fix.startswith("firewall-cmd --zone=home ")
+    assert str(decide(saved(*rules), VXLAN).fix).startswith("firewall-cmd --zone=home ")
 
 
 def test_neighbour_discovery_is_neither_an_echo_nor_tracked() -> None:
     packet = replace(VXLAN, protocol="icmp", source="fd00::1", destination="fd00::2", is_discovery=True)
     rules = ("icmpv6 type echo-request accept", "ct state new,established accept", "drop")
-    assert "nd-neighbor-solicit" in decide(native(*rules), packet).fix
+    assert "nd-neighbor-solicit" in str(decide(native(*rules), packet).fix)
     assert decide(native("icmpv6 type nd-neighbor-solicit accept", *rules), packet).outcome is FirewallOutcome.ACCEPTS
 
 
 def test_ufw_deletes_its_deny_rule_and_then_allows_the_peer() -> None:
     file = "### tuple ### deny any 4789 0.0.0.0/0 any 0.0.0.0/0 in\n-A ufw-user-input -p udp --dport 4789 -j DROP\n"
     chains = ("INPUT -j ufw-before-input", "ufw-before-input -j ufw-user-input", f"ufw-user-input {DROP}")
-    assert decide(saved(*chains, policy="DROP", ufw=file), VXLAN).fix == (
+    assert str(decide(saved(*chains, policy="DROP", ufw=file), VXLAN).fix) == (
         "ufw delete deny from any to any port 4789; ufw allow from 10.0.0.1 to any port 4789 proto udp"
     )
 
@@ -90,7 +90,7 @@ def test_ufw_deletes_its_deny_rule_and_then_allows_the_peer() -> None:
     ],
 )
 def test_only_a_narrow_rule_is_deleted(rules: list[str], fix: str) -> None:
-    assert decide(saved(*(f"INPUT {rule}" for rule in rules)), VXLAN).fix == fix
+    assert str(decide(saved(*(f"INPUT {rule}" for rule in rules)), VXLAN).fix) == fix
 
 
 @pytest.mark.parametrize(
@@ -130,7 +130,7 @@ def test_filter_rules_see_the_destination_after_dnat() -> None:
     decision = decide(Rules(iptables={"iptables": nat + rules}), WEB)
     assert (decision.action, decision.rewritten) == ("rejects", ("172.17.0.2", 80))
     assert decision.rewrite is not None
-    assert (decision.rewrite.owner, decision.rewrite.fix) == ("Docker", "")
+    assert (decision.rewrite.owner, str(decision.rewrite.fix)) == ("Docker", "")
 
 
 @pytest.mark.parametrize(
@@ -147,7 +147,7 @@ def test_dockers_own_rules_get_no_fix(rule: str, owner: str) -> None:
 )
 def test_no_fix_is_built_from_text_that_its_program_would_interpret(rules: Rules) -> None:
     decision = decide(rules, VXLAN)
-    assert (decision.outcome, decision.fix) == (FirewallOutcome.BLOCKS, "")
+    assert (decision.outcome, str(decision.fix)) == (FirewallOutcome.BLOCKS, "")
 
 
 @pytest.mark.parametrize(
@@ -165,13 +165,13 @@ def _decide_input(*rules: str):
 
 def test_a_line_break_in_a_comment_does_not_hide_its_rule() -> None:
     decision = _decide_input('-p tcp -m tcp --dport 5432 -m comment --comment "one\ntwo" -j DROP')
-    assert decision.fix == "iptables -D INPUT -p tcp -m tcp --dport 5432 -m comment --comment 'one\ntwo' -j DROP"
+    assert str(decision.fix) == "iptables -D INPUT -p tcp -m tcp --dport 5432 -m comment --comment 'one\ntwo' -j DROP"
 
 
 @pytest.mark.parametrize("allowed", ["-s 10.0.0.9/32", "-i wg0", "-s 10.0.0.9/32 -d 10.0.0.1/32 -p tcp --dport 5432"])
 def test_a_drop_behind_an_allow_list_is_not_deleted(allowed: str) -> None:
     decision = _decide_input(f"{allowed} -j ACCEPT", "-d 10.0.0.1/32 -p tcp -m tcp --dport 5432 -j DROP")
-    assert decision.fix == "iptables -I INPUT -p tcp -s 10.0.0.2 --dport 5432 -j ACCEPT"
+    assert str(decision.fix) == "iptables -I INPUT -p tcp -s 10.0.0.2 --dport 5432 -j ACCEPT"
 
 
 def test_rules_are_parsed_once() -> None:
@@ -193,19 +193,18 @@ def test_a_fix_names_the_subnet_of_a_client_container_and_the_published_port_of_
     drop = "FORWARD -m conntrack --ctstate NEW -j DROP"
     rules = Rules(iptables={"iptables": nat + table("filter", drop)}, container_subnets=("172.17.0.0/16",))
     outbound = replace(WEB, source="172.17.0.5", destination="10.0.0.9")
-    assert "-s 172.17.0.0/16 -d 10.0.0.9 --dport 8080" in decide(rules, outbound).fix
-    assert "-s 10.0.0.1 -m conntrack --ctstate DNAT --ctorigdstport 8080 -j" in decide(rules, WEB).fix
+    assert "-s 172.17.0.0/16 -d 10.0.0.9 --dport 8080" in str(decide(rules, outbound).fix)
+    assert "-s 10.0.0.1 -m conntrack --ctstate DNAT --ctorigdstport 8080 -j" in str(decide(rules, WEB).fix)
     routed = decide(rules, replace(WEB, destination="172.17.0.2"))
-    assert "-s 10.0.0.1 -d 172.17.0.2 --dport 8080" in routed.fix
+    assert "-s 10.0.0.1 -d 172.17.0.2 --dport 8080" in str(routed.fix)
     assert "static IP" in routed.note
 
 
 def test_a_list_of_single_containers_is_not_widened() -> None:
     rules = table("filter", "FORWARD -s 172.17.0.9/32 -j ACCEPT", "FORWARD -j DROP")
     packet = replace(WEB, source="172.17.0.5")
-    assert (
-        "-s 172.17.0.5 "
-        in decide(Rules(iptables={"iptables": rules}, container_subnets=("172.17.0.0/16",)), packet).fix
+    assert "-s 172.17.0.5 " in str(
+        decide(Rules(iptables={"iptables": rules}, container_subnets=("172.17.0.0/16",)), packet).fix
     )
 
 
@@ -217,7 +216,7 @@ def test_a_rule_from_the_files_of_ufw_is_ufws(first: list[str], fix: str) -> Non
     rules = table("filter", *first, "FORWARD -d 10.0.0.0/8 -p tcp -m tcp --tcp-flags FIN,SYN,RST,ACK SYN -j DROP")
     files = {"after.rules": "*filter\n-A FORWARD -j DROP -p tcp --syn -d 10.0.0.0/8\nCOMMIT\n"}
     decision = decide(Rules(iptables={"iptables": rules}, ufw=files), WEB)
-    assert (decision.owner, decision.fix[: len(fix)]) == ("ufw", fix)
+    assert (decision.owner, str(decision.fix)[: len(fix)]) == ("ufw", fix)
     assert "/etc/ufw/after.rules" in decision.note
 
 
@@ -226,7 +225,7 @@ def test_the_notrack_rule_behind_a_drop_is_named_and_the_drop_stays() -> None:
     rules = table("filter", "INPUT -m conntrack --ctstate NEW -j ACCEPT", f"INPUT {DROP}")
     decision = decide(Rules(iptables={"iptables": raw + rules}), VXLAN)
     assert decision.rule.endswith("untracked because of table raw, chain PREROUTING: -p udp -j NOTRACK")
-    assert decision.fix == ADMIT
+    assert str(decision.fix) == ADMIT
 
 
 @pytest.mark.parametrize(
@@ -240,18 +239,18 @@ def test_a_rule_that_spoils_a_packet_for_later_is_found(rules: str) -> None:
     decision = decide(Rules(iptables={"iptables": rules}), WEB)
     assert decision.outcome is FirewallOutcome.ACCEPTS
     assert decision.altered is not None
-    assert " -D " in decision.altered.fix
+    assert " -D " in str(decision.altered.fix)
 
 
 def test_a_locked_table_of_firewalld_gets_its_policy_by_a_reload() -> None:
     packet = replace(WEB, out_interface="guest")
-    assert decide(Rules(nftables=FIREWALLD), packet).fix.endswith("; firewall-cmd --reload")
-    assert "--reload" not in decide(Rules(nftables=FIREWALLD.replace("flags owner", "")), packet).fix
+    assert str(decide(Rules(nftables=FIREWALLD), packet).fix).endswith("; firewall-cmd --reload")
+    assert "--reload" not in str(decide(Rules(nftables=FIREWALLD.replace("flags owner", "")), packet).fix)
 
 
 def test_the_fix_for_a_peer_admits_the_others_that_the_same_rule_keeps_out() -> None:
     node = NodeNetState(firewall=saved("INPUT -s 10.0.0.4/32 -j DROP", "INPUT -s 10.0.0.4/32 -j ACCEPT", policy="DROP"))
-    fix = decide_port(node, "10.0.0.2", "4789 udp", ["10.0.0.1"], ["10.0.0.3", "10.0.0.4"]).fix
+    fix = str(decide_port(node, "10.0.0.2", "4789 udp", ["10.0.0.1"], ["10.0.0.3", "10.0.0.4"]).fix)
     assert fix == f"{ADMIT}; {ADMIT.replace('10.0.0.1', '10.0.0.3')}"
 
 
@@ -269,7 +268,7 @@ def test_legacy_ebtables_are_read_or_reported(is_installed: bool, monkeypatch: p
     rules = msgspec.convert(reading.rules(), Rules)
     decision = decide(rules, replace(WEB, traversal=Traversal.BRIDGE))
     assert decision.outcome is (FirewallOutcome.BLOCKS if is_installed else FirewallOutcome.UNKNOWN)
-    assert "ebtables" in decision.fix + decision.note
+    assert "ebtables" in str(decision.fix) + decision.note
     assert decide(rules, WEB).outcome is FirewallOutcome.ACCEPTS
 
 

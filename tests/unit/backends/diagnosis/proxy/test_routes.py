@@ -101,7 +101,7 @@ def test_network_label_suits_the_version(image: str, prefix: str) -> None:
     (fault,) = route_faults(
         routes(traefik("--providers.swarm", image=image), service("web", "public back", labels=LABELS))
     )
-    assert fault.fix == f"docker service update --label-add traefik.{prefix}.network=public web"
+    assert str(fault.fix) == f"docker service update --label-add traefik.{prefix}.network=public web"
 
 
 def test_port_is_wrong_only_if_others_are_open() -> None:
@@ -113,10 +113,10 @@ def test_port_is_wrong_only_if_others_are_open() -> None:
 def test_fix_quotes_labels_and_never_shows_a_secret() -> None:
     rule = "Host(`a.test`) && Path(`/$(id)';`)"
     (fault,) = route_faults(routes(PROXY, service("web", container_labels=LABELS | {f"{ROUTER}.rule": rule})))
-    assert f"{ROUTER}.rule={rule}" in shlex.split(fault.fix)
+    assert f"{ROUTER}.rule={rule}" in shlex.split(str(fault.fix))
     users = {"traefik.http.middlewares.auth.basicauth.users": "ops:$apr1$H6uskkkW$IgXLP6ewTrSuBkTrqE8wj/"}
     (fault,) = route_faults(routes(PROXY, service("web", container_labels=LABELS | users)))
-    assert (fault.cause.value, fault.fix) == ("misplaced-labels", "")
+    assert (fault.cause.value, str(fault.fix)) == ("misplaced-labels", "")
 
 
 @pytest.mark.parametrize(
@@ -134,7 +134,7 @@ def test_middleware_of_a_service_that_is_not_enabled(option: str, value: str, ha
     (fault,) = route_faults(listed)
     assert [one.owner.name for one in listed] == ["web"]
     assert "m of library. proxy ignores library: exposedByDefault is false" in fault.message
-    assert fault.fix == (f"docker service update --label-add {label}={value} web" if has_fix else "")
+    assert str(fault.fix) == (f"docker service update --label-add {label}={value} web" if has_fix else "")
 
 
 def test_longer_rule_wins_unless_it_is_ignored_or_outranked() -> None:
@@ -158,7 +158,7 @@ def test_longer_rule_wins_unless_it_is_ignored_or_outranked() -> None:
 def test_fix_never_turns_off_tls() -> None:
     listed = routes(PROXY, service("web", labels=LABELS | {f"{ROUTER}.tls.certresolver": "acme"}))
     fault = no_route(listed[0].proxy, listed, RoutedRequest("a.test", "/", port=80))
-    assert ("serves only HTTPS" in fault.message, fault.fix) == (True, "")
+    assert ("serves only HTTPS" in fault.message, str(fault.fix)) == (True, "")
 
 
 def test_caddy_sites_and_paths() -> None:
@@ -184,7 +184,7 @@ def test_caddy_sites_and_paths() -> None:
 def test_caddy_faults() -> None:
     labels = {"caddy": "a.test", "caddy.reverse_proxy": "{{upstreams}}"}
     (port,) = route_faults(routes(CADDY, service("web", labels=labels), ports={3000: True}))
-    assert port.fix == "docker service update --label-add 'caddy.reverse_proxy={{upstreams 3000}}' web"
+    assert str(port.fix) == "docker service update --label-add 'caddy.reverse_proxy={{upstreams 3000}}' web"
     assert causes(CADDY, service("web", "back", labels=labels)) == ["proxy-network"]
     assert causes(CADDY, service("web", "public back", labels=labels)) == []
     assert causes(CADDY, service("web", "public back", labels=labels | {"caddy_ingress_network": "back"})) == [
@@ -219,7 +219,7 @@ def test_listed_url_uses_the_published_port_that_suits_the_router() -> None:
 def test_fix_never_lets_a_catch_all_outrank_other_routes(rule: str, priority: str, added: list[str]) -> None:
     labels = LABELS | {f"{ROUTER}.rule": rule} | ({f"{ROUTER}.priority": priority} if priority else {})
     (fault,) = route_faults(routes(PROXY, service("web", labels=labels)))
-    assert [one.partition("=")[0].rpartition(".")[2] for one in shlex.split(fault.fix) if "=" in one] == added
+    assert [one.partition("=")[0].rpartition(".")[2] for one in shlex.split(str(fault.fix)) if "=" in one] == added
 
 
 def test_labels_of_a_proxy_are_not_dependencies() -> None:
@@ -282,7 +282,7 @@ def test_host_pattern_keeps_its_case() -> None:
 )
 def test_rule_that_no_request_can_satisfy(rule: str, meant: str) -> None:
     faults = route_faults(routes(PROXY, service("web", labels=LABELS | {f"{ROUTER}.rule": rule})))
-    assert [shlex.split(one.fix)[-2] for one in faults] == ([f"{ROUTER}.rule={meant}"] if meant else [])
+    assert [shlex.split(str(one.fix))[-2] for one in faults] == ([f"{ROUTER}.rule={meant}"] if meant else [])
 
 
 def other(rule: str, **options: str) -> Service:
@@ -324,7 +324,7 @@ def test_copied_labels_are_renamed_with_their_references() -> None:
     copy = routes(PROXY, service("web", labels=labels), service("b", labels=labels | {f"{ROUTER}.rule": "Host(`b`)"}))[
         1
     ]
-    words = shlex.split(copy.problems[0].fault.fix)
+    words = shlex.split(str(copy.problems[0].fault.fix))
     assert {f"{ROUTER}-b.service=web-b", f"{PORT.replace('.web.', '.web-b.')}=80", PORT} <= set(words)
 
 
@@ -332,14 +332,14 @@ def test_copied_labels_are_renamed_with_their_references() -> None:
 def test_fix_warns_if_it_activates_a_router_that_outranks_others(options: dict[str, str], warns: bool) -> None:
     proxy = traefik("--providers.swarm.exposedByDefault=false")
     (fault,) = route_faults(routes(proxy, service("web", labels=LABELS), other("HostRegexp(`^.+$`)", **options)))
-    assert ("traefik.enable=true" in fault.fix, fault.fix_warning.endswith("now go to web.")) == (True, warns)
+    assert ("traefik.enable=true" in str(fault.fix), fault.fix.warning.endswith("now go to web.")) == (True, warns)
 
 
 def test_router_gets_the_service_whose_name_it_starts_with() -> None:
     ports = {PORT.replace(".web.", f".{name}."): "80" for name in ("app", "app-api")}
     rules = {f"traefik.http.routers.{name}.rule": f"Host(`{name}`)" for name in ("app-http", "app-api-http")}
     fixes = [
-        one.fix.split()[-2].partition("=")[2]
+        str(one.fix).split()[-2].partition("=")[2]
         for one in route_faults(routes(PROXY, service("web", labels=ports | rules)))
     ]
     assert fixes == ["app-api", "app"]
@@ -357,7 +357,7 @@ def test_labels_of_traefik_1_are_translated_only_if_nothing_is_lost() -> None:
     (plain,), (guarded,) = (
         routes(PROXY, service("web", labels=labels | more)) for more in ({}, {"traefik.frontend.auth.basic": "x"})
     )
-    assert (f"{PORT}=80" in plain.problems[0].fault.fix, guarded.problems[0].fault.fix) == (True, "")
+    assert (f"{PORT}=80" in str(plain.problems[0].fault.fix), str(guarded.problems[0].fault.fix)) == (True, "")
 
 
 def test_caddy_template_may_call_other_functions() -> None:

@@ -186,7 +186,7 @@ def test_a_request_for_the_useless_part_of_a_rule_is_explained() -> None:
     fault = no_route(route.proxy, [route], RoutedRequest("b.test", "/", port=80))
     assert route.places == [("a.test", "")]
     assert "has a part that never matches" in fault.message
-    assert "Host(`a.test`) || Host(`b.test`)" in fault.fix
+    assert "Host(`a.test`) || Host(`b.test`)" in str(fault.fix)
 
 
 @pytest.mark.parametrize(("source", "name"), [("file", "Web"), ("environment", "web")])
@@ -194,7 +194,7 @@ def test_the_fix_spells_an_entry_point_as_the_static_configuration_does(source: 
     env = ("TRAEFIK_PROVIDERS_SWARM=true", "TRAEFIK_ENTRYPOINTS_WEB_ADDRESS=:81") if source == "environment" else ()
     files = {"proxy": ("/traefik.yml", "{providers: {swarm: {}}, entryPoints: {Web: {address: ':81'}}}")}
     (route,) = routes(traefik(env=env), service("web", labels=labels("R.entrypoints=WEB")), files=files)
-    assert route.problems[0].fault.fix.endswith(f".entrypoints={name} web")
+    assert str(route.problems[0].fault.fix).endswith(f".entrypoints={name} web")
 
 
 class Swarm(BaseHTTPRequestHandler):

@@ -107,7 +107,7 @@ def test_broken_router_is_not_the_cause_if_a_valid_one_served_the_request(rule: 
     seen = {"proxy.1": Forwarding(address="10.0.1.5", port=80, status=404)}
     fault = traced(web, WebResponse(status=404), forwardings=seen).fault
     assert fault is not None
-    assert (fault.cause.value, fault.fix, "route old" in fault.evidence[0]) == ("http-error", "", hinted)
+    assert (fault.cause.value, str(fault.fix), "route old" in fault.evidence[0]) == ("http-error", "", hinted)
 
 
 def test_rule_that_cannot_be_evaluated_is_not_a_match() -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from backends.diagnosis.firewall.packet import FirewallPacket, Traversal
+from backends.diagnosis.fix import Fix, FixEffect
 from backends.diagnosis.follow.ip_routes import choose
 from backends.diagnosis.follow.journey import FollowPlan, Journey, PathNamespace
 from backends.nodes.probe.packet_responses import (
@@ -65,12 +66,13 @@ def test_sightings_are_ordered_without_comparing_clocks() -> None:
 def test_only_the_deciding_rule_or_route_is_blamed(rules: list, routes: list, removal: str | None) -> None:
     state = RoutingState(route=RouteLookup(to=TO), policy=(MAIN, *rules), routes=(DEFAULT, *routes))
     choice = choose(state, PACKET, TO)
-    assert (choice.removal if choice.is_special else None) == removal
+    assert (str(choice.removal) if choice.is_special else None) == removal
 
 
 @pytest.mark.parametrize("at", ["", "a" * 64, "b" * 12, "c" * 10, "ingress_sbox"])
 def test_every_command_of_a_fix_runs_in_its_namespace(at: str) -> None:
-    command = PathNamespace("node", at).command("ip link set eth0 up; ip neigh flush all")
+    up, flush = Fix.of(FixEffect.INTERFACE, "ip link set eth0 up"), Fix.of(FixEffect.NEIGHBOUR, "ip neigh flush all")
+    command = str(PathNamespace("node", at).enter(Fix.chain(up, flush)))
     assert command.endswith("sh -ec 'ip link set eth0 up; ip neigh flush all'") is bool(at)
 
 

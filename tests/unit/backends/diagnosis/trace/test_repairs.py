@@ -15,7 +15,7 @@ def commands(*tasks: Task, **settings: object) -> list[str]:
     service = Service(id="db", name="db", replicas=1, previous_image="db:1", **settings)
     nodes = {"one": Node(id="one", hostname="one", state="ready"), "two": Node(id="two", hostname="two", state="down")}
     snapshot = Snapshot(nodes=nodes, services={"db": service}, tasks={task.id: task for task in tasks})
-    return [repair.command for repair in repairs(snapshot, service)]
+    return [str(repair) for repair in repairs(snapshot, service)]
 
 
 def failed(at: float) -> Task:

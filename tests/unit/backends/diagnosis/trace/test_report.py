@@ -139,7 +139,7 @@ def test_unreachable_advertise_address_is_found_on_either_end(wrong: str) -> Non
     stranger = {(caller, advertised, SMALL): responses.PingResult(host=advertised, size=SMALL, result="ok")}
     refused = {(caller, wrong, "7946 tcp"): "refused"}
     trace = report(replace(evidence, view=view, pinged={**silent, **stranger}, port_checks=refused))
-    assert (cause(trace), trace.fault.fix_on if trace.fault else "") == (FaultCause.NODE_ADDRESS, wrong)
+    assert (cause(trace), trace.fault.fix.node if trace.fault else "") == (FaultCause.NODE_ADDRESS, wrong)
 
 
 def test_name_is_not_blamed_if_its_node_advertises_an_old_address() -> None:
@@ -186,7 +186,7 @@ def test_fix_suggests_a_network_the_other_end_can_join(source: str, target: str,
     trace = report(evidence_for(source, target))
     assert cause(trace) is FaultCause.NO_COMMON_NETWORK
     assert trace.fault is not None
-    assert trace.fault.fix == fix
+    assert str(trace.fault.fix) == fix
 
 
 @pytest.mark.parametrize(
@@ -242,7 +242,7 @@ def test_an_overlay_that_is_switched_off_on_a_node_is_named() -> None:
     snapshot = replace(evidence.view.snapshot, tasks={"t": ran})
     view = replace(evidence.view, snapshot=snapshot, overlays={("one", "back"): responses.Overlay(interfaces=(off,))})
     trace = report(replace(evidence, view=view, pinged=silent))
-    assert (cause(trace), trace.fault.fix_on if trace.fault else "") == (FaultCause.INTERFACE_DOWN, "one")
+    assert (cause(trace), trace.fault.fix.node if trace.fault else "") == (FaultCause.INTERFACE_DOWN, "one")
 
 
 @pytest.mark.parametrize(("lost", "expected"), [(0, None), (2, None), (30, FaultCause.PACKET_LOSS)])
