@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from enum import IntEnum, StrEnum
 
+from backends.change.differences import json_changes
 from backends.model import RolloutConfig
 from backends.model.api import Json
 
@@ -187,15 +188,6 @@ def danger_of(effects: Iterable[PredictedEffect]) -> RiskLevel:
     return max((effect.risk_level for effect in effects), default=RiskLevel.NONE)
 
 
-def changed_fields(before: Json, after: Json, prefix: str = "") -> tuple[str, ...]:
-    """Returns the dotted paths at which two JSON values differ. Lists are compared as a whole, and a missing object is
-    treated as empty.
-    """
-    if not all(value is None or isinstance(value, dict) for value in (before, after)):
-        return () if before == after else (prefix,)
-    old, new = (value if isinstance(value, dict) else {} for value in (before, after))
-    return tuple(
-        path
-        for key in dict.fromkeys((*old, *new))
-        for path in changed_fields(old.get(key), new.get(key), f"{prefix}.{key}" if prefix else key)
-    )
+def changed_fields(before: Json, after: Json) -> tuple[str, ...]:
+    """Returns the value for ``PredictedEffect.fields``."""
+    return tuple(".".join(change.path) for change in json_changes(before, after))

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from backends.change.differences import json_changes
 from backends.change.network import subnets
 from backends.change.network.driver_options import VXLAN
 from backends.model import STACK_LABEL
@@ -78,13 +79,16 @@ def _entries(noun: str, existing: Spec, wanted: Spec, removable: set[str], known
     ``noun`` is ``label`` or ``option``. Extra keys in ``existing`` are ignored, except those listed in ``removable``.
     If either value has a ``known`` secret, both are hidden: the other is probably a secret too.
     """
-    for key in sorted((wanted.keys() | removable) - {FINGERPRINTS_LABEL}):
-        if key not in existing:
+    compared = (wanted.keys() | removable) - {FINGERPRINTS_LABEL}
+    for change in sorted(json_changes(existing, wanted), key=lambda change: change.path):
+        if (key := change.path[0]) not in compared:
+            continue
+        if change.before is None:
             yield f"no {noun} {key}"
-        elif key not in wanted:
+        elif change.after is None:
             yield f"the extra {noun} {key}"
-        elif existing[key] != wanted[key]:
-            old, new = (redacted_value(key, str(entries[key])) for entries in (existing, wanted))
+        else:
+            old, new = (redacted_value(key, str(value)) for value in (change.before, change.after))
             has_secret = any(known.text(value) != value for value in (old, new))
             old, new = truncate_at_difference(old, new, _VALUE_WIDTH)
             yield (

@@ -43,6 +43,10 @@ class ChangedValue:
     """True if the value was changed after the stack's last deploy; deploying overwrites that change."""
     removed: bool = False
     """True if the setting is removed, rather than set to an empty value."""
+    path: tuple[str, ...] = ()
+    """The field's path in the spec."""
+    phrase: str = ""
+    """The change without its label: ``debug → info``, ``added: info``."""
 
 
 class DeployAction(StrEnum):

@@ -88,6 +88,8 @@ class StackChange:
     """
     action: str = ""
     """The reason stored with the new stack revision, such as ``deploy`` or ``rollback to 3``."""
+    restores: int = 0
+    """For a rollback, the number of the revision that it restores."""
     depends_on: DependsOn = field(default_factory=dict)
     declared: Mapping[str, str] = field(default_factory=dict)
     """The names of the secrets and configs that the Compose file specifies for its services.

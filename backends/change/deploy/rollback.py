@@ -111,7 +111,8 @@ async def rollback(request: StackRollback, recorder: Recorder, env: CommandEnvir
             f"from it in revision {undoing.number}."
         )
     recorder.steps = in_dependency_order(recorder.steps, revision.data.depends_on, (HEALTHY,))
-    plan_revision(recorder, state, f"rollback to {revision.number}", revision.data.depends_on, revision.data.declared)
+    number, data = revision.number, revision.data
+    plan_revision(recorder, state, f"rollback to {number}", data.depends_on, data.declared, restores=number)
 
 
 async def preflight(compiled: Compiled, inspector: Inspector) -> Compiled:
@@ -134,7 +135,7 @@ def _undone_by(state: StackState, target: Revision) -> Revision | None:
     """Returns the revision of the latest rollback that replaced the state saved in ``target``, if there is one."""
     same = {each.number for each in state.revisions if not differences(each.data.services, target.data.services)}
     later = (each for each in reversed(state.revisions) if each.number > target.number and each.number not in same)
-    return next((each for each in later if each.data.action.startswith("rollback") and each.number - 1 in same), None)
+    return next((each for each in later if each.data.restores and each.number - 1 in same), None)
 
 
 async def _login(

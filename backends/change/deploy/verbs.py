@@ -25,6 +25,7 @@ from backends.change.diagnostic import Diagnostic, error
 from backends.change.names import check_name
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.request import SingleTargetRequest
+from backends.change.service.changes import REPLICA_COUNTS
 from backends.change.service.images import with_restart_warnings
 from backends.change.stack import plan
 from backends.change.stack.compile import remember_deploy
@@ -60,7 +61,9 @@ def _plan(request: SingleTargetRequest, snapshot: Snapshot, compiled: Compiled |
     summary = plan.summary(_text(request, 0), request, snapshot, compiled, _done(request, compiled))
     if isinstance(request, StackStop | StackStart):
         # Show only the replica count. The label and constraint that mark a stopped service are implementation details.
-        rows = (replace(row, values=tuple(v for v in row.values if v.label == "replicas")) for row in summary.services)
+        rows = (
+            replace(row, values=tuple(v for v in row.values if v.path in REPLICA_COUNTS)) for row in summary.services
+        )
         summary = replace(summary, services=tuple(rows))
     jobs = sorted(each.name for each in snapshot.services.values() if each.stack == request.name and each.is_job)
     if jobs and compiled.writes and isinstance(request, StackStop | StackStart | StackRestart):

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from backends.change.run.outcome import Outcome
-from backends.change.service.changes import FieldChange, changes, fields
+from backends.change.service.changes import ServiceFieldChange, changes, fields
 from backends.change.steps import Compiled, Lookup, SpecChange
 from backends.model import Snapshot
 from backends.model.spec import as_object
@@ -67,7 +67,7 @@ def overwritten(target: SpecChange, inspected: dict[str, object]) -> list[str]:
     return list(dict.fromkeys(change.label() for change in written if _is_lost(change, current.get(change.path))))
 
 
-def _is_lost(change: FieldChange, current: object) -> bool:
+def _is_lost(change: ServiceFieldChange, current: object) -> bool:
     """Returns whether the value that ``change`` set in a spec field has since been overwritten.
 
     ``current`` is the field's value now. The engine's own adjustments do not count: it drops zero values and appends

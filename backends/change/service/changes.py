@@ -16,6 +16,7 @@ from functools import cached_property
 from typing import Any
 
 from backends.change.cli.numbers import show_cpus, show_duration, show_size
+from backends.change.differences import FieldChange, field_changes
 from backends.change.plan_summary import ChangedValue, Effect
 from backends.change.service.parts import CONTAINER, Path
 from backends.change.service.ports import show_port
@@ -131,14 +132,9 @@ def _without_unidentified(spec: dict[Path, Any], other: dict[Path, Any]) -> dict
 
 
 @dataclass(frozen=True, slots=True)
-class FieldChange:
-    """One field whose value differs between two versions of a service spec."""
+class ServiceFieldChange(FieldChange):
+    """A changed field of a service spec."""
 
-    path: Path
-    before: Any
-    """The old value; ``None`` if the field is added."""
-    after: Any
-    """The new value; ``None`` if the field is removed."""
     comparison: _Comparison = field(compare=False, repr=False)
 
     @property
@@ -163,32 +159,30 @@ class FieldChange:
         return old, new
 
 
-def changes(before: Spec, after: Spec, *related: object) -> tuple[FieldChange, ...]:
+def changes(before: Spec, after: Spec, *related: object) -> tuple[ServiceFieldChange, ...]:
     """Returns the fields that differ between two service specs, in the order in which they appear.
 
     The secrets of the ``related`` Docker objects are also redacted when a change is displayed.
     """
-    old, new, comparison = fields(before), fields(after), _Comparison((before, after), related)
-    paths = dict.fromkeys((*old, *new))
-    return tuple(
-        FieldChange(path, old.get(path), new.get(path), comparison) for path in paths if old.get(path) != new.get(path)
-    )
+    comparison, found = _Comparison((before, after), related), field_changes(fields(before), fields(after))
+    return tuple(ServiceFieldChange(change.path, change.before, change.after, comparison) for change in found)
 
 
-def strongest_effect(field_changes: Iterable[FieldChange]) -> Effect:
+def strongest_effect(spec_changes: Iterable[ServiceFieldChange]) -> Effect:
     """Returns the most disruptive effect that the changes have on tasks: ``RESTARTS``, ``MOVES`` or ``NONE``."""
-    effects = {change.effect for change in field_changes}
+    effects = {change.effect for change in spec_changes}
     return next((e for e in (Effect.RESTARTS, Effect.MOVES) if e in effects), Effect.NONE)
 
 
+REPLICAS = ("Mode", "Replicated", "Replicas")
+REPLICA_COUNTS = (REPLICAS, ("Mode", "ReplicatedJob", "TotalCompletions"))
 #: Labels by path prefix; the longest match wins, and the rest of the path is appended.
 _LABELS: Mapping[Path, str] = {
     ("Name",): "name",
     ("Labels",): "label",
     ("UpdateConfig",): "update",
     ("RollbackConfig",): "rollback",
-    ("Mode", "Replicated", "Replicas"): "replicas",
-    ("Mode", "ReplicatedJob", "TotalCompletions"): "replicas",
+    **dict.fromkeys(REPLICA_COUNTS, "replicas"),
     ("Mode", "ReplicatedJob", "MaxConcurrent"): "max concurrent",
     ("EndpointSpec", "Mode"): "endpoint mode",
     ("EndpointSpec", "Ports"): "port",
@@ -240,11 +234,15 @@ def path_label(path: Path, networks: Mapping[str, str] | None = None) -> str:
     for length in range(len(path), 0, -1):
         noun = _LABELS.get(path[:length])
         if noun is not None:
-            rest = ("." if noun.endswith("label") else " ").join(path[length:])
-            if noun in ("config", "secret"):  # the key is "NAME TARGET", and the target defaults to the name
+            prefix, rest = path[:length], " ".join(path[length:])
+            if prefix == ("TaskTemplate", "Networks"):
+                rest = (networks or {}).get(rest, rest)
+            elif prefix[-1] in ("Configs", "Secrets"):  # the key is "NAME TARGET", and the target defaults to the name
                 rest = " ".join(dict.fromkeys(rest.split(" ")))
-            rest = (networks or {}).get(rest, rest) if noun == "network" else rest
-            rest = _spaced(rest) if noun in ("", "update", "rollback", "restart", "health") else rest
+            elif prefix[-1] == "Labels":
+                rest = ".".join(path[length:])
+            elif prefix[-1] in ("ContainerSpec", "UpdateConfig", "RollbackConfig", "RestartPolicy", "Healthcheck"):
+                rest = _spaced(rest)
             return f"{noun} {rest}".strip()
     return ".".join(path)
 
@@ -267,14 +265,14 @@ _DERIVED = frozenset({PLATFORMS, FINGERPRINTS, ("TaskTemplate", "ForceUpdate"), 
 
 
 def changed_values(
-    field_changes: Iterable[FieldChange], networks: Mapping[str, str], by_hand: Container[Path] = ()
+    spec_changes: Iterable[ServiceFieldChange], networks: Mapping[str, str], by_hand: Container[Path] = ()
 ) -> tuple[ChangedValue, ...]:
     """Converts the differences between two service specs to rows for display, with secrets redacted.
 
     Derived fields are omitted, such as the platforms, which come from the image. ``by_hand`` holds the paths of the
     fields that were changed manually since the stack was last deployed. The rows of those fields are flagged.
     """
-    shown = [change for change in field_changes if change.path[:3] not in _DERIVED]
+    shown = [change for change in spec_changes if change.path[:3] not in _DERIVED]
     added = {_mount_of(change, change.after): change for change in shown if change.before is None}
     replaced = {
         change.path: added[mount]
@@ -285,11 +283,11 @@ def changed_values(
     for change in (each for each in shown if each not in replaced.values()):
         new = replaced.get(change.path)
         value = _changed_value(change, networks) if new is None else _new_version(change, new)
-        values.append(replace(value, manually_changed=change.path in by_hand))
+        values.append(replace(value, path=change.path, manually_changed=change.path in by_hand))
     return tuple(values)
 
 
-def _mount_of(change: FieldChange, entry: Any) -> tuple[str, ...]:
+def _mount_of(change: ServiceFieldChange, entry: Any) -> tuple[str, ...]:
     """Identifies the file as which a secret or config is mounted, so that a removed entry can be paired with its
     replacement.
 
@@ -300,12 +298,13 @@ def _mount_of(change: FieldChange, entry: Any) -> tuple[str, ...]:
     return (change.path[2], str(entry["File"].get("Name")), _format_file(entry)) if is_file else ()
 
 
-def _new_version(removed: FieldChange, added: FieldChange) -> ChangedValue:
+def _new_version(removed: ServiceFieldChange, added: ServiceFieldChange) -> ChangedValue:
     """Describes the replacement of a secret or config by another one that is mounted as the same file."""
     noun = removed.path[2].removesuffix("s")
     label = f"{noun.lower()} {removed.before['File'].get('Name')}"
     old, new = (str(entry.get(f"{noun}Name")) for entry in (removed.before, added.after))
-    return ChangedValue(label, old, new, removed.effect, f"{label}: {old} → {new}.")
+    phrase = f"{old} → {new}"
+    return ChangedValue(label, old, new, removed.effect, f"{label}: {phrase}.", phrase=phrase)
 
 
 def reordered_values(before: Spec, after: Spec) -> tuple[ChangedValue, ...]:
@@ -323,21 +322,23 @@ def reordered_values(before: Spec, after: Spec) -> tuple[ChangedValue, ...]:
     return tuple(rows)
 
 
-def _changed_value(change: FieldChange, networks: Mapping[str, str]) -> ChangedValue:
+def _changed_value(change: ServiceFieldChange, networks: Mapping[str, str]) -> ChangedValue:
     label, (old, new) = change.label(networks), _format_pair(change)
     if old == new and HIDDEN not in old and None not in (change.before, change.after):
         old, new = change.values  # the difference is in a detail that is normally omitted
     if change.before is None:
-        message = f"{label} is added" + (f": {new}." if new and not label.endswith(f" {new}") else ".")
+        link, phrase = " is", f"added: {new}" if new and not label.endswith(f" {new}") else "added"
     elif change.after is None:
-        message = f"{label} is removed" + (f" (was {old})." if old and not label.endswith(f" {old}") else ".")
+        link, phrase = " is", f"removed (was {old})" if old and not label.endswith(f" {old}") else "removed"
     else:
         short_old, short_new = truncate_at_difference(old, new, _LONG_VALUE)
-        message = f"{label}: {short_old or 'empty'} → {short_new or 'empty'}."
-    return ChangedValue(label, old, new, change.effect, message, removed=change.after is None)
+        link, phrase = ":", f"{short_old or 'empty'} → {short_new or 'empty'}"
+    return ChangedValue(
+        label, old, new, change.effect, f"{label}{link} {phrase}.", removed=change.after is None, phrase=phrase
+    )
 
 
-def _format_pair(change: FieldChange) -> tuple[str, str]:
+def _format_pair(change: ServiceFieldChange) -> tuple[str, str]:
     values, path = (change.before, change.after), change.path
     if path[-1] == "Image":
         old, new = (str(value or "") for value in values)

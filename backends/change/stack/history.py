@@ -71,6 +71,7 @@ def _data(
     declared: Mapping[str, str],
     *,
     suspect: bool = False,
+    restores: int = 0,
 ) -> bytes:
     networks = {
         network["Name"]: {key: network[key] for key in _NETWORK_FIELDS if network.get(key)}
@@ -83,6 +84,7 @@ def _data(
         RevisionData(
             user=operator(),
             action=action,
+            restores=restores,
             command=command,
             suspect=suspect,
             services=state.specs,
@@ -102,7 +104,12 @@ def without_revision(state: StackState) -> StackChange:
 
 
 def plan_revision(
-    recorder: Recorder, state: StackState, action: str, depends_on: DependsOn, declared: Mapping[str, str]
+    recorder: Recorder,
+    state: StackState,
+    action: str,
+    depends_on: DependsOn,
+    declared: Mapping[str, str],
+    restores: int = 0,
 ) -> tuple[Revision, ...]:
     """Plans to save a stack's new state as a revision, so that the user can roll back to it later.
 
@@ -118,7 +125,9 @@ def plan_revision(
     covered = {*recorder.unchanged, *(step.parsed.name for step in writes)}
     left_alone = {name for name, item in state.services.items() if item["ID"] not in covered}
     declared = _declared_except(left_alone, declared, state.data.declared)
-    recorder.stack = replace(without_revision(state), action=action, depends_on=depends_on, declared=declared)
+    recorder.stack = replace(
+        without_revision(state), action=action, restores=restores, depends_on=depends_on, declared=declared
+    )
     if not writes and not _is_outdated(state, depends_on, declared):
         return state.revisions
     if len(encoded(RevisionData(services=specs | {name: as_object(b) for name, b in planned.items()}))) > MAX_BYTES:
@@ -132,7 +141,7 @@ def plan_revision(
     if writes and specs and not undo:
         cause = "changed by hand" if state.newest is not None else "before the first deploy"
         cause = "changed after a failure" if has_failed else cause
-        suspect = has_failed or action.startswith("rollback")
+        suspect = has_failed or bool(restores)
         baseline = _data(state, cause, "", state.data.depends_on, state.data.declared, suspect=suspect)
         undo, last_good, number = number, last_good if suspect else number, number + 1
     new = {number - 1: RevisionStatus.BASELINE} if baseline else {}
@@ -222,7 +231,7 @@ async def record(engine: Lookup, change: StackChange, command: str, unsent: Coll
     """
     state = await read_stack(engine, change.name, None if unsent else ())
     declared = _declared_except(unsent or (), change.declared, state.data.declared)
-    data = _data(state, change.action, command, change.depends_on, declared)
+    data = _data(state, change.action, command, change.depends_on, declared, restores=change.restores)
     status = RevisionStatus.UNCONFIRMED if unsent is None else RevisionStatus.FAILED
     return await _write(engine, change.name, change.number, status, data)
 

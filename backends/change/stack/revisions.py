@@ -19,7 +19,7 @@ from typing import Any
 import msgspec
 
 from backends.change.plan_summary import DeployAction, ServiceChange
-from backends.change.service.changes import FieldChange, changed_values, changes
+from backends.change.service.changes import ServiceFieldChange, changed_values, changes
 from backends.change.service.defaults import normalized
 from backends.change.stack.stopping import started
 from backends.change.steps import Lookup, filters, inspect, query
@@ -53,6 +53,8 @@ class RevisionData(msgspec.Struct, frozen=True, kw_only=True):
     user: str = ""
     """``NAME@HOST`` of the user who ran the command that saved this revision of the stack."""
     action: str = ""
+    restores: int = 0
+    """For a rollback, the number of the revision that it restored."""
     command: str = ""
     suspect: bool = False
     """True if this saved state may be broken, so that it is never chosen automatically for a rollback. It applies to a
@@ -208,7 +210,7 @@ def reference_key(service: str, noun: str, entry: Spec) -> str:
     return f"{service} {noun.lower()} {path}"
 
 
-def _changes(before: Spec, after: Spec) -> tuple[FieldChange, ...]:
+def _changes(before: Spec, after: Spec) -> tuple[ServiceFieldChange, ...]:
     return changes(normalized(before), normalized(after))
 
 
@@ -252,12 +254,18 @@ def config_spec(stack: str, number: int, status: RevisionStatus) -> Spec:
     return {"Name": object_name(stack, f"revision-{number}"), "Labels": labels}
 
 
+def _migrated(content: Spec) -> Spec:
+    """Adds ``restores``, which 0.16 and earlier stored only as part of the action's text."""
+    rollback = re.fullmatch("rollback to ([0-9]{1,9})", content.get("action", ""))
+    return {"restores": int(rollback[1]) if rollback else 0, **content}
+
+
 def _decoded(text: str) -> tuple[RevisionData, str]:
     try:
         content = msgspec.json.decode(zlib.decompressobj(31).decompress(base64.b64decode(text), _MAX_EXPANDED))
         if content["format"] > FORMAT:
             return RevisionData(), "it was recorded by a newer dnet-tui"
-        data = msgspec.convert(content, RevisionData)
+        data = msgspec.convert(_migrated(content), RevisionData)
         for spec in data.services.values():
             normalized(with_targets(spec, {}))
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError, zlib.error, msgspec.MsgspecError):

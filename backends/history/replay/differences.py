@@ -7,6 +7,7 @@ from typing import Any, Literal
 
 from msgspec import Struct, structs
 
+from backends.change.differences import FieldChange, field_changes
 from backends.history.recording.redacting import Redactor
 from backends.model import Attachment, Container, Key, Kind, LinkState, Network, Snapshot, Value
 from backends.util.wording import size
@@ -24,25 +25,16 @@ _SIZES = frozenset({"memory", "size", "resources.limit_memory", "resources.reser
 _CPUS = frozenset({"nano_cpus", "resources.limit_cpu", "resources.reserve_cpu"})
 
 
-class ChangedField(Struct, frozen=True):
-    """The old and new value of a field that changed, with secrets redacted.
-
-    An empty string means that the field is not set. For a list, ``before`` has the removed items and ``after`` the
-    added ones.
-    """
-
-    field: str
-    before: str
-    after: str
-
-
 class Difference(Struct, frozen=True):
     key: Key
     name: str
     change: Literal["added", "removed", "changed"]
     node: str = ""
     """The node's name, for a container or local network."""
-    fields: tuple[ChangedField, ...] = ()
+    fields: tuple[FieldChange, ...] = ()
+    """Each path is a dotted field name, followed by the key for a label or variable. The values are redacted text, and
+    empty if unset. For a list, ``before`` has the removed items and ``after`` the added ones.
+    """
 
 
 class NotCompared(Struct, frozen=True):
@@ -118,8 +110,8 @@ def _differences(before: Snapshot, after: Snapshot, kind: Kind, unread: set[str]
         node = state.node_name(node_id) if node_id else ""
         if old is None or new is None:
             yield Difference(subject.key, subject.name, "added" if old is None else "removed", node)
-        elif fields := tuple(_changed_fields(*(_fields(redacted(side), networks) for side in (old, new)))):
-            yield Difference(subject.key, subject.name, "changed", node, fields)
+        elif changes := tuple(field_changes(*(_fields(redacted(side), networks) for side in (old, new)))):
+            yield Difference(subject.key, subject.name, "changed", node, tuple(map(_as_text, changes)))
 
 
 def _knows(state: Snapshot, node_id: str) -> bool:
@@ -130,19 +122,17 @@ def _knows(state: Snapshot, node_id: str) -> bool:
     return node_id == state.node_id or node_id in state.links or Kind.NODE in state.listed
 
 
-def _changed_fields(old: Mapping[str, set[str]], new: Mapping[str, set[str]]) -> Iterator[ChangedField]:
-    for field in {**old, **new}:
-        before, after = old.get(field, set()), new.get(field, set())
-        if before != after:
-            yield ChangedField(field, ", ".join(sorted(before - after)), ", ".join(sorted(after - before)))
+def _as_text(change: FieldChange) -> FieldChange:
+    before, after = change.before or set(), change.after or set()
+    return FieldChange(change.path, ", ".join(sorted(before - after)), ", ".join(sorted(after - before)))
 
 
-def _fields(value: Value, networks: Mapping[str, str], prefix: str = "") -> dict[str, set[str]]:
-    """Flattens a Docker object into {dotted field name: set of values}, for comparison.
+def _fields(value: Value, networks: Mapping[str, str], prefix: str = "") -> dict[tuple[str, ...], set[str]]:
+    """Flattens a Docker object into {path: set of values}, for comparison.
 
     Lists become sets, because engines return mounts and ports in any order.
     """
-    fields: dict[str, set[str]] = {}
+    fields: dict[tuple[str, ...], set[str]] = {}
     for name, member in structs.asdict(value).items():
         path = prefix + name
         if path in _IGNORED or member is None or member in ("", ()):
@@ -151,13 +141,13 @@ def _fields(value: Value, networks: Mapping[str, str], prefix: str = "") -> dict
             fields |= _fields(member, networks, f"{path}.")
         elif isinstance(member, dict) or path == "env":
             pairs = member.items() if isinstance(member, dict) else (entry.partition("=")[::2] for entry in member)
-            fields |= {f"{path} {key}": {_scalar("", text) or '""'} for key, text in pairs}
+            fields |= {(path, key): {_scalar("", text) or '""'} for key, text in pairs}
         elif path in _ARGUMENTS and isinstance(member, tuple):
-            fields[path] = {" ".join(member)}
+            fields[(path,)] = {" ".join(member)}
         elif isinstance(member, tuple):
-            fields[path] = {_item(item, networks) for item in member}
+            fields[(path,)] = {_item(item, networks) for item in member}
         else:
-            fields[path] = {_scalar(path, member)}
+            fields[(path,)] = {_scalar(path, member)}
     return fields
 
 

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from msgspec.structs import replace
 
 from backends.change.run.journal import ChangeStatus, JournalEntry
-from backends.history.timeline.incident import Incident, IncidentKind, Observation
+from backends.history.timeline.incident import Incident, IncidentKind, Observation, in_each_tense
 from backends.history.timeline.past import TOLERANCE, Past, runs
 from backends.history.timeline.sources import StackRevision
 from backends.model import Key, Kind
@@ -54,9 +54,9 @@ def fold_stacks(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
             if len(lanes) == 1:
                 result += run
                 continue
-            verb = "removed" if all(incident.title.endswith(" was removed") for incident in run) else "deployed"
+            verb = "removed" if all(incident.is_removal for incident in run) else "deployed"
             title = f"{plural(len(lanes), 'service')} of stack {stack} were {verb}"
-            effects = _shortened([*map(_one_line, run)])
+            changes = _shortened([*map(_one_line, run)])
             evidence = tuple(seen for incident in run for seen in incident.evidence)
             result.append(
                 replace(
@@ -64,7 +64,7 @@ def fold_stacks(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
                     is_creation=False,
                     end=_end(run),
                     title=title,
-                    effects=effects,
+                    changes=changes,
                     lanes=lanes,
                     evidence=evidence,
                 )
@@ -73,7 +73,9 @@ def fold_stacks(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
 
 
 def _one_line(update: Incident) -> str:
-    return f"{update.title}: {', '.join(update.effects)}" if update.effects else update.title
+    return in_each_tense(
+        update.title, lambda title: f"{title}: {', '.join(update.changes)}" if update.changes else title
+    )
 
 
 def _end(incidents: Sequence[Incident]) -> float | None:
@@ -95,8 +97,8 @@ def _revision_incident(past: Past, revision: StackRevision, created: float, upda
     changes = [f"{name}: {', '.join(values)}" for name, values in (revision.changes or {}).items()]
     evidence = [Observation(at=created, source="stack revision", text=line) for line in (text, *changes)]
     services = [service for service in past.services.values() if service.stack == revision.stack]
-    is_rollback = revision.action.startswith("rollback")
-    verb = f"was rolled back{revision.action.removeprefix('rollback')}" if is_rollback else "was deployed"
+    is_rollback = bool(revision.restores)
+    verb = f"was rolled back to {revision.restores}" if is_rollback else "was deployed"
     failed = ", failed" if revision.status == "failed" else ""
     incident = Incident(
         id=f"revision/{revision.stack}/{revision.number}",
@@ -105,7 +107,7 @@ def _revision_incident(past: Past, revision: StackRevision, created: float, upda
         start=min([created, *(update.start for update in updates)]),
         end=created,
         title=f"stack {revision.stack} {verb}{by} (revision {revision.number}{failed})",
-        effects=_shortened(changes or [*map(_one_line, updates)]),
+        changes=_shortened(changes or [*map(_one_line, updates)]),
         lanes=tuple(each.key for each in services if revision.changes is None or each.name in revision.changes),
         evidence=(*evidence, *(seen for update in updates for seen in update.evidence)),
     )

@@ -11,7 +11,7 @@ from collections.abc import Container, Iterable, Iterator, Sequence
 
 from backends.history.timeline.failures import Failure
 from backends.history.timeline.gaps import counted_from
-from backends.history.timeline.incident import Incident, IncidentKind, Observation
+from backends.history.timeline.incident import Incident, IncidentKind, Observation, ongoing
 from backends.history.timeline.log_messages import Topic, is_disk_full
 from backends.history.timeline.past import Past, runs
 from backends.model import Key, Kind, Task
@@ -22,6 +22,8 @@ _LOOP_FAILURES, _LOOP_PAUSE = 3, 900.0
 #: Seconds within which similar failures of a service count as one incident.
 _TOGETHER = 60.0
 _DISK_PAUSE, _SHORTEST_PAUSE = 1800.0, 20.0
+_MAX_REASONS = 2
+_KILLED = 137
 _WANTED = ("ready", "running")
 
 
@@ -68,21 +70,42 @@ def evidence_of(failures: Iterable[Failure]) -> tuple[Observation, ...]:
     return tuple(observation for failure in failures for observation in failure.evidence)
 
 
-def reasons_of(failures: Sequence[Failure]) -> str:
-    """Summarizes why tasks failed, most frequent reason first.
+def _by_reason(failures: Sequence[Failure]) -> list[Failure]:
+    """Returns one failure for each reason, the most frequent first.
 
-    If there are OOM kills, ``exit 137`` (SIGKILL) is omitted, because those exits are probably OOM kills too.
+    A reason is omitted if another failure has the same one with details. If there are OOM kills, bare SIGKILLs are
+    omitted too, because they are probably OOM kills as well.
     """
-    detailed = {failure.reason for failure in failures if failure.oom_cause or failure.health_output}
-    counts = Counter(failure.reason for failure in failures if failure.reason)
     has_oom = any(failure.oom for failure in failures)
-    reasons = [
-        reason
-        for reason, _ in counts.most_common()
-        if not any(other.startswith(f"{reason},") for other in detailed)
-        and not (has_oom and reason.startswith("exit 137"))
-    ]
-    return f"{reasons[0]} and {plural(len(reasons) - 1, 'other error')}" if len(reasons) > 2 else " and ".join(reasons)
+    has_oom_cause = any(failure.oom and failure.oom_cause for failure in failures)
+    has_output = any(failure.unhealthy and failure.health_output and not failure.oom for failure in failures)
+
+    def is_redundant(failure: Failure) -> bool:
+        if failure.oom:
+            return has_oom_cause and not failure.oom_cause
+        if failure.unhealthy:
+            return has_output and not failure.health_output
+        return has_oom and failure.bare_exit_code == _KILLED
+
+    groups: dict[str, list[Failure]] = defaultdict(list)
+    for failure in failures:
+        if (reason := failure.reason) and not is_redundant(failure):
+            groups[reason].append(failure)
+    return [group[0] for group in sorted(groups.values(), key=len, reverse=True)]
+
+
+def reasons_of(failures: Sequence[Failure]) -> str:
+    reasons = [failure.reason for failure in _by_reason(failures)]
+    if len(reasons) > _MAX_REASONS:
+        return f"{reasons[0]} and {plural(len(reasons) - 1, 'other error')}"
+    return " and ".join(reasons)
+
+
+def is_unexplained_kill(failures: Sequence[Failure]) -> bool:
+    """Returns whether a bare SIGKILL is among the reasons that ``reasons_of`` names."""
+    distinct = _by_reason(failures)
+    named = distinct[:1] if len(distinct) > _MAX_REASONS else distinct
+    return any(failure.bare_exit_code == _KILLED for failure in named)
 
 
 def loop_incident(past: Past, loop: Sequence[Failure]) -> Incident | None:
@@ -115,7 +138,8 @@ def loop_incident(past: Past, loop: Sequence[Failure]) -> Incident | None:
         start=first.at,
         end=None if is_ongoing else last.at,
         started_earlier=is_cut or first is not loop[0] or bool(restarts),
-        title=f"{first.name} {'is' if is_ongoing else 'was'} {state}",
+        title=ongoing(first.name, "is", state) if is_ongoing else f"{first.name} was {state}",
+        is_unexplained_kill=is_unexplained_kill(run),
         cause=reasons_of(run),
         effects=(
             f"{exits} {'at least ' * is_partial}{times(count)}{' in this period' * (first is not loop[0])}",
@@ -187,6 +211,7 @@ def failure_incidents(past: Past, failures: Iterable[Failure]) -> Iterator[Incid
                 started_earlier=is_probed_only,
                 title=f"{title}{f' {times(count)}' if count > 1 else ''}{f' on {nodes}' if nodes else ''}",
                 cause=cause,
+                is_unexplained_kill=is_unexplained_kill(run),
                 effects=(f"its memory limit is {size(first.memory_limit)}",)
                 if first.memory_limit and not cause
                 else (),
@@ -227,7 +252,7 @@ def pending_incidents(past: Past, explained: Container[str]) -> Iterator[Inciden
             kind=IncidentKind.TASK_PENDING,
             severity="warn",
             start=min(task.created or past.now for task in tasks),
-            title=f"{past.service_name(service_id)} has {plural(len(tasks), 'pending task')}",
+            title=ongoing(past.service_name(service_id), "has", plural(len(tasks), "pending task")),
             cause=tasks[-1].error,
             count=len(tasks),
             lanes=(Key(Kind.SERVICE, service_id),),

@@ -10,15 +10,16 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import NamedTuple
 
-from backends.history.timeline.crashes import evidence_of, reasons_of
+from backends.change.service.changes import IMAGE, REPLICAS
+from backends.history.timeline.crashes import evidence_of, is_unexplained_kill, reasons_of
 from backends.history.timeline.failures import Failure
-from backends.history.timeline.incident import Incident, IncidentKind, Observation
+from backends.history.timeline.incident import Incident, IncidentKind, Observation, ongoing
 from backends.history.timeline.leaders import dispatcher_starts
 from backends.history.timeline.log_messages import Topic
 from backends.history.timeline.past import RECORDING, TOLERANCE, Past
+from backends.history.timeline.past_change import PastChange, of_image, of_recorded, of_replicas, settings_of, text_of
 from backends.model import Key, Kind, Service
 from backends.state.severity import Severity
-from backends.util.wording import image_change
 
 #: Matches the name of a temporary copy of a service made by dnet-tui. After its removal, only the name identifies it,
 #: because service events do not include labels.
@@ -28,15 +29,9 @@ _SAME_STEP = 0.5
 #: Seconds around an election in which the new leader may touch a service's ``UpdatedAt`` without changing its spec.
 _TAKEOVER = 30.0
 _MAX_CHANGES = 4
+#: Part of Swarm's status message ``manually requested rollback``.
+_MANUAL_ROLLBACK = "requested"
 _ENDS = ("completed", "paused", "rollback_completed", "rollback_paused")
-#: Labels for the service fields that can be compared in a recording. Each starts with the same word as the more
-#: detailed text from ``describe_changes``, so that ``_add_changes`` can replace it with that text.
-_RECORDED_FIELDS = {
-    **{name: name for name in ("env", "user", "workdir", "resources")},
-    **{name: name[:-1] for name in ("labels", "networks", "mounts", "configs", "secrets", "constraints")},
-    **{"command": "entrypoint", "args": "command", "restart": "restart policy", "healthcheck": "health check"},
-    "container_labels": "container label",
-}
 
 
 class _UpdateStep(NamedTuple):
@@ -46,13 +41,14 @@ class _UpdateStep(NamedTuple):
 
     ``replaced`` means that one of its tasks was replaced by a task with a different spec.
     """
-    changes: tuple[str, ...]
+    changes: tuple[PastChange, ...]
     observation: Observation
     earliest: float | None = None
     """If the service changed while the recorder was not running, the time at which the recording stopped.
 
     ``changes`` may then be the combined result of several updates.
     """
+    is_manual_rollback: bool = False
 
 
 @dataclass(slots=True, kw_only=True)
@@ -64,7 +60,7 @@ class PastUpdate:
     rollback_at: float | None = None
     is_manual_rollback: bool = False
     started_earlier: bool = False
-    changes: dict[str, None] = field(default_factory=dict)
+    changes: dict[PastChange, None] = field(default_factory=dict)
     failures: list[Failure] = field(default_factory=list)
     evidence: list[Observation] = field(default_factory=list)
 
@@ -92,17 +88,18 @@ def _from_events(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
         values = event.attributes
         changes = []
         if "image.new" in values:
-            changes.append(f"image {image_change(values.get('image.old', ''), values['image.new'])}")
+            changes.append(of_image(values.get("image.old", ""), values["image.new"]))
         if "replicas.new" in values:
-            changes.append(f"replicas {values.get('replicas.old', '')} → {values['replicas.new']}")
+            changes.append(of_replicas(values.get("replicas.old", ""), values["replicas.new"]))
         state = {"create": "created", "remove": "removed"}.get(event.action) or values.get("updatestate.new", "")
         if state or changes:
             yield event.id, _UpdateStep(event.at, state or "changed", tuple(changes), past.event_observation(event))
 
 
 def _status_steps(past: Past, service: Service, source: str) -> Iterator[tuple[str, _UpdateStep]]:
-    def step(at: float, state: str, text: str) -> tuple[str, _UpdateStep]:
-        return service.id, _UpdateStep(at, state, (), Observation(at=at, source=source, text=f"{service.name}: {text}"))
+    def step(at: float, state: str, text: str, is_manual: bool = False) -> tuple[str, _UpdateStep]:
+        seen = Observation(at=at, source=source, text=f"{service.name}: {text}")
+        return service.id, _UpdateStep(at, state, (), seen, is_manual_rollback=is_manual)
 
     if (created := past.swarm_time(service.created)) is not None:
         yield step(created, "created", "created")
@@ -115,10 +112,13 @@ def _status_steps(past: Past, service: Service, source: str) -> Iterator[tuple[s
         started,
         "rollback_started" if is_manual else "updating",
         "rollback requested" if is_manual else "update started",
+        is_manual,
     )
     if status.state != "updating" and not (is_manual and status.state == "rollback_started"):
         ended = past.swarm_time(status.completed or service.updated) or started
-        yield step(max(started, ended), status.state, status.message or status.state)
+        yield step(
+            max(started, ended), status.state, status.message or status.state, _MANUAL_ROLLBACK in status.message
+        )
 
 
 def _from_recording(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
@@ -129,14 +129,7 @@ def _from_recording(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
             yield from _status_steps(past, service, RECORDING)
         if old is None or old.version == service.version or (service.is_rolled_back and not service.previous_image):
             continue
-        changes = [f"image {image_change(old.image, service.image)}"] if old.image != service.image else []
-        changes += [f"replicas {old.replicas} → {service.replicas}"] if old.replicas != service.replicas else []
-        changes += [
-            f"{label} changed"
-            for name, label in _RECORDED_FIELDS.items()
-            if getattr(old, name) != getattr(service, name)
-        ]
-        if changes:
+        if changes := tuple(of_recorded(old, service)):
             is_new_update = service.update is not None and (
                 old.update is None or old.update.started != service.update.started
             )
@@ -145,9 +138,9 @@ def _from_recording(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
             )
             gaps = ((end, start) for (_, end), (start, _) in pairwise(past.sources.recorded.spans))
             earliest = next((end for end, start in gaps if time < start <= at), None)
-            text = f"{service.name}: {', '.join(changes)}{'' if earliest is None else ', during a recording gap'}"
+            text = f"{service.name}: {text_of(changes)}{'' if earliest is None else ', during a recording gap'}"
             seen = Observation(at=time, source=RECORDING, text=text)
-            yield service.id, _UpdateStep(time, "changed", tuple(changes), seen, earliest)
+            yield service.id, _UpdateStep(time, "changed", changes, seen, earliest)
 
 
 def _from_tasks(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
@@ -157,9 +150,9 @@ def _from_tasks(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
             # If ``old`` is known only from the recording, ``task_changes`` compared ``new`` with a different task.
             changes = past.sources.task_changes.get(new.id) if old.id in listed else None
             if changes is None and old.image != new.image:
-                changes = (f"image {image_change(old.image, new.image)}",)
+                changes = (of_image(old.image, new.image),)
             if changes and new.created is not None and not past.has_lost_successor(old):
-                seen = past.task_observation(new, f"was created with {', '.join(changes)}", new.created)
+                seen = past.task_observation(new, f"was created with {text_of(changes)}", new.created)
                 yield new.service_id, _UpdateStep(new.created, "replaced", changes, seen)
 
 
@@ -183,16 +176,12 @@ def _from_services(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
         at = past.swarm_time(service.update.started if service.update else service.updated)
         if not changes or at is None:
             continue
-        if service.update is None and is_bare.get((service.id, round(at))) and _labels(changes) & {"replicas", "image"}:
+        if service.update is None and is_bare.get((service.id, round(at))) and settings_of(changes) & {REPLICAS, IMAGE}:
             continue
         has_new_task = any((service.id, round(at) + second) in new_tasks for second in (0, 1))
         if service.update or has_new_task or not any(abs(at - takeover) < _TAKEOVER for takeover in takeovers):
-            text = f"{service.name} differs from its previous spec: {', '.join(changes)}"
+            text = f"{service.name} differs from its previous spec: {text_of(changes)}"
             yield service.id, _UpdateStep(at, "changed", changes, Observation(at=at, source="service", text=text))
-
-
-def _labels(changes: Iterable[str]) -> set[str]:
-    return {change.partition(" ")[0] for change in changes}
 
 
 def _fold(past: Past, service_id: str, steps: Sequence[_UpdateStep]) -> list[PastUpdate]:
@@ -234,21 +223,19 @@ def _continues(update: PastUpdate, step: _UpdateStep) -> bool:
     if step.state == update.state or abs(step.at - update.end) <= _SAME_STEP:
         return step.state != "rollback_started" or step.at - update.end <= _SAME_STEP
     if step.state == "rollback_started":
-        return update.state == "updating" and "requested" not in step.observation.text
+        return update.state == "updating" and not step.is_manual_rollback
     return update.state not in _ENDS
 
 
-def _add_changes(update: PastUpdate, changes: Sequence[str]) -> None:
+def _add_changes(update: PastUpdate, changes: Sequence[PastChange]) -> None:
     """Adds descriptions of changes to a service update, skipping fields that are already described.
 
     A detailed description, such as ``env A added``, replaces a vague one, such as ``env changed``.
     """
-    vague = {
-        change for change in update.changes if change.endswith(" changed") and change.split()[0] in _labels(changes)
-    }
-    known = _labels(change for change in update.changes if change not in vague)
-    kept = [change for change in update.changes if change not in vague]
-    update.changes = dict.fromkeys((*kept, *(change for change in changes if change.partition(" ")[0] not in known)))
+    described = settings_of(changes)
+    kept = [change for change in update.changes if not (change.is_vague and change.setting in described)]
+    known = settings_of(kept)
+    update.changes = dict.fromkeys((*kept, *(change for change in changes if change.setting not in known)))
 
 
 def _add_replacement(updates: list[PastUpdate], service_id: str, step: _UpdateStep) -> None:
@@ -285,8 +272,8 @@ def _add_unrecorded(updates: list[PastUpdate], service_id: str, step: _UpdateSte
     stopped. Changes that a known update already explains are skipped.
     """
     earlier = [update for update in updates if update.start <= step.at + _SAME_STEP]
-    known = _labels(change for update in earlier if update.start >= earliest for change in update.changes)
-    if changes := [change for change in step.changes if not _labels([change]) & known]:
+    known = settings_of(change for update in earlier if update.start >= earliest for change in update.changes)
+    if changes := [change for change in step.changes if change.setting not in known]:
         if not earlier or earlier[-1].start < step.at - _SAME_STEP or earlier[-1].changes:
             earlier.append(PastUpdate(service_id=service_id, start=step.at, end=step.at, state="changed"))
             updates.insert(len(earlier) - 1, earlier[-1])
@@ -329,17 +316,18 @@ def update_incident(past: Past, update: PastUpdate) -> Incident:
     severity: Severity = "chg"
     if update.is_rollback:
         subject = name if update.is_manual_rollback else f"a deploy of {name}"
-        title, severity = f"{subject} {'is being' if is_ongoing else 'was'} rolled back", "warn"
+        title = ongoing(subject, "is", "being rolled back") if is_ongoing else f"{subject} was rolled back"
+        severity = "warn"
         if update.state == "rollback_paused":
             title, severity = f"the rollback of {name} was paused", "err"
     elif update.state == "paused":
         title, severity = f"a deploy of {name} failed and was paused", "err"
     elif update.state in ("created", "removed"):
         title = f"{name} was {update.state}"
-    elif _labels(changes) == {"replicas"}:
+    elif settings_of(changes) == {REPLICAS}:
         title = f"{name} was scaled"
     else:
-        title = f"{name} {'is being' if is_ongoing else 'was'} updated"
+        title = ongoing(name, "is", "being updated") if is_ongoing else f"{name} was updated"
     reasons = reasons_of(update.failures)
     failed = "a new task" if len(update.failures) == 1 else "new tasks"
     # A new leader may have rewritten the service since.
@@ -353,8 +341,10 @@ def update_incident(past: Past, update: PastUpdate) -> Incident:
         started_earlier=update.started_earlier or may_be_rewrite,
         title=title,
         is_creation=update.state == "created",
+        is_removal=update.state == "removed",
+        is_unexplained_kill=is_unexplained_kill(update.failures),
         cause=f"{failed} failed{f' ({reasons})' if reasons else ''}" if update.failures else "",
-        effects=changes_text(changes),
+        changes=changes_text([change.text for change in changes]),
         lanes=(Key(Kind.SERVICE, update.service_id),),
         evidence=(*update.evidence, *evidence_of(update.failures)),
     )

@@ -56,10 +56,10 @@ def find_downtimes(past: Past, episodes: Iterable[Episode], updates: Iterable[Pa
     known_from = defaultdict(float, past.pruned)
     stops: dict[str, list[float]] = defaultdict(list)
     for update in updates:
-        scale_downs = list(filter(_is_scale_down, update.changes))
+        scale_downs = [change for change in update.changes if change.is_scale_down]
         if scale_downs:
             known_from[update.service_id] = max(known_from[update.service_id], update.start)
-        if update.state == "removed" or any(change.endswith(" 0") for change in scale_downs):
+        if update.state == "removed" or any(change.after == "0" for change in scale_downs):
             stops[update.service_id].append(update.start)
     downtimes, starts = {}, _starts(past)
     for service_id, of_service in past.tasks_of.items():
@@ -92,11 +92,6 @@ def _until_stopped(downtimes: Iterable[Downtime], stops: Sequence[float]) -> Ite
     """Cuts each downtime short at the first of ``stops``, the times when the service was scaled to 0 or removed."""
     for downtime in downtimes:
         yield downtime._replace(end=min([downtime.end, *(at for at in stops if at >= downtime.start)]))
-
-
-def _is_scale_down(change: str) -> bool:
-    words = change.split()
-    return len(words) == 4 and words[0] == "replicas" and f"{words[1]:>20}" > f"{words[3]:>20}"
 
 
 def _should_run(past: Past, service: Service, tasks: Sequence[Task]) -> bool:

@@ -89,9 +89,13 @@ class Failure:
             return f"OOM kill, {self.oom_cause}" if self.oom_cause else "OOM kill"
         if self.unhealthy:
             return f"failed health check, {self.health_output}" if self.health_output else "failed health check"
-        if self.error and not _EXIT.fullmatch(self.error):
-            return self.error
-        return "" if self.exit_code is None else exit_text(self.exit_code)
+        return self.error if self.bare_exit_code is None else exit_text(self.bare_exit_code)
+
+    @property
+    def bare_exit_code(self) -> int | None:
+        """The exit code, if nothing else is known about the reason."""
+        is_explained = self.oom or self.unhealthy or (self.error and not _EXIT.fullmatch(self.error))
+        return None if is_explained else self.exit_code
 
 
 def find_failures(past: Past) -> list[Failure]:

@@ -21,7 +21,15 @@ from backends.history.timeline.deploys import claim_failed_updates, find_updates
 from backends.history.timeline.downtime import Downtime, find_downtimes
 from backends.history.timeline.failures import find_failures
 from backends.history.timeline.gaps import find_gaps
-from backends.history.timeline.incident import Incident, IncidentKind, Lane, Observation, Timeline
+from backends.history.timeline.incident import (
+    Incident,
+    IncidentKind,
+    Lane,
+    Observation,
+    Timeline,
+    in_each_tense,
+    ongoing,
+)
 from backends.history.timeline.leaders import leader_incidents
 from backends.history.timeline.nodes import Episode, claim_failures, episode_incident, find_episodes
 from backends.history.timeline.past import TASK_HISTORY, TOLERANCE, Past, seconds_text
@@ -144,7 +152,9 @@ def _with_downtimes(
 def _downtime_text(name: str, periods: Sequence[Downtime]) -> str:
     seconds = sum(period.end - period.start for period in periods)
     at_least = "" if all(period.is_exact for period in periods) else "at least "
-    return f"{name} is still down" if seconds == math.inf else f"{name} was down for {at_least}{seconds_text(seconds)}"
+    if seconds == math.inf:
+        return ongoing(name, "is", "still down")
+    return f"{name} was down for {at_least}{seconds_text(seconds)}"
 
 
 def _earlier_downtime(past: Past, service_id: str, period: Downtime) -> Incident:
@@ -167,7 +177,7 @@ def _shortened(text: str, limit: int) -> str:
 
 
 def _safe(text: str) -> str:
-    return _shortened(redacted_text(text), _MAX_TEXT)
+    return in_each_tense(text, lambda form: _shortened(redacted_text(form), _MAX_TEXT))
 
 
 def _safe_observation(seen: Observation) -> Observation:
@@ -194,6 +204,7 @@ def _presentable(incident: Incident) -> Incident:
         incident,
         title=_safe(incident.title),
         cause=_safe(incident.cause),
+        changes=tuple(map(_safe, incident.changes)),
         effects=tuple(map(_safe, incident.effects)),
         evidence=tuple(map(_safe_observation, evidence)),
     )

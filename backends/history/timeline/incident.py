@@ -5,7 +5,9 @@ Times are Unix times by this machine's clock. All text comes from the cluster an
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from enum import StrEnum
+from typing import Literal
 
 from backends.model.base import Key, Value
 from backends.state.severity import Severity
@@ -37,6 +39,26 @@ class IncidentKind(StrEnum):
     """A command that was run through dnet-tui, and is not part of a deploy, rollback or drain."""
 
 
+class Ongoing(str):
+    """A text in the present tense, with the form to use once the timeline is out of date."""
+
+    past: str
+
+
+def ongoing(subject: str, verb: Literal["is", "has"], rest: str) -> Ongoing:
+    text = Ongoing(f"{subject} {verb} {rest}")
+    text.past = f"{subject} {'was' if verb == 'is' else 'had'} {rest}"
+    return text
+
+
+def in_each_tense(text: str, edit: Callable[[str], str]) -> str:
+    if not isinstance(text, Ongoing):
+        return edit(text)
+    edited = Ongoing(edit(text))
+    edited.past = edit(text.past)
+    return edited
+
+
 class Observation(Value, frozen=True, kw_only=True):
     """One piece of evidence: a log line, an event or a task's status."""
 
@@ -64,6 +86,8 @@ class Incident(Value, frozen=True, kw_only=True):
     """What happened: ``worker-2 rebooted``."""
     cause: str = ""
     """Why the incident happened; empty unless ``evidence`` proves a cause."""
+    changes: tuple[str, ...] = ()
+    """What a deploy or rollback changed, such as ``replicas 2 → 3``."""
     effects: tuple[str, ...] = ()
     """The incident's consequences, such as ``7 tasks moved`` and ``shop_db was down for 48 s``."""
     concurrent: tuple[str, ...] = ()
@@ -71,13 +95,21 @@ class Incident(Value, frozen=True, kw_only=True):
     count: int = 1
     is_creation: bool = False
     """True if the incident is just the creation of a service."""
+    is_removal: bool = False
+    is_unexplained_kill: bool = False
+    """True if the cause is a SIGKILL that is not known to be an OOM kill."""
     lanes: tuple[Key, ...] = ()
     """The nodes, services and containers on whose timeline rows the incident is shown, the main one first."""
     evidence: tuple[Observation, ...] = ()
 
     @property
+    def details(self) -> str:
+        """The part of ``summary`` that follows the title."""
+        return "; ".join((self.cause and f": {self.cause}", *self.changes, *self.effects))
+
+    @property
     def summary(self) -> str:
-        return "; ".join((f"{self.title}: {self.cause}" if self.cause else self.title, *self.effects))
+        return f"{self.title}{self.details}"
 
 
 class HistoryGap(Value, frozen=True, kw_only=True):

@@ -6,11 +6,12 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
+from enum import Enum
 
 from backends.history.timeline.crashes import evidence_of
 from backends.history.timeline.failures import Failure
 from backends.history.timeline.gaps import events_start
-from backends.history.timeline.incident import Incident, IncidentKind, Observation
+from backends.history.timeline.incident import Incident, IncidentKind, Observation, ongoing
 from backends.history.timeline.leaders import LeaderChange, leader_changes
 from backends.history.timeline.log_messages import Topic
 from backends.history.timeline.past import RECORDING, TASK_HISTORY, TOLERANCE, Past, runs, seconds_text
@@ -34,6 +35,16 @@ _ABSENCES = (IncidentKind.NODE_LOST, IncidentKind.NODE_REBOOTED, IncidentKind.EN
 _SIGNS_OF_LIFE = (Topic.ELECTED, Topic.LEADER_LOST, Topic.ENGINE_STOPPING, Topic.HEARTBEAT_FAILED, Topic.TASK_ERROR)
 
 
+class OutageCause(Enum):
+    MISSED_HEARTBEATS = "missed heartbeats"
+    HEARTBEATS_LOST = "its heartbeats did not reach a manager"
+    RESTART_REQUESTED = "it was told to shut down"
+    STOP_REQUESTED = "its engine was told to shut down"
+
+
+_SHUTDOWNS = (OutageCause.RESTART_REQUESTED, OutageCause.STOP_REQUESTED)
+
+
 @dataclass(slots=True, kw_only=True)
 class Episode:
     """A period in which a node was out of service."""
@@ -48,7 +59,7 @@ class Episode:
     restarted: float | None = None
     """When the node booted or its engine started, if it did."""
     title: str = ""
-    cause: str = ""
+    cause: OutageCause | None = None
     notes: list[str] = field(default_factory=list)
     moved: list[Task] = field(default_factory=list)
     failures: list[Failure] = field(default_factory=list)
@@ -298,18 +309,18 @@ def _add_current_state(past: Past, node_id: str, episodes: list[Episode]) -> Non
     updated = past.swarm_time(node.updated) if node is not None else None
     if node is None or updated is None:
         return
-    ongoing = {episode.kind: episode for episode in episodes if episode.end is None}
+    unfinished = {episode.kind: episode for episode in episodes if episode.end is None}
     if node.state == "down":
-        episode = ongoing.get(IncidentKind.NODE_LOST)
+        episode = unfinished.get(IncidentKind.NODE_LOST)
         if episode is None:
             episode = Episode(
                 kind=IncidentKind.NODE_LOST, node_id=node_id, start=updated, end=None, started_earlier=True
             )
             episode.down = updated, past.now
             episodes.append(episode)
-        episode.cause = "missed heartbeats" if "heartbeat" in node.message else ""
+        episode.cause = OutageCause.MISSED_HEARTBEATS if "heartbeat" in node.message else None
         episode.evidence.append(_state_observation(past, node))
-    if node.availability == "drain" and IncidentKind.NODE_DRAINED not in ongoing and node.state == "ready":
+    if node.availability == "drain" and IncidentKind.NODE_DRAINED not in unfinished and node.state == "ready":
         stopped = [task for task in past.tasks_on.get(node_id, ()) if task.state == "shutdown" and not task.slot]
         stopped = [task for task in stopped if -TOLERANCE <= (task.since or 0.0) - updated <= _NOTICE]
         if stopped:
@@ -360,14 +371,14 @@ def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
         if current is None:
             current = Episode(kind=IncidentKind.ENGINE_RESTARTED, node_id=node_id, start=at, end=at)
             if step == "stop":
-                current.cause = "it was told to shut down"
+                current.cause = OutageCause.RESTART_REQUESTED
             elif _was_killed(past, node_id, at):
                 current.notes.append("there was no clean shutdown")
         current.extend(at, at)
         current.evidence += evidence
         current.restarted = current.restarted or (None if step == "stop" else at)
         if step == "boot":
-            current.kind, current.cause = IncidentKind.NODE_REBOOTED, ""
+            current.kind, current.cause = IncidentKind.NODE_REBOOTED, None
         elif step == "start":
             yield current
             current = None
@@ -442,7 +453,7 @@ def _add_restart(restart: Episode, episodes: list[Episode]) -> None:
             continue
         was_stopped = bool(restart.cause) and restart.start < episode.start
         if restart.restarted is None:
-            episode.cause = "its engine was told to shut down" if was_stopped else episode.cause
+            episode.cause = OutageCause.STOP_REQUESTED if was_stopped else episode.cause
             episode.started_earlier &= not was_stopped
         elif restart.kind is IncidentKind.NODE_REBOOTED or (was_stopped and episode.kind is IncidentKind.NODE_LOST):
             episode.kind, episode.cause = restart.kind, restart.cause
@@ -476,8 +487,8 @@ def _add_heartbeats(past: Past, node_id: str, episodes: list[Episode], excused: 
             title = f"{past.node_name(node_id)} missed {plural(sum(line.similar for line in run), 'heartbeat')}"
             episode = Episode(kind=IncidentKind.NODE_LOST, node_id=node_id, start=first, end=run[-1].at, title=title)
             episodes.append(episode)
-        elif episode.kind is IncidentKind.NODE_LOST and "shut down" not in episode.cause:
-            episode.cause, episode.start = "its heartbeats did not reach a manager", min(episode.start, first)
+        elif episode.kind is IncidentKind.NODE_LOST and episode.cause not in _SHUTDOWNS:
+            episode.cause, episode.start = OutageCause.HEARTBEATS_LOST, min(episode.start, first)
         episode.evidence += [line.observation for line in run]
 
 
@@ -584,7 +595,7 @@ def episode_incident(past: Past, episode: Episode) -> Incident:
         was_stopped = any(episode.start == line.at for line in past.logged_on(Topic.ENGINE_STOPPING, episode.node_id))
         length = f"{'' if was_stopped else 'at least '}{seconds_text(episode.end - episode.start)}"
     title = {
-        IncidentKind.NODE_LOST: f"{name} is down"
+        IncidentKind.NODE_LOST: ongoing(name, "is", "down")
         if episode.end is None
         else f"{name} was down{length and f' for {length}'}",
         IncidentKind.NODE_REBOOTED: f"{name} rebooted",
@@ -594,7 +605,7 @@ def episode_incident(past: Past, episode: Episode) -> Incident:
     }[kind]
     effects = [f"it was down for {length}"] if length and kind is not IncidentKind.NODE_LOST else []
     if episode.end is None and kind in (IncidentKind.NODE_REBOOTED, IncidentKind.ENGINE_RESTARTED):
-        effects.append("it is still down")
+        effects.append(ongoing("it", "is", "still down"))
     moved = [task for task in episode.moved if past.successors[task.id].node_id not in ("", episode.node_id)]
     waiting = len(episode.moved) - len(moved)
     is_recorded = past.recorded_from(episode.start) < math.inf
@@ -619,7 +630,7 @@ def episode_incident(past: Past, episode: Episode) -> Incident:
         end=episode.end,
         started_earlier=episode.started_earlier,
         title=episode.title or title,
-        cause=episode.cause,
+        cause=episode.cause.value if episode.cause else "",
         effects=(*effects, *dict.fromkeys(episode.notes)),
         lanes=tuple(
             dict.fromkeys((Key(Kind.NODE, episode.node_id), *services, *(each.subject for each in episode.failures)))

@@ -20,6 +20,7 @@ from backends.change.run.journal import Journal
 from backends.history.timeline.folding import fold_timeline
 from backends.history.timeline.host_logs import HostReport, log_command, parse_report
 from backends.history.timeline.incident import Timeline
+from backends.history.timeline.past_change import PastChange
 from backends.history.timeline.recorded import read_recorded
 from backends.history.timeline.sources import NodeSources, Sources, Unread
 from backends.history.timeline.spec_changes import read_spec_changes, read_stack_revisions, read_task_changes
@@ -135,7 +136,7 @@ async def _with_swarm(sources: Sources, engine: Engine, journal: Path | None, ti
             unread[source] = _unread(error, timeout)
             return default
 
-    async def read_tasks() -> tuple[Sequence[Task], dict[str, tuple[str, ...]]]:
+    async def read_tasks() -> tuple[Sequence[Task], dict[str, tuple[PastChange, ...]]]:
         tasks: Sequence[Task] = tuple(snapshot.tasks.values())
         if sources.now - snapshot.listed.get(Kind.TASK, 0.0) > _FRESH:
             tasks = tuple((await attempt("task history", fetch_tasks(engine, snapshot), snapshot.tasks)).values())

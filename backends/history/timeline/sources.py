@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from backends.change.run.journal import JournalEntry
 from backends.history.timeline.host_logs import HostReport
+from backends.history.timeline.past_change import PastChange
 from backends.model import Container, ContainerDetail, Event, Node, Service, Snapshot, Task
 
 
@@ -42,6 +43,7 @@ class StackRevision:
     number: int
     created: float
     action: str
+    restores: int = 0
     status: str
     user: str = ""
     command: str = ""
@@ -85,9 +87,9 @@ class Sources:
     seen_events: Sequence[Event] = ()
     """The Docker events received since dnet-tui started. The engines may have discarded them by now."""
     tasks: Sequence[Task] = ()
-    task_changes: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    task_changes: Mapping[str, tuple[PastChange, ...]] = field(default_factory=dict)
     """How a task's spec differs from that of the task that it replaced, by task ID. Not all tasks are compared."""
-    spec_changes: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    spec_changes: Mapping[str, tuple[PastChange, ...]] = field(default_factory=dict)
     """How a service's spec differs from its previous spec, by service ID."""
     revisions: Sequence[StackRevision] = ()
     journal: Sequence[JournalEntry] = ()

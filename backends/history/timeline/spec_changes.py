@@ -7,40 +7,33 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import pairwise
 
-from backends.change.plan_summary import ChangedValue
 from backends.change.service.changes import IMAGE, changed_values, changes
 from backends.change.service.defaults import normalized
 from backends.change.stack.revisions import Revision, RevisionStatus, StackState, list_objects, revision_of
 from backends.change.steps import filters, query
 from backends.history.timeline.past import slots_of
+from backends.history.timeline.past_change import PastChange, of_value
 from backends.history.timeline.sources import StackRevision
 from backends.model import REVISION_LABEL, STACK_LABEL, Snapshot, Task
 from backends.model.api import Engine
 from backends.model.spec import Spec, as_object, nested
-from backends.util.wording import image_change
 
 #: Maximum number of (old task, new task) pairs whose specs are compared, and of IDs per request.
 _MAX_REPLACEMENTS, _IDS_PER_REQUEST = 300, 100
+_FORCED = PastChange(("TaskTemplate", "ForceUpdate"), "forced restart")
 
 
-def _text(value: ChangedValue) -> str:
-    if value.label == "image" and value.before and value.after:
-        return f"image {image_change(value.before, value.after)}"
-    if value.before and value.before == value.after:  # a secret
-        return f"{value.label} changed"
-    rest = value.message.removeprefix(value.label).removeprefix(":").removeprefix(" is").removesuffix(".")
-    return f"{value.label}{rest}"
-
-
-def describe_changes(before: Spec, after: Spec, networks: Mapping[str, str], *related: object) -> tuple[str, ...]:
+def describe_changes(
+    before: Spec, after: Spec, networks: Mapping[str, str], *related: object
+) -> tuple[PastChange, ...]:
     """Returns the differences between two service specs, such as ``replicas 2 → 3``. Secrets are redacted."""
     if before == after:
         return ()
     differences = sorted(
         changes(normalized(before), normalized(after), *related), key=lambda change: change.path != IMAGE
     )
-    is_forced = any(change.path == ("TaskTemplate", "ForceUpdate") for change in differences)
-    return (*map(_text, changed_values(differences, networks)), *(["forced restart"] if is_forced else []))
+    is_forced = any(change.path == _FORCED.setting for change in differences)
+    return (*map(of_value, changed_values(differences, networks)), *([_FORCED] if is_forced else []))
 
 
 def _network_names(snapshot: Snapshot) -> dict[str, str]:
@@ -57,14 +50,14 @@ async def _inspect_all(engine: Engine, collection: str, ids: Iterable[str]) -> d
     return items
 
 
-async def read_spec_changes(engine: Engine, snapshot: Snapshot, since: float) -> dict[str, tuple[str, ...]]:
+async def read_spec_changes(engine: Engine, snapshot: Snapshot, since: float) -> dict[str, tuple[PastChange, ...]]:
     """Returns how ``Spec`` differs from ``PreviousSpec`` for each service updated after ``since``, by service ID."""
     ids = [
         id for id, service in snapshot.services.items() if service.previous_image and (service.updated or 0) >= since
     ]
     services, networks = await _inspect_all(engine, "services", ids), _network_names(snapshot)
 
-    def compare() -> dict[str, tuple[str, ...]]:
+    def compare() -> dict[str, tuple[PastChange, ...]]:
         return {
             id: describe_changes(as_object(service["PreviousSpec"]), as_object(service.get("Spec")), networks)
             for id, service in services.items()
@@ -107,7 +100,7 @@ def _only_placement(before: Spec, after: Spec) -> bool:
 
 async def read_task_changes(
     engine: Engine, snapshot: Snapshot, tasks: Sequence[Task], since: float
-) -> dict[str, tuple[str, ...]]:
+) -> dict[str, tuple[PastChange, ...]]:
     """Compares the spec of each task created after ``since`` with the spec of the task that it replaced.
 
     Returns the differences, keyed by the new task's ID. Differences mean that the service was updated. Without any, the
@@ -119,7 +112,7 @@ async def read_task_changes(
         _network_names(snapshot),
     )
 
-    def compare() -> dict[str, tuple[str, ...]]:
+    def compare() -> dict[str, tuple[PastChange, ...]]:
         specs = {id: {"TaskTemplate": as_object(task.get("Spec"))} for id, task in raw.items()}
         known = ((old, new) for old, new in pairs if old.id in specs and new.id in specs)
         return {
@@ -147,13 +140,17 @@ def _stack_revisions(configs: Iterable[Spec], since: float) -> list[StackRevisio
             if revision.created is None or revision.created < since or revision.status == RevisionStatus.BASELINE:
                 continue
             changed = state.changes_of(revision)
-            texts = {each.name: tuple(map(_text, each.values)) or (each.action.value,) for each in changed or ()}
+            texts = {
+                each.name: tuple(of_value(value).text for value in each.values) or (each.action.value,)
+                for each in changed or ()
+            }
             result.append(
                 StackRevision(
                     stack=stack,
                     number=revision.number,
                     created=revision.created,
                     action=revision.data.action,
+                    restores=revision.data.restores,
                     status=revision.status,
                     user=revision.data.user,
                     command=revision.data.command,

@@ -13,7 +13,7 @@ from backends.change.cli.flags import OptionSet
 from backends.change.names import find_service
 from backends.change.plan_summary import Effect
 from backends.change.request import Request
-from backends.change.service.changes import FieldChange, changes, path_label, strongest_effect
+from backends.change.service.changes import ServiceFieldChange, changes, path_label, strongest_effect
 from backends.change.service.compile import updated_spec
 from backends.change.service.edit import FIXED, SENDING, as_create, network_names, unreproduced_fields, update_of
 from backends.change.service.flags import UPDATE
@@ -127,7 +127,7 @@ def _applied(stored: StoredService, options: OptionSet, environment: CommandEnvi
 
 
 @cached
-def changed(view: FormView) -> tuple[FieldChange, ...]:
+def changed(view: FormView) -> tuple[ServiceFieldChange, ...]:
     """Returns the service settings that the user has changed in the form, each with its effect on running tasks."""
     pair_of_specs = specs(view, view.request) if view.request is not None else None
     return changes(*pair_of_specs) if pair_of_specs is not None else ()
@@ -170,7 +170,7 @@ def side(view: FormView, cells: int) -> list[Line]:
     names = {id: network.name for id, network in view.snapshot.networks.items()}
     rows: list[Line] = [heading("Changes", quiet(plural(len(diffs), "value")), cells)]
     for change in diffs[:_MAX_CHANGES]:
-        rows += _difference(change, _change_label(change, names), cells)
+        rows += _difference(change, change.label(names), cells)
     rows += and_more(len(diffs), _MAX_CHANGES)
     rows += [(), *_restarts(view, diffs, names, cells), (), *_rollout(view, diffs, cells)]
     rows += [(), heading("Undo", (), cells)]
@@ -178,7 +178,7 @@ def side(view: FormView, cells: int) -> list[Line]:
     return rows
 
 
-def _difference(change: FieldChange, what: str, cells: int) -> list[Line]:
+def _difference(change: ServiceFieldChange, what: str, cells: int) -> list[Line]:
     before, after = _shown(change)
     rows, label = [], what
     if before:
@@ -189,7 +189,7 @@ def _difference(change: FieldChange, what: str, cells: int) -> list[Line]:
     return rows
 
 
-def _shown(change: FieldChange) -> tuple[str, str]:
+def _shown(change: ServiceFieldChange) -> tuple[str, str]:
     """Formats the old and new values of a changed service setting. Uses readable units, and redacts secrets."""
     path = change.path
     values = (change.before, change.after)
@@ -223,17 +223,7 @@ def _pair(values: tuple[Any, Any], show: Callable[[Any], str]) -> tuple[str, str
     return first, second
 
 
-def _change_label(change: FieldChange, names: dict[str, str]) -> str:
-    """Returns the label for a changed service setting. If the label has the same name twice, one is dropped.
-
-    For example, ``secret db_password db_password`` (a secret and its file name) becomes ``secret db_password``.
-    """
-    noun, _, rest = change.label(names).partition(" ")
-    first, _, second = rest.partition(" ")
-    return f"{noun} {first}" if second == first else change.label(names)
-
-
-def _restarts(view: FormView, diffs: Sequence[FieldChange], names: dict[str, str], cells: int) -> list[Line]:
+def _restarts(view: FormView, diffs: Sequence[ServiceFieldChange], names: dict[str, str], cells: int) -> list[Line]:
     strongest = strongest_effect(diffs)
     right = {Effect.RESTARTS: plural(_tasks(view), "task"), Effect.MOVES: "some tasks"}.get(strongest, "no task")
     rows: list[Line] = [heading("Restarts", quiet(right), cells)]
@@ -245,9 +235,7 @@ def _restarts(view: FormView, diffs: Sequence[FieldChange], names: dict[str, str
         if change.path == ("Mode", "Replicated", "Replicas") and isinstance(change.after, int):
             more = change.after - (change.before if isinstance(change.before, int) else 0)
             text = f"{'starts' if more > 0 else 'stops'} {plural(abs(more), 'task')}"
-        rows.append(
-            pair(_change_label(change, names), ((text, "bold" if effect is Effect.RESTARTS else "muted"),), cells, 14)
-        )
+        rows.append(pair(change.label(names), ((text, "bold" if effect is Effect.RESTARTS else "muted"),), cells, 14))
     return rows
 
 
@@ -257,7 +245,7 @@ def _tasks(view: FormView) -> int:
     return task_count(service, view.snapshot) if service is not None else 0
 
 
-def _rollout(view: FormView, diffs: Sequence[FieldChange], cells: int) -> list[Line]:
+def _rollout(view: FormView, diffs: Sequence[ServiceFieldChange], cells: int) -> list[Line]:
     """Renders the "Rollout" section of the service edit form: how swarm would replace the service's tasks.
 
     An example is ``1 at a time, pause on failure``. Returns no lines if the edit would not restart any task.

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import re
 
-from backends.history.replay.differences import KINDS, ChangedField, Difference, NotCompared, StateComparison
+from backends.change.differences import FieldChange
+from backends.history.replay.differences import KINDS, Difference, NotCompared, StateComparison
 from backends.model import Kind
 from backends.util.wording import listing
 from tui.text.fit import cut_text, wrap_line
@@ -56,9 +57,9 @@ def _object_lines(row: Difference, width: int) -> list[Line]:
     return lines
 
 
-def _field_line(change: ChangedField) -> Line:
-    name, space, key = change.field.partition(" ")
-    label = name.replace("_", " ").replace(".", " ") + space + key
+def _field_line(change: FieldChange) -> Line:
+    name, *key = change.path
+    label = " ".join((name.replace("_", " ").replace(".", " "), *key))
     before, after = (cut_text(_DIGEST.sub(r"\1", value), _MAX_VALUE, "m") for value in (change.before, change.after))
     lead = (f"    {cut_text(label, _MAX_VALUE)}: ", "muted")
     if before and after:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
@@ -19,21 +18,19 @@ if TYPE_CHECKING:
     from backends.history.timeline.incident import Incident, Timeline
 
 
-_PRESENT_TENSE = re.compile(r" (is|has)(?= (being|in a|down|still|no leader|failing to|\d+ pending)\b)")
-
-
 def _as_of(incident: Incident, time: str) -> Incident:
     """Rewords an ongoing incident in the past tense: ``web is down`` becomes ``web was down (ongoing at 14:32)``.
 
     The Overview's list of past incidents is never refreshed, so the present tense could become wrong.
     """
 
-    def past(text: str) -> str:
-        return _PRESENT_TENSE.sub(lambda match: " was" if match[1] == "is" else " had", text)
+    from backends.history.timeline.incident import Ongoing
 
-    title = past(incident.title) if incident.end is None else incident.title
-    note = f" (ongoing at {time})" if title != incident.title else ""
-    return replace(incident, title=title + note, effects=tuple(map(past, incident.effects)))
+    def past(texts: tuple[str, ...]) -> tuple[str, ...]:
+        return tuple(text.past if isinstance(text, Ongoing) else text for text in texts)
+
+    title = f"{incident.title.past} (ongoing at {time})" if isinstance(incident.title, Ongoing) else incident.title
+    return replace(incident, title=title, changes=past(incident.changes), effects=past(incident.effects))
 
 
 def _order(incident: Incident) -> tuple[int, bool, int, float]:

@@ -252,7 +252,7 @@ def test_a_value_that_only_the_deploy_knows_stays_hidden():
     assert "Labels" not in without
     keep_fingerprints(old, new)
     keep_fingerprints(new, without)
-    assert describe_changes(old, new, {}) == ("command changed",)
+    assert [change.text for change in describe_changes(old, new, {})] == ["command changed"]
     assert_clean(label=without, task=redacted(old["TaskTemplate"], secrets_of(without)))
     assert_clean(upgrade=describe_changes(unlabelled, old, {}), rollback=describe_changes(old, unlabelled, {}))
 

@@ -169,8 +169,10 @@ def add_changes(sheet: Sheet, changes: Sequence[ServiceChange], stack: str, limi
 
 
 def _value_line(value: ChangedValue) -> Line:
+    from backends.change.service.changes import IMAGE
+
     label, before, after = value.label, value.before, value.after
-    if label == "image" and before and after:
+    if value.path == IMAGE and before and after:
         text = image_change(before, after)
     elif not (before and after) and label.endswith(f" {before or after}"):  # e.g. a constraint
         text = "added" if after else "removed"

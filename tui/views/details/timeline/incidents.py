@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
@@ -19,8 +18,6 @@ if TYPE_CHECKING:
 
 #: Maximum number of concurrent incidents, and of involved nodes and services, listed for an incident.
 _MAX_LISTED = 8
-#: Matches downtime in a deploy's ``effects``. Downtime is listed under "effects", everything else under "changes".
-_DOWNTIME = re.compile(r"(\S+ was|\S+ is still|\d+ more services were) down\b")
 
 
 def rank(incident: Incident) -> int:
@@ -41,10 +38,9 @@ def incident_symbol(incident: Incident) -> Span:
 
 def summary_line(incident: Incident) -> Line:
     """Formats an incident as its symbol, title, cause and effects."""
-    rest = incident.summary.removeprefix(incident.title)
     is_counted = incident.count == 1 or any(f"{incident.count:{form}}" in incident.summary for form in ("", ","))
     count = "" if is_counted else f" ({incident.count:,} times)"
-    return (incident_symbol(incident), (incident.title, "bold"), (count + rest, ""))
+    return (incident_symbol(incident), (incident.title, "bold"), (count + incident.details, ""))
 
 
 def start_text(incident: Incident, now: float) -> str:
@@ -60,7 +56,7 @@ def possible_oom_nodes(incident: Incident, unread: Mapping[str, str]) -> list[st
     ``unread`` holds the nodes whose logs have not been read, as ``{ID: name}``. An unread node is returned if the
     incident involves it.
     """
-    if "exit 137" not in incident.cause:
+    if not incident.is_unexplained_kill:
         return []
     involved = {*(key.id for key in incident.lanes), *(observation.node for observation in incident.evidence)}
     return sorted(name for id, name in unread.items() if id in involved or name in involved)
@@ -102,10 +98,8 @@ def incident_sheet(incident: Incident, names: Sequence[str], ctx: RenderContext,
     if nodes := possible_oom_nodes(incident, {id: ctx.snapshot.node_name(id) for id in blocked_nodes(ctx)}):
         reach = f" to connect to {listing(nodes)} and check the kernel log for an OOM kill"
         sheet.fact("hint", "press ", (ctx.hint("L"), "strong bold"), reach)
-    is_update = incident.kind in ("deploy", "rollback")
-    changes = [text for text in incident.effects if is_update and not _DOWNTIME.match(text)]
-    sheet.facts("changes", changes)
-    sheet.facts("effects", (text for text in incident.effects if text not in changes))
+    sheet.facts("changes", incident.changes)
+    sheet.facts("effects", incident.effects)
     sheet.facts("concurrent", incident.concurrent[:_MAX_LISTED])
     if (more := len(incident.concurrent) - _MAX_LISTED) > 0:
         sheet.fact("", (f"and {more:,} more", "muted"))

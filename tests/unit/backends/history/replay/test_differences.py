@@ -8,9 +8,10 @@ from typing import Any
 
 from msgspec import structs
 
+from backends.change.differences import FieldChange
 from backends.history.recording.reader import open_recording
 from backends.history.recording.writer import RecordingWriter
-from backends.history.replay.differences import ChangedField, NotCompared, compare
+from backends.history.replay.differences import NotCompared, compare
 from backends.model import Container, ContainerMount, Kind, Link, LinkState, Node, Service, Snapshot
 from tests.tui.stage import NOW, live
 
@@ -53,9 +54,9 @@ def test_changes_name_their_fields_and_show_no_secret(tmp_path: Path) -> None:
     # THEN
     assert [(row.name, row.change) for row in (new, old)] == [("new", "added"), ("old", "removed")]
     assert changed.fields == (
-        ChangedField("image", "web:1", "web:2"),
-        ChangedField("env MODE", "a", "b"),
-        ChangedField("env API_TOKEN", "", "***"),
+        FieldChange(("image",), "web:1", "web:2"),
+        FieldChange(("env", "MODE"), "a", "b"),
+        FieldChange(("env", "API_TOKEN"), "", "***"),
     )
 
 

@@ -11,7 +11,9 @@ from backends.change.run.journal import JournalEntry
 from backends.history.timeline.folding import fold_timeline
 from backends.history.timeline.host_logs import HostLine, HostLog, HostReport
 from backends.history.timeline.incident import Timeline
+from backends.history.timeline.past_change import PastChange, of_image, of_replicas
 from backends.history.timeline.sources import NodeSources, Recorded, Sources, Unread
+from backends.history.timeline.spec_changes import describe_changes
 from backends.model import (
     ClockOffset,
     Container,
@@ -98,6 +100,12 @@ def fold(
     return fold_timeline(Sources(since=1000, until=NOW, now=NOW, snapshot=snapshot, tasks=tasks, nodes=read, **fields))
 
 
+def changed(before: Any, after: Any, *path: str) -> tuple[PastChange, ...]:
+    for key in reversed(path):
+        before, after = {key: before}, {key: after}
+    return describe_changes(before, after, {})
+
+
 def summaries(timeline: Timeline) -> list[tuple[float, str]]:
     return [(incident.start, incident.summary) for incident in timeline.incidents]
 
@@ -147,6 +155,8 @@ def test_exit_code_137_is_an_oom_kill_only_with_evidence() -> None:
     kernel = {1999.8: context, 1999.9: "Out of memory: Killed process 7 (java) total-vm:1kB"}
 
     assert summaries(fold(*tasks)) == [(2000, "db failed on worker: exit 137, SIGKILL")]
+    assert fold(*tasks).incidents[0].is_unexplained_kill
+    assert not fold(failed("a", 1, 2000, 1)).incidents[0].is_unexplained_kill
     assert summaries(fold(*tasks, worker=node(kernel=kernel))) == [
         (2000, "db was OOM-killed on worker: worker ran out of memory")
     ]
@@ -179,7 +189,9 @@ def test_tasks_that_left_a_node_are_not_blamed_on_anything() -> None:
     moved = task("a", 1, "shutdown", 2001), task("b", 2000, "running", 2001.5, node_id="m")
 
     assert [incident.kind for incident in fold(*moved, task_changes={"b": ()}).incidents] == ["tasks-moved"]
-    assert summaries(fold(*moved, task_changes={"b": ("env A 1 → 2",)})) == [(2000, "db was updated; env A 1 → 2")]
+    assert summaries(
+        fold(*moved, task_changes={"b": changed(["A=1"], ["A=2"], "TaskTemplate", "ContainerSpec", "Env")})
+    ) == [(2000, "db was updated; env A 1 → 2")]
     assert summaries(fold(*moved)) == []  # their specs were not compared
 
 
@@ -279,7 +291,7 @@ def test_routine_things_are_no_incidents() -> None:
 
 def test_a_leaders_rewrite_of_a_service_is_no_deploy() -> None:
     rewritten, nodes = replace(DB, updated=2000), (replace(MANAGER, updated=2001), replace(WORKER, updated=2002))
-    changes = {"db": ("label tier a → b",)}
+    changes = {"db": changed("a", "b", "Labels", "tier")}
 
     assert summaries(fold(services=(rewritten,), nodes=nodes, spec_changes=changes)) == []
     assert summaries(fold(services=(rewritten,), spec_changes=changes)) == [(2000, "db was updated; label tier a → b")]
@@ -399,7 +411,7 @@ def test_updates_in_a_gap_of_the_recording_are_not_taken_for_one() -> None:
 
     def scalings(**fields: Any) -> list[tuple[float, bool, tuple[str, ...]]]:
         incidents = fold(services=(six,), recorded=recorded, **fields).incidents
-        return [(round(each.start), each.started_earlier, each.effects) for each in incidents]
+        return [(round(each.start), each.started_earlier, each.changes) for each in incidents]
 
     last = (8000, False, ("replicas 5 → 6",))
     assert scalings() == [(5000, True, ("replicas 1 → 5",)), last]
@@ -506,7 +518,7 @@ def test_a_periodic_job_is_no_crash_loop() -> None:
 
 
 def test_a_bare_update_event_does_not_repeat_an_old_scaling() -> None:
-    sources = {"services": (replace(DB, updated=5000),), "spec_changes": {"db": ("replicas 4 → 1",)}}
+    sources = {"services": (replace(DB, updated=5000),), "spec_changes": {"db": (of_replicas("4", "1"),)}}
 
     assert summaries(fold(manager=node(event(5000, "service", "update", "db")), **sources)) == []
     assert [incident.started_earlier for incident in fold(**sources).incidents] == [True]
@@ -592,12 +604,31 @@ def test_the_tasks_of_a_removed_node_leave_no_downtime(orphan: list[Task]) -> No
     assert summaries(fold(*tasks))[0] == (2000, "db failed on worker: exit 1")
 
 
+def test_a_new_limit_of_replicas_per_node_is_no_scaling() -> None:
+    changes = {"db": changed(2, 1, "TaskTemplate", "Placement", "MaxReplicas")}
+
+    timeline = fold(services=(replace(DB, updated=2000),), spec_changes=changes)
+
+    assert summaries(timeline) == [(2000, "db was updated; replicas per node 2 → 1")]
+
+
+def test_a_recorded_change_gives_way_to_its_details() -> None:
+    new = replace(DB, version=9, updated=2000, resources=replace(DB.resources, limit_memory=2 << 20))
+    recorded = Recorded(spans=[(1000, NOW)], services=[(1000, DB), (2000, new)])
+    changes = {"db": changed(1 << 20, 2 << 20, "TaskTemplate", "Resources", "Limits", "MemoryBytes")}
+
+    assert fold(services=(new,), recorded=recorded).incidents[0].changes == ("resources changed",)
+    assert fold(services=(new,), recorded=recorded, spec_changes=changes).incidents[0].changes == (
+        changes["db"][0].text,
+    )
+
+
 def test_a_scale_up_does_not_repeat_an_earlier_update() -> None:
     # GIVEN that a scale-down has removed the task with which an update replaced "old"
     tasks = task("old", 1, "shutdown", 2000), task("new", 3000, "running", 3001)
     scaling = event(3000, "service", "update", "db", replicas_old="0", replicas_new="1")
 
-    for changes in (("image 1 → 2",), ()):
+    for changes in ((of_image("1", "2"),), ()):
         timeline = fold(*tasks, manager=node(scaling), task_changes={"new": changes})
 
         assert summaries(timeline) == [(3000, "db was scaled; replicas 0 → 1")]
@@ -648,7 +679,17 @@ def test_a_task_that_only_the_recording_has_is_not_taken_for_the_compared_one() 
     old, new = task("old", 1, "shutdown", 2001), task("new", 3000, "running", 3001)
     recorded = Recorded(spans=[(1000, NOW)], tasks=[task("scaled down", 2000, "remove", 2500)])
 
-    assert summaries(fold(old, new, recorded=recorded, task_changes={"new": ("env A added",)})) == []
+    assert (
+        summaries(
+            fold(
+                old,
+                new,
+                recorded=recorded,
+                task_changes={"new": changed([], ["A="], "TaskTemplate", "ContainerSpec", "Env")},
+            )
+        )
+        == []
+    )
 
 
 def test_a_downtime_after_a_hole_in_the_history_starts_with_the_next_known_task() -> None:

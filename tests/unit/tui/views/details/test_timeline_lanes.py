@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from backends.history.timeline.incident import Timeline
+from backends.history.timeline.incident import Timeline, ongoing
 from backends.model import EMPTY
 from tests.unit.tui.views.details.timeline_world import DEPLOY, HOUR, LOOP, NIGHT, NOW, REBOOT, WORKER
 from tui.screens.pages.timeline.reader import with_earlier
@@ -141,7 +141,9 @@ def test_the_recap_names_the_worst_and_never_calls_a_gap_quiet() -> None:
 
 
 def test_the_recap_is_in_the_past_tense_and_leaves_out_created_services() -> None:
-    loop = replace(LOOP, title="pay is in a crash loop", effects=("pay is still down",), count=1)
+    loop = replace(
+        LOOP, title=ongoing("pay", "is", "in a crash loop"), effects=(ongoing("pay", "is", "still down"),), count=1
+    )
     recap = Recap(replace(NIGHT, incidents=(loop, replace(DEPLOY, title="pay was created", is_creation=True))), True)
     (row,) = map(plain, recap.lines(NOW + HOUR, 100, 5))
     assert re.fullmatch(r"≤[\d:]{8}  ▲ pay was in a crash loop \(ongoing at [\d:]{5}\); pay was still down", row)
@@ -154,15 +156,15 @@ def test_the_window_is_fitted_only_to_recent_incidents(age: float, span: float) 
 
 
 def test_a_deploy_has_changes_and_its_downtime_is_an_effect() -> None:
-    deploy = replace(DEPLOY, effects=("image a → b", "shop_web was down for 4 s"))
+    deploy = replace(DEPLOY, changes=("image a → b",), effects=("shop_web was down for 4 s",))
     rows = joined(incident_sheet(deploy, (), RenderContext(EMPTY, NOW), 80).lines).splitlines()
     assert [row.split()[:2] for row in rows[-2:]] == [["changes", "image"], ["effects", "shop_web"]]
 
 
 def test_exit_137_may_be_an_oom_kill_only_on_a_node_that_was_not_read() -> None:
-    killed = replace(LOOP, cause="exit 137", lanes=(*LOOP.lanes, WORKER))
+    killed = replace(LOOP, is_unexplained_kill=True, lanes=(*LOOP.lanes, WORKER))
     assert possible_oom_nodes(killed, {WORKER.id: "one", "other": "two"}) == ["one"]
-    assert possible_oom_nodes(replace(killed, cause="exit 1"), {WORKER.id: "one"}) == []
+    assert possible_oom_nodes(replace(killed, is_unexplained_kill=False), {WORKER.id: "one"}) == []
 
 
 def test_a_gap_that_is_partly_covered_is_one_row() -> None:
