@@ -19,5 +19,7 @@ def pages() -> dict[Path, str]:
 
 
 def table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
-    lines = (header, ["--"] * len(header), *rows)
+    """A Markdown table, without the columns that are empty in every row."""
+    columns = zip(header, ["--"] * len(header), *rows, strict=True)
+    lines = zip(*(column for column in columns if any(column[2:])), strict=True)
     return "\n".join("|" + "|".join(cell.replace("|", "\\|") for cell in line) + "|" for line in lines)

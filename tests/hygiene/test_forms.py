@@ -88,7 +88,7 @@ def _page(name: str) -> type[Page]:
 def test_keys_are_actions_except_in_text_inputs(name: str) -> None:
     # GIVEN a page WHEN it is asked whether it takes keys for itself
     takes: Any = _page(name).consume_key
-    # THEN it does not: its keys are actions, which help, the keymap file and docs/keys.md know
+    # THEN it does not: its keys are actions, which help, the keymap file and docs/reference/keys.md know
     assert takes is (OwnKeysPage.consume_key if name in OWN else Page.consume_key)
 
 

@@ -1,14 +1,11 @@
-"""Footer, help page and the page of keys in the documentation."""
+"""Footer and help page."""
 
 from __future__ import annotations
-
-from pathlib import Path
 
 import pytest
 
 from backends.model import Key, Kind
 from tests.unit.tui.actions.support import DB, WEB, on, services_table
-from tui.actions.docs import docs
 from tui.actions.keys.footer import MAX_HINTS, footer, footer_actions
 from tui.actions.keys.help import help_page
 from tui.actions.keys.help_rows import help_groups
@@ -140,24 +137,6 @@ def test_search_without_matches_shows_a_message() -> None:
 def test_help_uses_ascii_symbols_in_ascii_mode() -> None:
     groups = help_groups(KEYMAP, on(WEB), kind=Kind.SERVICE, ascii=True)
     assert next(row.key for row in groups[-1].rows) == "o"
-
-
-def test_keys_doc_is_up_to_date() -> None:
-    # `python -m tui.actions.docs` regenerates docs/keys.md.
-    from tui.views.tables.registry import TABLES
-
-    path = Path(__file__).parents[4] / "docs" / "keys.md"
-    assert path.read_text(encoding="utf-8") == docs(TABLES)
-
-
-def test_keys_doc_lists_every_action() -> None:
-    # GIVEN the page WHEN read THEN each action's id is on it, sort keys by list
-    tables = {"services": services_table()}
-    text = docs(tables)
-    for action in actions_for(tables):
-        if not action.id.startswith("sort.services."):
-            assert f"`{action.id}`" in text
-    assert "| Services | `N` name, `C` replicas |" in text
 
 
 def test_page_keys_come_first_and_shadowed_keys_are_hidden() -> None:
