@@ -10,6 +10,8 @@ from typing import Any
 from backends.model import Key, Snapshot
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import VIEWS
+from tui.config.values import BOOL, KEY, LISTS, TEXT, ValueType, argv, setting
+from tui.text.spelling import nearest
 from tui.views.details.objects import get, name_of
 
 _FIELD = re.compile(r"\{(\w+)\}")
@@ -26,6 +28,13 @@ FIELDS: Mapping[str, Callable[[Snapshot, Key, Any], str]] = {
 }
 
 
+def _read_run(value: Any) -> tuple[str, ...]:
+    words = argv(value, 'a list of arguments, such as ["trivy", "image", "{image}"]')
+    if unknown := next((name for word in words for name in _FIELD.findall(word) if name not in FIELDS), ""):
+        raise ValueError(f"Unknown field {unknown}; valid fields are {', '.join(FIELDS)}.{nearest(unknown, FIELDS)}")
+    return words
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CustomCommand:
     """A user-defined command from the configuration file.
@@ -34,15 +43,12 @@ class CustomCommand:
     """
 
     name: str
-    run: tuple[str, ...]
-    """The program and its arguments. No shell is involved, so substituted fields are not word-split."""
-    title: str = ""
-    key: str = ""
-    where: tuple[str, ...] = ("containers",)
-    """IDs of the list views in which the command is available, such as ``containers``."""
-    ask: bool = False
-    changes: bool = True
-    """True if the command may make changes, and is therefore refused in a read-only session."""
+    run: tuple[str, ...] = setting(ValueType("list", _read_run), None, "The program and its arguments. Required.")
+    title: str = setting(TEXT, "", "The label in the footer, instead of the name.")
+    key: str = setting(KEY, "", "The key that runs it.")
+    where: tuple[str, ...] = setting(LISTS, ["containers"], "The lists in which it is available.")
+    ask: bool = setting(BOOL, False, "Asks for confirmation first.")
+    changes: bool = setting(BOOL, True, "`false` allows it in read-only mode.")
 
     def __call__(self, context: ActionContext) -> None:
         context.ui.prompt("own-command", *context.targets[:1], label=self.name)
@@ -51,14 +57,6 @@ class CustomCommand:
         """Returns the program and its arguments, with placeholders filled in from the object ``key``."""
         row = get(snapshot, key)
         return tuple(_FIELD.sub(lambda match: FIELDS[match[1]](snapshot, key, row), word) for word in self.run)
-
-
-def unknown_field(word: str) -> str:
-    """Returns the first unknown ``{placeholder}`` name in one argument of a user-defined command.
-
-    The known names are the keys of ``FIELDS``. Returns an empty string if all are known.
-    """
-    return next((name for name in _FIELD.findall(word) if name not in FIELDS), "")
 
 
 def custom_actions(commands: Mapping[str, CustomCommand]) -> Iterator[ActionSpec]:

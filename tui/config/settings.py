@@ -11,16 +11,17 @@ import re
 import tomllib
 import unicodedata
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, cast, get_args
+from typing import TYPE_CHECKING, Any, Literal, get_args
 
 from msgspec import Struct
 
-from backends.state.alarms import CHANNELS, RULES, Rule
+from backends.state.alarms import RULES, Rule
 from backends.util import folders
 from tui.actions.keys.names import parse_key
 from tui.actions.keys.presets import PRESETS
+from tui.config import values
 from tui.config.guards import (
     GUARDS,
     ContextSettings,
@@ -35,6 +36,7 @@ from tui.config.guards import (
     settings_at,
     strictest,
 )
+from tui.config.values import BOOL, IMAGE, TEXT, WORD, Setting, declared, one_of, setting, variable_of
 from tui.text.spelling import nearest
 
 Theme = Literal["auto", "dark", "light", "ansi"]
@@ -56,17 +58,57 @@ _CAUSES = {
 _LOOKALIKES = ("Zs", "Pi", "Pf", "Pd", "Cf")
 #: The path of a setting: its table names, then its own name.
 _SettingPath = tuple[str, ...]
-#: Minimum and maximum frames per second.
-FPS = (1, 30)
+#: Reads the TOML table at a path.
+_TableReader = Callable[[Any, _SettingPath], Any]
 #: Valid docker context names.
-_CONTEXT = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.+-]*")
-_SWARM_ID = re.compile(r"[0-9a-z]{25}")
+_CONTEXT = r"[a-zA-Z0-9][a-zA-Z0-9_.+-]*"
+_SWARM_ID = r"[0-9a-z]{25}"
 #: Valid names for ``:`` aliases and commands.
-_WORD = re.compile(r"[a-z][a-z0-9-]*")
-_BROKEN_SCHEME = re.compile(r"(?:unix|tcp|ssh|https?):(?!//)/?\D", re.IGNORECASE)
-_HOP = re.compile(r"(?:[^@\s]+@)?(?:\[[^\]\s]+\]|[^:@\s\[\]-][^:@\s\[\]]*)(?::(\d{1,5}))?")
+_WORD = r"[a-z][a-z0-9-]*"
+_BROKEN_SCHEME = r"(?i)(?:unix|tcp|ssh|https?):(?!//)/?\D"
 #: Limits with ``slow_link``: frames per second, and bytes per second (64 kbit/s minus SSH and TCP overhead).
 SLOW_FPS, SLOW_RATE = 2, 7000
+#: Errors in these settings' variables are reported first, in this order.
+_REPORTED_FIRST = ("theme", "color", "keymap", "ascii", "slow_link", "readonly", "mouse", "dock", "ssh")
+
+# The settings of these tables have no defaults of their own. All others are fields, declared with ``setting``.
+SWARM_SETTINGS = {
+    "mark": Setting(one_of(get_args(Mark)), "Shows a badge. Production's is red, and confirmation is stricter."),
+    "readonly": Setting(BOOL, "Refuses changes, shells and port forwarding."),
+    "via_swarm": Setting(
+        one_of(get_args(ViaSwarmSetting)),
+        "Overrides the general setting. `never` in either place wins, even over `--via-swarm`.",
+    ),
+}
+CONTEXT_SETTINGS = SWARM_SETTINGS | {
+    "label": Setting(TEXT, "Replaces the context's name in the header."),
+    "relay_image": Setting(IMAGE, "Overrides the general setting."),
+}
+NODE_SETTINGS = {
+    "host": Setting(WORD, "The address to try first."),
+    "user": Setting(WORD, "The login name."),
+    "port": Setting(values.number(1, 65535), "The SSH port."),
+    "jump": Setting(values.JUMP, 'Comma-separated jump hosts, `[USER@]HOST[:PORT]`. `""` connects directly.'),
+    "key": Setting(TEXT, "The path of the only private key to try."),
+    "socket": Setting(TEXT, "The Docker socket on the node."),
+    "sudo": Setting(BOOL, "Overrides `ssh_sudo`."),
+}
+ALARM_SETTINGS = {
+    "command": Setting(
+        values.PROGRAM,
+        "A program and its arguments. It gets the alarm as JSON on stdin, never as arguments, and may run for 10 s.",
+    ),
+}
+RULE_SETTINGS = {
+    "notify": Setting(
+        values.CHANNELS,
+        "Any of `bell`, `message` (shown until you press a key), `terminal` (a desktop notification; tmux needs "
+        "`allow-passthrough on`) and `command` (from `[alarms]`).",
+    ),
+    "tell": Setting(values.CHANNELS, "The older name of `notify`."),
+    "off": Setting(values.PATTERNS, 'Names that never fire, such as `["test_*"]`. `true` disables the rule.'),
+    "for": Setting(values.DURATION, "How long the problem must last."),
+}
 
 
 class AlarmSettings(Struct, frozen=True, kw_only=True):
@@ -77,50 +119,48 @@ class AlarmSettings(Struct, frozen=True, kw_only=True):
     rules: tuple[Rule, ...] = RULES
 
 
-class RecordSettings(Struct, frozen=True, kw_only=True):
+@dataclass(frozen=True, kw_only=True)
+class RecordSettings:
     """The ``[record]`` table of the configuration file."""
 
-    while_open: bool = False
-    """Whether the UI records the history of each open cluster to disk, for later replay."""
-    max_age: float = 7 * 86400.0
-    max_size: int = 500_000_000
+    while_open: bool = setting(BOOL, False, "Records each cluster while the UI has it open.")
+    max_age: float = setting(values.AGE, "7d", "Older data is deleted.")
+    max_size: int = setting(values.SIZE, "500MB", "The limit for each cluster, at least 10MB.")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Settings:
     """All settings, with their defaults."""
 
-    theme: Theme = "auto"
-    color: Color = "auto"
-    ascii: Switch = "auto"
-    mouse: bool = True
-    readonly: bool = False
-    slow_link: bool = False
-    """Whether the terminal is on a slow connection. Limits redraws to ``SLOW_FPS`` per second, and output to
-    ``SLOW_RATE`` bytes per second.
-
-    This is a setting because the speed of the connection to the terminal cannot be detected.
-    """
-    fps: int = 10
-    keymap: str = "k9s"
-    """Name of the preset of key bindings, such as ``k9s``."""
+    theme: Theme = setting(one_of(get_args(Theme)), "auto", "`ansi` uses the terminal's 16 colours.", variable=True)
+    color: Color = setting(one_of(get_args(Color)), "auto", "The colour depth.", variable=True)
+    ascii: Switch = setting(values.SWITCH, "auto", "Draws with ASCII only. `auto` follows the locale.", variable=True)
+    mouse: bool = setting(BOOL, True, "`false` leaves clicks and text selection to your terminal.", variable=True)
+    readonly: bool = setting(BOOL, False, "Refuses changes, shells and port forwarding on all engines.", variable=True)
+    # A setting, because the speed of the connection to the terminal cannot be detected.
+    slow_link: bool = setting(BOOL, False, "Redraws less often, to suit a 64 kbit/s connection.", variable=True)
+    fps: int = setting(values.number(1, 30), 10, "The maximum frames per second.", variable=True)
+    keymap: str = setting(one_of(tuple(PRESETS)), "k9s", "The preset of key bindings.", variable=True)
     keys: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """The user's key bindings from ``[keys]``, by action ID or ID prefix."""
-    ssh: bool = True
-    """Whether to connect to the other nodes' engines over SSH."""
-    ssh_sudo: bool = False
-    """Whether to try ``sudo -n docker`` on nodes where the SSH user has no access to the engine's socket."""
-    via_swarm: ViaSwarmSetting = "ask"
-    """Whether dnet-tui may start its relay service, a temporary swarm service that gives access to nodes without SSH.
-    """
-    relay_image: str = ""
-    """The image for dnet-tui's relay service (for access without SSH) on nodes where no running task has an image
-    pinned by digest that it could reuse.
-    """
-    tools_image: str = ""
-    """The image that provides the tools for a debug shell; empty uses the node's own programs."""
-    dock: bool = False
-    """Whether shells and logs open in a panel next to the list (the dock) instead of on the full screen."""
+    dock: bool = setting(BOOL, False, "Opens shells and logs in the dock instead of at full size.", variable=True)
+    ssh: bool = setting(BOOL, True, "`false` forbids connections to the other nodes' engines.", variable=True)
+    ssh_sudo: bool = setting(BOOL, False, "Allows `sudo -n` on the nodes, for Docker access and network diagnosis.")
+    via_swarm: ViaSwarmSetting = setting(
+        one_of(get_args(ViaSwarmSetting)),
+        "ask",
+        "Whether to start the relay service, which reaches nodes without SSH. "
+        "`DNET_TUI_VIA_SWARM` accepts only `never`.",
+    )
+    relay_image: str = setting(
+        IMAGE, "", "The relay service's fallback image, such as `busybox:1.37`. Nodes pull it if necessary."
+    )
+    tools_image: str = setting(
+        values.OPTIONAL_WORD,
+        "",
+        "The image for debug shells (`X`), such as `nicolaka/netshoot`. It is never pulled: a node without it uses "
+        "its own programs.",
+    )
     contexts: Mapping[str, ContextSettings] = field(default_factory=dict)
     context_urls: Mapping[str, str] = field(default_factory=dict)
     """The engine address of each docker context that has a safety setting in ``contexts``, by context name."""
@@ -222,7 +262,7 @@ def load_user_config() -> tuple[Settings, tuple[SettingsProblem, ...]]:
     if "default" in urls and any(map(EndpointSpec(urls["default"]).is_at, filter(is_address, config.contexts))):
         del urls["default"]  # the section for its address replaces [contexts.default]
     config = replace(config, context_urls={name: urls[name.casefold()] for name in guarded if name.casefold() in urls})
-    ids = (name for name in guarded if _SWARM_ID.fullmatch(name) and not name.isalpha() and name not in urls)
+    ids = (name for name in guarded if re.fullmatch(_SWARM_ID, name) and not name.isalpha() and name not in urls)
     misplaced = [(name, f"[swarms.{name}]") for name in ids]
     for name, near in (*misspelled_contexts(config.contexts, [entry.name for entry in entries]), *misplaced):
         where = f"{folders.abbreviate(folders.config_file())}: contexts.{name}"
@@ -330,22 +370,9 @@ class _SettingsReader:
         self.faults: list[_Fault] = []
 
     def config(self, table: Mapping[str, Any]) -> Settings:
-        readers = {
-            "theme": self._one_of(get_args(Theme)),
-            "color": self._one_of(get_args(Color)),
-            "ascii": self._switch,
-            "mouse": self._bool,
-            "readonly": self._bool,
-            "slow_link": self._bool,
-            "fps": self._number(*FPS),
-            "keymap": self._one_of(tuple(PRESETS)),
+        readers: dict[str, Setting | _TableReader] = {
+            **declared(Settings),
             "keys": self._keys,
-            "dock": self._bool,
-            "ssh": self._bool,
-            "ssh_sudo": self._bool,
-            "via_swarm": self._one_of(get_args(ViaSwarmSetting)),
-            "relay_image": self._image,
-            "tools_image": lambda value, at: self._word(value, at) if value != "" else "",
             "contexts": self._named(self._context),
             "swarms": self._named(self._swarm),
             "nodes": self._named(self._node),
@@ -355,48 +382,44 @@ class _SettingsReader:
             "alarms": self._alarms,
             "record": self._record,
         }
-        return Settings(**self._read(table, (), readers))
+        in_order = {one.name: readers[one.name] for one in fields(Settings) if one.name in readers}
+        return Settings(**self._read(table, (), in_order))
 
     def _context(self, table: Mapping[str, Any], at: _SettingPath) -> ContextSettings:
-        if not is_address(at[-1]) and not _CONTEXT.fullmatch(at[-1]):
+        if not is_address(at[-1]) and not re.fullmatch(_CONTEXT, at[-1]):
             raise ValueError("Not a valid docker context name.")
         if is_address(at[-1]):
             from backends.engine.contexts import parse_host
             from backends.util.errors import BadAddress
 
-            if _BROKEN_SCHEME.match(at[-1]):
+            if re.match(_BROKEN_SCHEME, at[-1]):
                 raise ValueError("The scheme must be followed by ://.")
             try:
                 parse_host(at[-1], "the entry")
             except BadAddress as error:
                 raise ValueError(f"{error} {error.hint}".strip()) from error
-        readers = self._guard_readers() | {"label": self._text, "relay_image": self._image}
-        return ContextSettings(**self._read(table, at, readers))
+        return ContextSettings(**self._read(table, at, CONTEXT_SETTINGS))
 
     def _swarm(self, table: Mapping[str, Any], at: _SettingPath) -> ContextSettings:
-        if not _SWARM_ID.fullmatch(at[-1]):
+        if not re.fullmatch(_SWARM_ID, at[-1]):
             raise ValueError(
                 "Not a swarm ID, which has 25 lower-case letters and digits; :info shows it as cluster id."
             )
-        return ContextSettings(**self._read(table, at, self._guard_readers()))
-
-    def _guard_readers(self) -> dict[str, Callable[[Any, _SettingPath], Any]]:
-        mark, via_swarm = self._one_of(get_args(Mark)), self._one_of(get_args(ViaSwarmSetting))
-        return {"mark": mark, "readonly": self._bool, "via_swarm": via_swarm}
+        return ContextSettings(**self._read(table, at, SWARM_SETTINGS))
 
     def _node(self, table: Mapping[str, Any], at: _SettingPath) -> NodeMapping:
         from backends.model.access.target import NodeMapping
 
-        readers = {"host": self._word, "user": self._word, "port": self._number(1, 65535), "jump": self._jump}
-        readers |= {"key": self._text, "socket": self._text, "sudo": self._bool}
-        return NodeMapping(**self._read(table, at, readers))
+        return NodeMapping(**self._read(table, at, NODE_SETTINGS))
 
     def _aliases(self, value: Any, at: _SettingPath) -> dict[str, str]:
         aliases = {}
         for name, line in _table(value, "[aliases]").items():
             if line == "never":  # probably via_swarm = "never", appended to the file by mistake
                 self._unknown((*at, name), line, {})
-            elif not _WORD.fullmatch(name) or not isinstance(line, str) or not line.strip() or not line.isprintable():
+            elif (
+                not re.fullmatch(_WORD, name) or not isinstance(line, str) or not line.strip() or not line.isprintable()
+            ):
                 self._add_fault(
                     (*at, name), 'Expected an alias for a dnet-tui command, such as shop = "services stack=shop".'
                 )
@@ -424,20 +447,18 @@ class _SettingsReader:
     def _command(self, table: Mapping[str, Any], at: _SettingPath) -> CustomCommand:
         from tui.actions.custom_commands import CustomCommand
 
-        if not _WORD.fullmatch(at[-1]):
+        if not re.fullmatch(_WORD, at[-1]):
             raise ValueError("A command name may contain only lower-case letters, digits and dashes.")
-        readers = {"run": self._arguments, "title": self._text, "key": self._key, "where": self._lists}
-        read = self._read(table, at, readers | {"ask": self._bool, "changes": self._bool})
+        read = self._read(table, at, declared(CustomCommand))
         if not read.get("run"):
             raise ValueError('run is required, such as run = ["trivy", "image", "{image}"].')
         return CustomCommand(name=at[-1], **read)
 
     def _alarms(self, value: Any, at: _SettingPath) -> AlarmSettings:
-        readers: dict[str, Callable[[Any, _SettingPath], Any]] = {rule.id: self._rule for rule in RULES}
-        values = self._read(_table(value, "[alarms]"), at, {"command": self._program, **readers})
-        command = values.pop("command", ())
-        for name, changes in values.items():
-            setting = "notify" if "notify" in changes else "tell"  # "tell" is the old name of "notify"
+        read = self._read(_table(value, "[alarms]"), at, {**ALARM_SETTINGS, **{rule.id: self._rule for rule in RULES}})
+        command = read.pop("command", ())
+        for name, changes in read.items():
+            spelling = "notify" if "notify" in changes else "tell"  # "tell" is the old name of "notify"
             if "tell" in changes and "notify" in changes:
                 self._add_fault(
                     (*at, name, "tell"), 'Ignored: renamed to "notify", which is also set. Remove this setting.'
@@ -446,114 +467,33 @@ class _SettingsReader:
                 changes.setdefault("notify", changes.pop("tell"))
             if "command" in changes.get("notify", ()) and not command:
                 changes.pop("notify")
-                self._add_fault((*at, name, setting), 'Requires a program in [alarms]: command = ["~/bin/page.sh"].')
-        return AlarmSettings(command=command, rules=tuple(replace(rule, **values.get(rule.id, {})) for rule in RULES))
+                self._add_fault((*at, name, spelling), 'Requires a program in [alarms]: command = ["~/bin/page.sh"].')
+        return AlarmSettings(command=command, rules=tuple(replace(rule, **read.get(rule.id, {})) for rule in RULES))
 
     def _record(self, value: Any, at: _SettingPath) -> RecordSettings:
-        readers = {"while_open": self._bool, "max_age": self._max_age, "max_size": self._max_size}
-        return RecordSettings(**self._read(_table(value, "[record]"), at, readers))
-
-    @staticmethod
-    def _max_age(value: Any, _at: _SettingPath) -> float:
-        match = re.fullmatch(r"([1-9][0-9]{0,3}) ?([hd])", value) if isinstance(value, str) else None
-        if match is None:
-            raise ValueError(f'Expected hours or days, such as "12h" or "7d", not {_format_value(value)}.')
-        return float(match[1]) * {"h": 3600, "d": 86400}[match[2]]
-
-    @staticmethod
-    def _max_size(value: Any, _at: _SettingPath) -> int:
-        match = re.fullmatch(r"([0-9]{1,5}) ?([MG])B?", value.upper()) if isinstance(value, str) else None
-        size = int(match[1]) * {"M": 10**6, "G": 10**9}[match[2]] if match else 0
-        if size < 10**7:
-            raise ValueError(f'Expected at least "10MB", such as "500MB" or "2GB", not {_format_value(value)}.')
-        return size
+        return RecordSettings(**self._read(_table(value, "[record]"), at, declared(RecordSettings)))
 
     def _rule(self, value: Any, at: _SettingPath) -> dict[str, Any]:
-        readers: dict[str, Callable[[Any, _SettingPath], Any]] = {
-            "notify": self._channels,
-            "tell": self._channels,
-            "off": self._muted_names,
-        }
-        if any(rule.id == at[-1] and rule.check for rule in RULES):  # other rules fire on a single event
-            readers["for"] = self._duration
-        read = self._read(_table(value, f"[alarms.{at[-1]}]"), at, readers)
-        return {"wait" if name == "for" else name: setting for name, setting in read.items()}
-
-    @staticmethod
-    def _duration(value: Any, _at: _SettingPath) -> float:
-        match = re.fullmatch(r"(\d{1,6})([smh])", value) if isinstance(value, str) else None
-        if match is None:
-            raise ValueError(f'Expected a duration such as "30s", "5m" or "1h", not {_format_value(value)}.')
-        return float(match[1]) * {"s": 1, "m": 60, "h": 3600}[match[2]]
-
-    @staticmethod
-    def _channels(value: Any, _at: _SettingPath) -> tuple[str, ...]:
-        invalid = (
-            next((channel for channel in value if channel not in CHANNELS), None) if isinstance(value, list) else value
-        )
-        if invalid is not None:
-            listed = ", ".join(f'"{channel}"' for channel in CHANNELS)
-            raise ValueError(f"Expected a list of {listed}, not {_format_value(invalid)}.")
-        return tuple(value)
-
-    @staticmethod
-    def _muted_names(value: Any, _at: _SettingPath) -> tuple[str, ...]:
-        if isinstance(value, bool):
-            return ("*",) if value else ()
-        if not isinstance(value, list) or not all(isinstance(name, str) and name for name in value):
-            raise ValueError(f'Expected true, or a list of names such as ["test_*"], not {_format_value(value)}.')
-        return tuple(value)
-
-    @staticmethod
-    def _program(value: Any, _at: _SettingPath) -> tuple[str, ...]:
-        if not isinstance(value, list) or not value or not all(isinstance(word, str) and word for word in value):
-            raise ValueError('Expected a program and its arguments, such as ["~/bin/page.sh", "ops"].')
-        return tuple(value)
-
-    @staticmethod
-    def _arguments(value: Any, _at: _SettingPath) -> tuple[str, ...]:
-        if not isinstance(value, list) or not value or not all(isinstance(word, str) and word for word in value):
-            raise ValueError('Expected a list of arguments, such as ["trivy", "image", "{image}"].')
-        from tui.actions.custom_commands import FIELDS, unknown_field
-
-        unknown = next(filter(None, map(unknown_field, value)), "")
-        if unknown:
-            raise ValueError(
-                f"Unknown field {unknown}; valid fields are {', '.join(FIELDS)}.{nearest(unknown, FIELDS)}"
-            )
-        return tuple(value)
-
-    @staticmethod
-    def _key(value: Any, _at: _SettingPath) -> str:
-        if not isinstance(value, str):
-            raise ValueError(f'Expected a key, such as "f7", not {_format_value(value)}.')
-        parse_key(value)
-        return value
-
-    @staticmethod
-    def _lists(value: Any, _at: _SettingPath) -> tuple[str, ...]:
-        from tui.actions.views import TABLE_IDS
-
-        names = [value] if isinstance(value, str) else value
-        invalid = next((name for name in names if name not in TABLE_IDS), None) if isinstance(names, list) else value
-        if invalid is not None or not names:
-            raise ValueError(f"Expected names of list views, such as containers, not {_format_value(invalid)}.")
-        return tuple(names)
+        known = dict(RULE_SETTINGS)
+        if not any(rule.id == at[-1] and rule.check for rule in RULES):  # it fires on a single event
+            del known["for"]
+        read = self._read(_table(value, f"[alarms.{at[-1]}]"), at, known)
+        return {"wait" if name == "for" else name: given for name, given in read.items()}
 
     def _read(
-        self, table: Mapping[str, Any], at: _SettingPath, readers: Mapping[str, Callable[[Any, _SettingPath], Any]]
+        self, table: Mapping[str, Any], at: _SettingPath, readers: Mapping[str, Setting | _TableReader]
     ) -> dict[str, Any]:
-        values: dict[str, Any] = {}
+        read: dict[str, Any] = {}
         for name, value in table.items():
             reader = readers.get(name)
             if reader is None:
                 self._unknown((*at, name), value, readers)
                 continue
             try:
-                values[name] = reader(value, (*at, name))
+                read[name] = reader.type.read(value) if isinstance(reader, Setting) else reader(value, (*at, name))
             except ValueError as error:
                 self._add_fault((*at, name), str(error), intended_guard(name, value))
-        return values
+        return read
 
     def _unknown(self, at: _SettingPath, value: Any, known: Mapping[str, object]) -> None:
         # Under [nodes], the value "prod" may be a real user or host name. Under [contexts], the only boolean setting
@@ -574,9 +514,7 @@ class _SettingsReader:
         misplaced = at[-1] == "readonly" or intended_guard(at[-1], None) == "via_swarm"  # in any TOML table
         self.faults.append(_Fault(at, text, bool(guard) or misplaced or at[0] == "swarms"))
 
-    def _named(
-        self, read: Callable[[Mapping[str, Any], _SettingPath], Any]
-    ) -> Callable[[Any, _SettingPath], dict[str, Any]]:
+    def _named(self, read: _TableReader) -> _TableReader:
         def reader(value: Any, at: _SettingPath) -> dict[str, Any]:
             entries = {}
             for name, inner in _table(value, f"[{at[0]}.NAME]").items():
@@ -609,86 +547,19 @@ class _SettingsReader:
             bindings[".".join(path[1:])] = tuple(keys)
         return bindings
 
-    @staticmethod
-    def _one_of(choice: tuple[str, ...]) -> Callable[[Any, _SettingPath], str]:
-        def reader(value: Any, _at: _SettingPath) -> str:
-            if not isinstance(value, str) or value not in choice:
-                listed = ", ".join(f'"{word}"' for word in choice)
-                near = nearest(value, choice) if isinstance(value, str) else ""
-                raise ValueError(f"Expected one of {listed}, not {_format_value(value)}.{near}")
-            return value
-
-        return reader
-
-    @staticmethod
-    def _switch(value: Any, _at: _SettingPath) -> str:
-        if isinstance(value, bool):
-            return "yes" if value else "no"
-        if value in get_args(Switch):
-            return cast(str, value)
-        raise ValueError(f'Expected true, false or "auto", not {_format_value(value)}.')
-
-    @staticmethod
-    def _bool(value: Any, _at: _SettingPath) -> bool:
-        if not isinstance(value, bool):
-            raise ValueError(f"Expected true or false, not {_format_value(value)}.")
-        return value
-
-    @staticmethod
-    def _number(low: int, high: int) -> Callable[[Any, _SettingPath], int]:
-        def reader(value: Any, _at: _SettingPath) -> int:
-            if not isinstance(value, int) or isinstance(value, bool) or not low <= value <= high:
-                raise ValueError(f"Expected a number from {low} to {high}, not {_format_value(value)}.")
-            return value
-
-        return reader
-
-    @staticmethod
-    def _text(value: Any, _at: _SettingPath) -> str:
-        if not isinstance(value, str) or not value.isprintable():
-            raise ValueError(f"Expected a single-line string, not {_format_value(value)}.")
-        return value
-
-    @staticmethod
-    def _word(value: Any, _at: _SettingPath) -> str:
-        # ssh would read a value that starts with a dash as an option.
-        if not isinstance(value, str) or not value or value[0] == "-" or any(not 32 < ord(c) != 127 for c in value):
-            raise ValueError(f"Expected a single word, not {_format_value(value)}.")
-        return value
-
-    def _image(self, value: Any, at: _SettingPath) -> str:
-        if value == "":
-            return ""
-        from backends.change.cli.image_reference import reference_error
-
-        if error := reference_error(self._word(value, at)):
-            raise ValueError(f'Expected an image such as "busybox:1.37", not {_format_value(value)}: {error}.')
-        return cast(str, value)
-
-    def _jump(self, value: Any, at: _SettingPath) -> str:
-        """Validates a list of jump hosts in the syntax of ``ssh -J``. The value ``none`` means a direct connection."""
-        text = self._word(value, at) if value != "" else "none"
-        for hop in text.split(","):
-            match = _HOP.fullmatch(hop)
-            if match is None or not 0 < int(match[1] or 22) < 65536:
-                raise ValueError(
-                    f'Expected comma-separated hosts such as "user@gate:2222", not {_format_value(value)}.'
-                )
-        return text
-
 
 def _with_environment(config: Settings, environ: Mapping[str, str], problems: list[SettingsProblem]) -> Settings:
     """Returns ``config`` with the overrides from ``DNET_TUI_*`` environment variables applied."""
-    variables = {f"DNET_TUI_{name.upper()}": name for name in ("theme", "color", "keymap", *_SWITCHED, "fps")}
-    table: dict[str, Any] = {name: given for variable, name in variables.items() if (given := environ.get(variable))}
-    for name, given in table.items():
-        if name in _SWITCHED:
-            table[name] = _BOOLS.get(given.strip().lower(), given)
-        elif name == "fps" and given.isascii() and given.isdigit():
-            table[name] = int(given)
+    general = declared(Settings)
+    variables = {variable_of(name): name for name in (*_REPORTED_FIRST, *general) if general[name].has_variable}
+    table = {
+        name: general[name].type.from_variable(given)
+        for variable, name in variables.items()
+        if (given := environ.get(variable))
+    }
     known = {*variables, "DNET_TUI_CONFIG"}
     table |= {
-        name.upper().removeprefix("DNET_TUI_").lower(): _BOOLS.get(given.strip().lower(), given)
+        name.upper().removeprefix("DNET_TUI_").lower(): BOOL.from_variable(given)
         for name, given in environ.items()
         if name.upper().startswith("DNET_TUI_") and name not in known and intended_guard(name[9:], given)
     }
@@ -700,15 +571,11 @@ def _with_environment(config: Settings, environ: Mapping[str, str], problems: li
     overrides = reader.config(table)
     invalid = {fault.at[0] for fault in reader.faults}
     for fault in reader.faults:
-        name, text = f"DNET_TUI_{fault.at[0].upper()}", fault.text
+        name, text = variable_of(fault.at[0]), fault.text
         if name not in known and intended_guard(fault.at[0], "") == "readonly":
             text = "Unknown variable; use DNET_TUI_READONLY."
         problems.append(SettingsProblem(name, text, fault.guard))
     return replace(config, **{name: getattr(overrides, name) for name in table if name not in invalid})
-
-
-_SWITCHED = ("ascii", "slow_link", "readonly", "mouse", "dock", "ssh")
-_BOOLS = dict.fromkeys(("1", "yes", "y", "true", "on"), True) | dict.fromkeys(("0", "no", "n", "false", "off"), False)
 
 
 def _table(value: Any, heading: str) -> Mapping[str, Any]:
@@ -727,7 +594,3 @@ def _flat(table: Mapping[str, Any], at: _SettingPath) -> list[tuple[_SettingPath
     for name, value in table.items():
         rows += _flat(value, (*at, name)) if isinstance(value, dict) else [((*at, name), value)]
     return rows
-
-
-def _format_value(value: Any) -> str:
-    return f'"{value}"' if isinstance(value, str) else str(value).lower() if isinstance(value, bool) else str(value)

@@ -14,8 +14,10 @@ from hypothesis import strategies as st
 from backends.engine.contexts import EndpointSpec, resolve
 from backends.model.access.target import NodeMapping
 from backends.state.alarms import RULES
+from scripts.reference.settings import SECTIONS
 from tui.config.guards import ContextSettings
 from tui.config.settings import Settings, keymap_of, load
+from tui.config.values import declared
 from tui.headless.config import SAMPLE
 
 
@@ -496,15 +498,32 @@ def test_the_sample_shows_every_setting(tmp_path: Path) -> None:
     assert config.contexts["prod-eu"].mark == "production"
 
 
+@pytest.mark.parametrize("heading", SECTIONS)
+def test_the_sample_shows_the_declared_settings(heading: str) -> None:
+    name, _, placeholder = heading.partition(".")
+    table = tomllib.loads(settings_of_sample())[name]
+    entries = [entry for entry in table.values() if isinstance(entry, dict)] if placeholder else [table]
+    shown = {name for entry in entries for name, value in entry.items() if not isinstance(value, dict)}
+    left_out = {"swarms.ID": {"readonly", "via_swarm"}, "alarms.RULE": {"tell"}}  # shown for a context; an old name
+    assert shown == SECTIONS[heading][0].keys() - left_out.get(heading, set())
+
+
+@pytest.mark.parametrize("name", [name for name, one in declared(Settings).items() if one.has_variable])
+def test_a_declared_variable_is_read(tmp_path: Path, name: str) -> None:
+    variable = f"DNET_TUI_{name.upper()}"
+    assert read(tmp_path, "", **{variable: str(declared(Settings)[name].default)}) == (Settings(), [])
+    assert read(tmp_path, "", **{variable: "\x01"})[1][0].startswith(f"{variable}: Expected")
+
+
 def test_the_example_names_every_alarm_rule() -> None:
     text = (Path(__file__).parents[4] / "tui/config/config.example.toml").read_text(encoding="utf-8")
     listed = text.partition(":alarms lists them and their rules:")[2].partition(".\n")[0].replace("#", "")
     assert [name.strip() for name in listed.split(",")] == [rule.id for rule in RULES]
 
 
-def test_example_in_the_manual_is_valid(tmp_path: Path) -> None:
+def test_examples_in_the_manual_are_valid(tmp_path: Path) -> None:
     text = (Path(__file__).parents[4] / "docs" / "configuration.md").read_text(encoding="utf-8")
-    config, problems = read(tmp_path, text.partition("```toml\n")[2].partition("```")[0])
+    config, problems = read(tmp_path, "".join(re.findall(r"```toml\n(.*?)```", text, re.DOTALL)))
     assert (problems, keymap_of(config)[1]) == ([], [])
     assert config.contexts["prod"].readonly
 
