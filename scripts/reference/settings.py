@@ -7,8 +7,8 @@ from collections.abc import Mapping
 
 from backends.state.alarms import RULES
 from scripts.reference import table
-from tui.actions.custom_commands import FIELDS, CustomCommand
 from tui.config import settings
+from tui.config.custom_commands import FIELDS, CustomCommand
 from tui.config.values import Setting, declared, variable_of
 
 _HEAD = """# Settings

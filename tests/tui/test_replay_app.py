@@ -29,7 +29,6 @@ from backends.util import folders
 from tests.lab.relay import slow
 from tests.tui.stage import NOW, FakeSessionFactory, make_app, screen_text
 from tui.actions.changing import LINE
-from tui.actions.custom_commands import CustomCommand, custom_actions
 from tui.actions.keys.keymap import Keymap, shown_in
 from tui.actions.registry import ACTIONS, actions_for
 from tui.actions.replay.refusals import VIEWS_REFUSED, replay_refusal
@@ -37,6 +36,7 @@ from tui.actions.views import INNER, LISTS, VIEWS
 from tui.app.app import Appearance, DnetApp
 from tui.app.bootstrap import Composition
 from tui.app.replay import file_session
+from tui.config.custom_commands import CustomCommand, custom_actions
 from tui.config.options import StartError, UsageError, parse
 from tui.config.settings import Settings
 from tui.text.ago import date_time

@@ -46,8 +46,8 @@ Switch = Literal["auto", "yes", "no"]
 if TYPE_CHECKING:
     from backends.engine.contexts import EndpointSpec
     from backends.model.access.target import NodeMapping
-    from tui.actions.custom_commands import CustomCommand
     from tui.actions.keys.keymap import Keymap
+    from tui.config.custom_commands import CustomCommand
 
 #: Clearer messages for the most common errors, by the TOML parser's message.
 _CAUSES = {
@@ -316,9 +316,9 @@ def load(path: Path, environ: Mapping[str, str]) -> tuple[Settings, tuple[Settin
 
 def keymap_of(config: Settings) -> tuple[Keymap, list[str]]:
     """Returns the keymap and a message for each problem with the user's key bindings."""
-    from tui.actions.custom_commands import custom_actions
     from tui.actions.keys.keymap import Keymap
     from tui.actions.registry import actions_for
+    from tui.config.custom_commands import custom_actions
     from tui.views.tables.registry import TABLES
 
     keys = {f"own.{name}": (command.key,) for name, command in config.commands.items() if command.key}
@@ -445,7 +445,7 @@ class _SettingsReader:
         return by_list
 
     def _command(self, table: Mapping[str, Any], at: _SettingPath) -> CustomCommand:
-        from tui.actions.custom_commands import CustomCommand
+        from tui.config.custom_commands import CustomCommand
 
         if not re.fullmatch(_WORD, at[-1]):
             raise ValueError("A command name may contain only lower-case letters, digits and dashes.")

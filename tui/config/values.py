@@ -18,7 +18,7 @@ _BOOLS = dict.fromkeys(("1", "yes", "y", "true", "on"), True) | dict.fromkeys(("
 _SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 
-class ValueType(Struct, frozen=True):
+class SettingType(Struct, frozen=True):
     name: str
     read: Callable[[Any], Any]
     """Converts a TOML value, or raises ``ValueError`` with the message for the user."""
@@ -27,14 +27,14 @@ class ValueType(Struct, frozen=True):
 
 
 class Setting(Struct, frozen=True):
-    type: ValueType
+    type: SettingType
     description: str
     default: Any = None
     """As written in the file; ``None`` if there is none."""
     has_variable: bool = False
 
 
-def setting(type: ValueType, default: Any, description: str, *, variable: bool = False) -> Any:
+def setting(type: SettingType, default: Any, description: str, *, variable: bool = False) -> Any:
     """Declares a dataclass field as a setting. With ``variable``, ``DNET_TUI_NAME`` overrides a top-level one."""
     metadata = {Setting: Setting(type, description, default, variable)}
     if default is None:
@@ -68,19 +68,19 @@ def _checked(kind: type, expected: str, is_valid: Callable[[Any], object] = lamb
     return read
 
 
-def one_of(choices: Sequence[str]) -> ValueType:
+def one_of(choices: Sequence[str]) -> SettingType:
     def read(value: Any) -> Any:
         if value not in choices:
             near = nearest(value, choices) if isinstance(value, str) else ""
             raise _unexpected(f"one of {_quoted(choices)}", value, f".{near}")
         return value
 
-    return ValueType(_quoted(choices), read)
+    return SettingType(_quoted(choices), read)
 
 
-def number(low: int, high: int) -> ValueType:
+def number(low: int, high: int) -> SettingType:
     read = _checked(int, f"a number from {low} to {high}", lambda value: low <= value <= high)
-    return ValueType(f"{low} to {high}", read, lambda text: int(text) if text.isascii() and text.isdigit() else text)
+    return SettingType(f"{low} to {high}", read, lambda text: int(text) if text.isascii() and text.isdigit() else text)
 
 
 def _seconds(pattern: str, expected: str) -> Callable[[Any], float]:
@@ -165,18 +165,18 @@ def _lists(value: Any) -> tuple[str, ...]:
     return tuple(names)
 
 
-BOOL = ValueType("boolean", _checked(bool, "true or false"), lambda text: _BOOLS.get(text.strip().lower(), text))
-SWITCH = ValueType('boolean, "auto"', _switch, BOOL.from_variable)
-TEXT = ValueType("string", _checked(str, "a single-line string", str.isprintable))
-WORD = ValueType("string", _checked(str, "a single word", _is_word))
-OPTIONAL_WORD = ValueType("string", lambda value: value if value == "" else WORD.read(value))
-IMAGE = ValueType("string", _image)
-JUMP = ValueType("string", _jump)
-KEY = ValueType("string", _checked(str, 'a key, such as "f7"', parse_key))
-DURATION = ValueType("duration (s, m, h)", _seconds(r"\d{1,6}[smh]", 'a duration such as "30s", "5m" or "1h"'))
-AGE = ValueType("duration (h, d)", _seconds(r"[1-9][0-9]{0,3} ?[hd]", 'hours or days, such as "12h" or "7d"'))
-SIZE = ValueType("size (MB, GB)", _size)
-CHANNELS = ValueType("list", _channels)
-PATTERNS = ValueType("boolean, list", _patterns)
-PROGRAM = ValueType("list", argv)
-LISTS = ValueType("list", _lists)
+BOOL = SettingType("boolean", _checked(bool, "true or false"), lambda text: _BOOLS.get(text.strip().lower(), text))
+SWITCH = SettingType('boolean, "auto"', _switch, BOOL.from_variable)
+TEXT = SettingType("string", _checked(str, "a single-line string", str.isprintable))
+WORD = SettingType("string", _checked(str, "a single word", _is_word))
+OPTIONAL_WORD = SettingType("string", lambda value: value if value == "" else WORD.read(value))
+IMAGE = SettingType("string", _image)
+JUMP = SettingType("string", _jump)
+KEY = SettingType("string", _checked(str, 'a key, such as "f7"', parse_key))
+DURATION = SettingType("duration (s, m, h)", _seconds(r"\d{1,6}[smh]", 'a duration such as "30s", "5m" or "1h"'))
+AGE = SettingType("duration (h, d)", _seconds(r"[1-9][0-9]{0,3} ?[hd]", 'hours or days, such as "12h" or "7d"'))
+SIZE = SettingType("size (MB, GB)", _size)
+CHANNELS = SettingType("list", _channels)
+PATTERNS = SettingType("boolean, list", _patterns)
+PROGRAM = SettingType("list", argv)
+LISTS = SettingType("list", _lists)

@@ -8,7 +8,7 @@ from typing import Protocol
 
 from backends.model import Key
 from backends.util import quoting
-from tui.actions.custom_commands import CustomCommand
+from tui.config.custom_commands import CustomCommand
 from tui.screens.protocol import PageUi
 from tui.screens.yes_no import YesNo
 from tui.terminal.editor import EditorError, Suspendable, run_in_terminal

@@ -10,7 +10,7 @@ from typing import Any
 from backends.model import Key, Snapshot
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import VIEWS
-from tui.config.values import BOOL, KEY, LISTS, TEXT, ValueType, argv, setting
+from tui.config.values import BOOL, KEY, LISTS, TEXT, SettingType, argv, setting
 from tui.text.spelling import nearest
 from tui.views.details.objects import get, name_of
 
@@ -43,7 +43,7 @@ class CustomCommand:
     """
 
     name: str
-    run: tuple[str, ...] = setting(ValueType("list", _read_run), None, "The program and its arguments. Required.")
+    run: tuple[str, ...] = setting(SettingType("list", _read_run), None, "The program and its arguments. Required.")
     title: str = setting(TEXT, "", "The label in the footer, instead of the name.")
     key: str = setting(KEY, "", "The key that runs it.")
     where: tuple[str, ...] = setting(LISTS, ["containers"], "The lists in which it is available.")
