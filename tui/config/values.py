@@ -159,7 +159,7 @@ def _lists(value: Any) -> tuple[str, ...]:
     from tui.actions.views import TABLE_IDS
 
     names = [value] if isinstance(value, str) else value
-    invalid = next((name for name in names if name not in TABLE_IDS), None) if isinstance(names, list) else value
+    invalid = next((name for name in names if str(name) not in TABLE_IDS), None) if isinstance(names, list) else value
     if invalid is not None or not names:
         raise _unexpected("names of list views, such as containers", invalid)
     return tuple(names)

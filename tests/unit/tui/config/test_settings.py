@@ -562,3 +562,9 @@ def test_arbitrary_tables_never_raise(table: dict[str, object]) -> None:
     from tui.config.settings import _SettingsReader
 
     assert isinstance(_SettingsReader().config(table), Settings)
+
+
+@pytest.mark.parametrize("where", ['[["services"]]', "[{}]"])
+def test_a_nested_value_among_list_names_is_reported(tmp_path: Path, where: str) -> None:
+    _, [problem] = read(tmp_path, f'[commands.scan]\nrun = ["true"]\nwhere = {where}\n')
+    assert "Expected names of list views" in problem
