@@ -81,7 +81,7 @@ async def rollback(request: StackRollback, recorder: Recorder, env: CommandEnvir
     await _resolve_references(recorder, revision, specs)
     for name in sorted(state.services.keys() - specs.keys()):
         recorder.write("DELETE", f"/services/{segment(state.services[name]['ID'])}")
-    networks = _restore_networks(recorder, state, revision)
+    networks, last = _restore_networks(recorder, state, revision), state.last_deploy()
     for name, spec in specs.items():
         current = state.services.get(name)
         if current is not None and current["Spec"].get("Mode", {}).keys() != spec.get("Mode", {}).keys():
@@ -95,7 +95,7 @@ async def rollback(request: StackRollback, recorder: Recorder, env: CommandEnvir
         assign(ensure_dict(spec, "TaskTemplate"), "ForceUpdate", nested(before, "TaskTemplate", "ForceUpdate"))
         after = reconciled_spec(before, spec, networks, recorder.api_version)
         if after != before:
-            recorder.update("service", current, after, name, None, headers, state.manual_changes(name, after))
+            recorder.update("service", current, after, name, None, headers, last.manual_changes(name, before, after))
         elif not is_job(before):
             recorder.unchanged.append(current["ID"])
     unpinned = {name: image_of(spec) for name, spec in specs.items() if "@" not in image_of(spec)}

@@ -29,7 +29,7 @@ from backends.change.service.registry import LookupFailure, failure_fix, failure
 from backends.change.stack.hints import DeployHints
 from backends.change.stack.history import declared_by, plan_revision
 from backends.change.stack.intercept import LOG_LINE, CliRequest, docker_cli, run_docker
-from backends.change.stack.last_deploy import LastDeploy, deploy_record, load_deploy, save_deploy
+from backends.change.stack.last_deploy import deploy_record, load_deploy, save_deploy
 from backends.change.stack.limits import check_referenced_files, checked_file
 from backends.change.stack.loopback import loopback_ports, written_ports
 from backends.change.stack.reconcile import reconciled_spec
@@ -319,7 +319,7 @@ async def record_writes(
                 "it must be recreated: give it a new name, or remove the stack and deploy again."
             )
     recorded = state if state is not None and state.revisions else None
-    last = LastDeploy() if recorded else load_deploy(env.state, await swarm_id(recorder), request.name)
+    last = recorded.last_deploy() if recorded else load_deploy(env.state, await swarm_id(recorder), request.name)
     listed = [network for network in await recorder.list("/networks") if not is_removed(network)]
     networks = await _network_ids(recorder, listed, responder.writes)
     created = [call for call in responder.writes if call.path.endswith("/create")]
@@ -377,8 +377,6 @@ async def record_writes(
             services |= {id: after} if kind == "service" else {}
             extra_params = {key: value for key, value in parse_qsl(params) if key != "version"}
             by_hand = last.manual_changes(name, before, after) if kind == "service" else frozenset()
-            if recorded is not None and kind == "service":
-                by_hand = recorded.manual_changes(name, after)
             recorder.update(kind, existing or {}, after, name, extra_params, call.headers, by_hand)
     await warn_of_old_versions(recorder, request.name, services.values(), [*not_in_file, *responder.kept])
     if remains := (await read_remains(recorder.engine, request.name, recorder.steps)).text:

@@ -1,6 +1,6 @@
-"""Remembers each stack's last ``docker stack deploy`` from this machine, to detect later manual changes.
+"""Detects the manual changes that a deploy would overwrite.
 
-Stores the command, and a hash of each value in the service specs.
+The record of the last deploy comes from the stack's newest revision or, without one, from ``stacks.json``.
 """
 
 from __future__ import annotations
@@ -17,6 +17,8 @@ from uuid import uuid4
 import msgspec
 
 from backends.change.service.changes import changes, fields
+from backends.change.service.defaults import normalized
+from backends.change.stack.stopping import started
 from backends.model.spec import Spec
 from backends.util import folders
 
@@ -26,8 +28,6 @@ _IN_MEMORY: dict[str, LastDeploy] = {}
 
 @dataclass(frozen=True, slots=True)
 class LastDeploy:
-    """Record of a stack's last ``docker stack deploy`` from this machine, used to detect manual changes since then."""
-
     line: str = ""
     """The ``docker stack deploy`` command line, with absolute paths."""
     salt: str = ""
@@ -45,8 +45,13 @@ class LastDeploy:
         digests = self.values.get(name)
         if digests is None:
             return frozenset()
-        field_changes = changes(before, after)
-        return frozenset(c.path for c in field_changes if digests.get(_key(c.path), "") != digest(self.salt, c.before))
+        # A revision holds specs in normal form, and a stop is not a manual change.
+        normal = fields(normalized(started(before)))
+        return frozenset(
+            c.path
+            for c in changes(before, after)
+            if digests.get(_key(c.path), "") not in (digest(self.salt, c.before), digest(self.salt, normal.get(c.path)))
+        )
 
 
 def digest(salt: str, value: Any) -> str:

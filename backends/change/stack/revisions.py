@@ -21,6 +21,7 @@ import msgspec
 from backends.change.plan_summary import DeployAction, ServiceChange
 from backends.change.service.changes import ServiceFieldChange, changed_values, changes
 from backends.change.service.defaults import normalized
+from backends.change.stack.last_deploy import LastDeploy, deploy_record
 from backends.change.stack.stopping import started
 from backends.change.steps import Lookup, filters, inspect, query
 from backends.model import REVISION_LABEL, STACK_LABEL
@@ -143,20 +144,10 @@ class StackState:
         """
         return None if self.newest is None or self.newest.problem else differences(self.data.services, self.specs)
 
-    def manual_changes(self, name: str, after: Spec) -> frozenset[tuple[str, ...]]:
-        """Finds the manual changes to a service that a new deploy would overwrite.
-
-        A manual change is one made since the stack's last deploy. ``name`` is the service's name. ``after`` is the spec
-        about to be deployed. Returns the path of each affected setting in the spec.
-        """
-        if name not in self.data.services or name not in self.services:
-            return frozenset()
-        ids = {network_name: id for id, network_name in self.network_names.items()}
-        recorded, current = with_targets(self.data.services[name], ids), self.services[name]["Spec"]
-        if recorded == current:
-            return frozenset()
-        by_hand = frozenset(change.path for change in _changes(recorded, started(current)))
-        return by_hand & {change.path for change in changes(current, after)}
+    def last_deploy(self) -> LastDeploy:
+        ids = {name: id for id, name in self.network_names.items()}
+        specs = {name: normalized(with_targets(spec, ids)) for name, spec in self.data.services.items()}
+        return deploy_record(self.data.command, specs)
 
     def changes_of(self, revision: Revision) -> tuple[ServiceChange, ...] | None:
         """Returns how the services in ``revision`` differ from those in the stack's previous revision.

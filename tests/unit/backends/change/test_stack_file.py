@@ -16,6 +16,7 @@ from backends.change.stack.compose_file import ComposeFile, blame_missing_variab
 from backends.change.stack.export import ExportedStack, export_stack
 from backends.change.stack.last_deploy import deploy_record, load_deploy, save_deploy
 from backends.change.stack.reconcile import reconciled_spec
+from backends.change.stack.stopping import stopped
 
 FILE = ComposeFile(
     "/srv/shop/compose.yaml",
@@ -293,6 +294,9 @@ def test_manual_changes_are_detected(tmp_path: Path, on_disk: bool) -> None:
     after = reconciled_spec(scaled, posted(Labels={}), {})
     # THEN only the replicas were changed by hand
     assert last.manual_changes("shop_web", scaled, after) == {("Mode", "Replicated", "Replicas")}
+    # and a stop is not a manual change
+    assert stopped(STORED) != STORED
+    assert not last.manual_changes("shop_web", stopped(STORED), after)
     # and the record contains no values and is private
     if on_disk:
         (file,) = tmp_path.iterdir()
