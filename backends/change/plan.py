@@ -117,6 +117,10 @@ class Plan(PlanSummary):
         return tuple(f for f in self.findings if f.severity is Severity.ERROR)
 
     @property
+    def notes(self) -> tuple[str, ...]:
+        return tuple(format_diagnostic(f) for f in self.findings if f.severity is Severity.NOTE)
+
+    @property
     def effects(self) -> tuple[PredictedEffect, ...]:
         """What the docker command is predicted to create, stop or remove.
 

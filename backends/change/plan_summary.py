@@ -9,6 +9,7 @@ from backends.change.predict.drain import Drain
 from backends.change.predict.quorum import QuorumChange
 from backends.change.request import Request, RequestSequence
 from backends.change.stack_change import FileNote, Variable
+from backends.util.wording import image_change, listing
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +44,23 @@ class ChangedValue:
     """True if the value was changed after the stack's last deploy; deploying overwrites that change."""
     removed: bool = False
     """True if the setting is removed, rather than set to an empty value."""
+
+    @property
+    def sides(self) -> tuple[str, str]:
+        """The old and the new value, with a word in place of a missing one."""
+        return self.before or "none", self.after or ("removed" if self.removed else "empty")
+
+    @property
+    def transition(self) -> str:
+        """``old → new``."""
+        is_image = self.label == "image" and self.before and self.after
+        return image_change(*self.sides) if is_image else " → ".join(self.sides)
+
+    @property
+    def is_member(self) -> bool:
+        """Whether the label already ends with the added or removed value, as that of a constraint does."""
+        return bool(self.before) != bool(self.after) and self.label.endswith(f" {self.before or self.after}")
+
     path: tuple[str, ...] = ()
     """The field's path in the spec."""
     phrase: str = ""
@@ -69,6 +87,11 @@ class ServiceChange:
     stops: int = 0
     """Number of tasks that stop or restart."""
     values: tuple[ChangedValue, ...] = ()
+
+    def summary(self, stack: str, otherwise: str = "") -> str:
+        """Returns ``web (image, env MODE)``, with ``otherwise`` in the parentheses if no setting has changed."""
+        labels = listing([*dict.fromkeys(value.label for value in self.values)], 3) or otherwise
+        return self.name.removeprefix(f"{stack}_") + (labels and f" ({labels})")
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,7 @@ import json
 import os
 from collections.abc import Sequence
 
-from backends.change.diagnostic import Severity, format_diagnostic
+from backends.change.diagnostic import format_diagnostic
 from backends.change.effects import PredictedEffect
 from backends.change.plan import Plan
 from backends.change.plan_summary import ChangedValue, DeployAction, Effect, ServiceChange
@@ -20,11 +20,12 @@ from backends.change.stack_change import FileNote, Variable
 from backends.change.steps import ApiCall
 from backends.util import folders
 from backends.util.redaction import redacted
-from backends.util.wording import image_change, listing, plural, truncate_at_difference
+from backends.util.wording import listing, plural, truncate_at_difference
 from tui.text.fit import cut_line, line_width, wrap
 from tui.text.span import BLANK, Line, line, muted
 from tui.text.symbols import bullet, sym
 from tui.views.details.sheet import grid, hanging_rows
+from tui.views.details.stack.revisions import ACTION_MARKS
 
 #: Width of the label column, in cells.
 LABEL_WIDTH = 12
@@ -45,7 +46,7 @@ def plan_rows(plan: Plan, cells: int, *, with_command: bool = True) -> list[Line
         *_listed_below(plan, cells),
         *_errors(plan, cells),
         *_warnings([text for text in plan.all_warnings if text not in plan.footnotes], cells, limit or _WARNING_ROWS),
-        *_notes(plan, cells),
+        *(((row, "muted"),) for text in plan.notes for row in wrap(text, cells, limit=2)),
         *(_quorum(plan.quorum, cells) if plan.quorum is not None else ()),
         *_volumes(lost_volumes(plan.effects), cells),
         *_changes(plan.values, cells),
@@ -119,12 +120,6 @@ def _errors(plan: Plan, cells: int) -> list[Line]:
     ]
 
 
-def _notes(plan: Plan, cells: int) -> list[Line]:
-    """Renders the notes about a planned docker command: the messages that are neither errors nor warnings."""
-    notes = [format_diagnostic(finding) for finding in plan.findings if finding.severity is Severity.NOTE]
-    return [((row, "muted"),) for text in notes for row in wrap(text, cells, limit=2)]
-
-
 def _warnings(texts: Sequence[str], cells: int, limit: int = _WARNING_ROWS) -> list[Line]:
     out: list[Line] = [BLANK] if texts else []
     if len(texts) > 1:
@@ -174,14 +169,11 @@ def _value_row(value: ChangedValue, indent: str, remark: Line, cells: int) -> _R
 
     Long values go on a separate line below the row, trimmed to the part that differs.
     """
-    setting, before = value.label, value.before or "none"
-    after = value.after or ("removed" if value.removed else "empty")
-    member = value.before or value.after
-    if not (value.before and value.after) and member and setting.endswith(f" {member}"):  # e.g. a constraint
+    setting, text, (before, after) = value.label, value.transition, value.sides
+    if value.is_member:
         if len(indent + setting) <= cells // 2:
             return (f"{indent}{setting}", "added" if value.after else after, remark), ""
-        setting = setting.removesuffix(f" {member}")
-    text = image_change(before, after) if setting == "image" and value.before and value.after else f"{before} → {after}"
+        setting = setting.removesuffix(f" {value.before or value.after}")
     if len(text) <= cells // 3:
         return (f"{indent}{setting}", text, remark), ""
     indent_below = f"{indent}  "
@@ -209,22 +201,13 @@ def _volumes(volumes: Sequence[PredictedEffect], cells: int) -> list[Line]:
     return [*out, *grid(("VOLUME", "MOUNTED AT", "DATA"), rows, cells, "lll", "rmr")]
 
 
-#: Symbol and style for each planned service outcome.
-_ACTION_MARKS = {
-    DeployAction.REMOVED: ("-", "err"),
-    DeployAction.CHANGED: ("±", "warn"),
-    DeployAction.CREATED: ("+", "ok"),
-    DeployAction.UNCHANGED: (" ", ""),
-}
-
-
 def _services(services: Sequence[ServiceChange], cells: int) -> list[Line]:
     """Renders what a stack deploy would do to each service, and which of the service's settings would change."""
     if not services:
         return []
     rows: list[_Row] = []
     for service in services:
-        mark, style = _ACTION_MARKS[service.action]
+        mark, style, _ = ACTION_MARKS[service.action]
         quiet = "muted" if service.action is DeployAction.UNCHANGED else ""
         name = line((f"{mark} ", style), (service.name, quiet or "strong bold"))
         rows.append(((name, ((service.action, quiet),), ((service.tasks, "warn" if service.stops else "muted"),)), ""))

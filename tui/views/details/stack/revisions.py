@@ -13,7 +13,6 @@ from msgspec import Struct
 
 from backends.model import LOCK_LABEL, REVISION_LABEL, Stack
 from backends.model.own_configs import LOCK_EXPIRY, STATUS_LABEL
-from backends.util.wording import image_change, listing
 from tui.text.ago import ago
 from tui.text.span import Line, line, muted
 from tui.text.symbols import state
@@ -21,7 +20,7 @@ from tui.views.details.sheet import Sheet, spaced
 from tui.views.render import RenderContext
 
 if TYPE_CHECKING:
-    from backends.change.plan_summary import ChangedValue, ServiceChange
+    from backends.change.plan_summary import ServiceChange
     from backends.change.stack.drift import StackDrift
 
 #: Maps each revision status to the health state whose symbol and colour it is shown with.
@@ -29,8 +28,13 @@ _LOOKS = {
     **{"deployed": "healthy", "failed": "failed", "baseline": "none", "unconfirmed": "unknown"},
     **{"changing": "updating", "drifted": "stale", "reverted": "stale"},
 }
-#: (symbol, colour, label) for a removed, added or changed service.
-_MARKS = {"removed": ("-", "err", "removed"), "created": ("+", "ok", "added"), "changed": ("±", "warn", "")}
+#: (symbol, colour, label) for each ``DeployAction``.
+ACTION_MARKS = {
+    "removed": ("-", "err", "removed"),
+    "created": ("+", "ok", "added"),
+    "changed": ("±", "warn", ""),
+    "unchanged": (" ", "", ""),
+}
 #: Maximum number of changed settings per service in a stack's detail pane.
 _FEW_VALUES = 6
 
@@ -129,10 +133,7 @@ def drift_line(drift: StackDrift) -> Line:
 
 def summary(changes: Sequence[ServiceChange], stack: str) -> str:
     """Lists a stack's changed services, each with its changed settings: ``web (image, env MODE), db (added)``."""
-    settings = (listing([value.label for value in each.values], 3) or _MARKS[each.action][2] for each in changes)
-    return ", ".join(
-        f"{each.name.removeprefix(f'{stack}_')} ({what})" for each, what in zip(changes, settings, strict=True)
-    )
+    return ", ".join(each.summary(stack, ACTION_MARKS[each.action][2]) for each in changes)
 
 
 def add_drift(sheet: Sheet, current: CurrentRevision) -> None:
@@ -157,25 +158,13 @@ def add_changes(sheet: Sheet, changes: Sequence[ServiceChange], stack: str, limi
     If ``limit`` is not 0, at most that many settings are shown per service.
     """
     for change in changes:
-        mark, style, label = _MARKS[change.action]
+        mark, style, label = ACTION_MARKS[change.action]
         sheet.text(
             (f"{mark} ", style), (change.name.removeprefix(f"{stack}_"), "strong"), (label and f" {label}", style)
         )
         shown = change.values[:limit] if limit else change.values
         for value in shown:
-            sheet.text(_value_line(value), indent=4, hang=2)
+            text = ("added" if value.after else "removed") if value.is_member else value.transition
+            sheet.text(line((f"{value.label}  ", "muted"), text), indent=4, hang=2)
         if len(shown) < len(change.values):
             sheet.note(f"{len(change.values) - len(shown)} more", indent=4)
-
-
-def _value_line(value: ChangedValue) -> Line:
-    from backends.change.service.changes import IMAGE
-
-    label, before, after = value.label, value.before, value.after
-    if value.path == IMAGE and before and after:
-        text = image_change(before, after)
-    elif not (before and after) and label.endswith(f" {before or after}"):  # e.g. a constraint
-        text = "added" if after else "removed"
-    else:
-        text = f"{before or 'none'} → {after or ('removed' if value.removed else 'empty')}"
-    return line((f"{label}  ", "muted"), text)
