@@ -391,3 +391,13 @@ async def test_hidden_log_and_rollout_report_their_news() -> None:
         await s.until(lambda: log.news is News.ERROR, "the log's mark")
         await s.line("scale webapp1=4")
         await s.until(lambda: rollout.news is not News.NONE, "the rollout's mark")
+
+
+@pytest.mark.parametrize(("service", "warns"), [("webapp1", True), ("shop_web", False)])
+async def test_a_plan_names_the_shell_that_it_ends(service: str, warns: bool) -> None:
+    async with docked() as s:
+        await open_shell(s)
+        await s.pilot.press(PREFIX, PREFIX)
+        await s.line(f"docker service update --force {service}")
+        await s.see("Cancel")
+        assert ("Can end your shell in webapp1.1" in screen_text(s.app)) == warns

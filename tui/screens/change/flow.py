@@ -10,11 +10,12 @@ import asyncio
 import contextlib
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.words import separate_commands
 from backends.change.deploy.requests import ComposeDeploy
+from backends.change.effects import Action
 from backends.change.names import find_node
 from backends.change.plan import ConfirmationLevel, Plan
 from backends.change.plan_summary import AtomicSequence
@@ -49,6 +50,9 @@ from tui.screens.page import Page
 from tui.screens.yes_no import YesNo
 from tui.views.details.objects import is_connected, unreached_nodes
 
+if TYPE_CHECKING:
+    from tui.terminal.emulation.shell import Shell
+
 #: Plan lines that fit in an inline prompt; longer plans get a dialog.
 _MAX_INLINE_LINES = 3
 
@@ -56,6 +60,9 @@ _MAX_INLINE_LINES = 3
 class FlowUi(WaitingUi, TerminalUi, Protocol):
     @property
     def page(self) -> Page: ...
+
+    @property
+    def all_shells(self) -> Sequence[Shell]: ...
 
     def show_toast(self, text: str, style: str = "err", *, replace: bool = False) -> None: ...
 
@@ -323,7 +330,7 @@ class ChangeFlow:
 
     async def _confirm(self, batch: Batch, change: _Change) -> bool:
         """Asks the user to confirm the docker commands in ``batch``, if needed. Returns whether to send them."""
-        ui, whole = self._ui, batch.whole
+        ui, whole = self._ui, _with_shell_warning(batch, self._ui.all_shells)
 
         def question(answer: Callable[[bool], None]) -> Dialog:
             if change.dialog is not None:
@@ -598,3 +605,16 @@ def _skipped_commands(then: str, prefix: str) -> str:
     commands = separate_commands(then)
     count = len(commands) if isinstance(commands, tuple) else 1
     return f"{prefix}{count} more command{'s were' if count > 1 else ' was'} not run" if count else ""
+
+
+def _with_shell_warning(batch: Batch, shells: Sequence[Shell]) -> Prepared:
+    """Returns ``batch.whole``, with a warning if it stops a container in which the user has a shell."""
+    stopping = Action.STOP, Action.RESTART, Action.REPLACE, Action.MOVE, Action.EVICT, Action.REMOVE
+    effects = (each for _, part in batch.parts for each in part.compiled.effects if each.action in stopping)
+    ids = {id for effect in effects if effect.kind != "node" for id in (effect.id, effect.container)}
+    targets = (shell.target for shell in shells if shell.is_in_use and shell.target.request.tools is None)
+    if not (names := [target.name for target in targets if target.key.id in ids]):
+        return batch.whole
+    plan = batch.whole.plan
+    warning = f"Can end your {'shells' if names[1:] else 'shell'} in {listing(sorted({*names}))}."
+    return replace(batch.whole, plan=replace(plan, cautions=(*plan.cautions, warning)))
