@@ -125,7 +125,11 @@ def _with_downtimes(
                 break
             if (index := bisect_right(starts, period.start + 0.5) - 1) < 0:
                 if is_long and period.start < past.since < period.end:
-                    yield _earlier_downtime(past, service_id, period)
+                    loops = (each for each in candidates if each.kind is IncidentKind.CRASH_LOOP)
+                    if loop := next((each for each in loops if each.started_earlier and each.start < period.end), None):
+                        caused[loop.id][service_id].append(period)
+                    else:
+                        yield _earlier_downtime(past, service_id, period)
                 continue
             incident = candidates[index]
             is_planned = incident.kind in (IncidentKind.NODE_DRAINED, IncidentKind.TASKS_MOVED)

@@ -426,7 +426,11 @@ def _was_killed(past: Past, node_id: str, restart: float) -> bool:
     The caller has found no shutdown message in the node's log. A missing message is not enough evidence, because it may
     be older than the part of the log that was read.
     """
-    if any(line.at < restart - TOLERANCE for line in past.logged_on(Topic.ENGINE_STARTED, node_id)):
+    started, stopped = (
+        max((line.at for line in past.logged_on(topic, node_id) if line.at < restart - TOLERANCE), default=-math.inf)
+        for topic in (Topic.ENGINE_STARTED, Topic.ENGINE_STOPPING)
+    )
+    if started > stopped:  # an engine that did not log its start does not log its shutdown either
         return True
     finished = (
         detail.finished or 0.0 for _, detail in past.read[node_id].containers if detail.exit_code == _FOUND_DEAD

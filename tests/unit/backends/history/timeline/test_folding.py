@@ -697,3 +697,23 @@ def test_a_downtime_after_a_hole_in_the_history_starts_with_the_next_known_task(
     start = event(1100, "container", "start", "c", com_docker_swarm_task_id="c")
 
     assert summaries(fold(*tasks, worker=node(start))) == [(920, "db was down for at least 3 min")]
+
+
+def test_a_loop_that_began_before_the_period_is_not_also_listed_as_a_downtime() -> None:
+    times = range(500, 1500, 100)
+    rejected = [task(f"t{at}", at, "rejected", at + 1, error="No such image", container_id="") for at in times]
+
+    [loop] = fold(*rejected, recorded=Recorded(spans=[(1, NOW)])).incidents
+
+    assert (loop.kind, loop.effects[-1]) == ("crash-loop", "db is still down")
+
+
+@pytest.mark.parametrize("was_quiet", [True, False])
+def test_a_missing_shutdown_is_unclean_only_if_the_engine_logged_its_start(was_quiet: bool) -> None:
+    log = {500: 'msg="Starting up"', 2000: "msg=\"Processing signal 'terminated'\"", 5000: 'msg="Starting up"'}
+    log |= {} if was_quiet else {2003: 'msg="Starting up"'}
+    manager = node(engine={2004: 'msg="worker w was successfully registered"'})
+
+    restart = fold(worker=node(engine=dict(sorted(log.items()))), manager=manager).incidents[-1]
+
+    assert (restart.start, "no clean shutdown" in restart.summary) == (5000, not was_quiet)
