@@ -56,8 +56,10 @@ def _empty() -> Mapping[Any, Any]:
 
 
 class NetworkCheckFault(Value, frozen=True, kw_only=True):
-    """A network problem on a node or between two nodes, found by the swarm network check."""
+    """What the Overview and recordings keep of one of the doctor's faults: no evidence, and no fix."""
 
+    identity: tuple[str, ...] = ()
+    """(cause, node, subject); empty in older recordings."""
     name: str
     """Name of the affected node, or of both nodes if the fault is between two."""
     message: str

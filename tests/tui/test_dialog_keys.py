@@ -22,7 +22,8 @@ from backends.change.request import Request
 from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
 from backends.change.verbs import verb_of
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.faults.fix_plan import ShellFix
 from backends.diagnosis.faults.fix_run import FixResult
 from backends.model.access.relay_service import RelayPlan

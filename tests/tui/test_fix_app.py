@@ -11,7 +11,8 @@ import pytest
 
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.faults.fix_plan import ShellFix
 from backends.diagnosis.faults.fix_run import run_fix
 from backends.diagnosis.fix import Fix, FixEffect

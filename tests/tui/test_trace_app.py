@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from backends.demo.launch import DemoCluster, DemoTransport
-from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
 from backends.diagnosis.faults.fix_plan import ShellFix
 from backends.diagnosis.faults.fix_run import FixResult
 from backends.diagnosis.trace.report import TracedPath, TraceReport

@@ -5,9 +5,10 @@ from __future__ import annotations
 import contextlib
 from pathlib import Path
 
-from backends.diagnosis.doctor.examine import examine, is_minor
+from backends.diagnosis.doctor.examine import examine
 from backends.diagnosis.doctor.history import save_run
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
 from backends.model import Kind
 from backends.model.api import Interest, Json
 from backends.util import folders
@@ -64,7 +65,7 @@ def record(fault: NetworkFault) -> dict[str, Json]:
 
 
 def _print(fault: NetworkFault, style: plain.Style) -> None:
-    plain.line(((f"{fault.cause.value:<20} ", "warn" if is_minor(fault) else "err"), (fault.message, "bold")), style)
+    plain.line(((f"{fault.cause.value:<20} ", "warn" if fault.is_minor else "err"), (fault.message, "bold")), style)
     for text in fault.evidence:
         plain.line(((f"{'':<20} {text}", "muted"),), style)
     if fault.fix:

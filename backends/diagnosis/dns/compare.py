@@ -7,7 +7,8 @@ from dataclasses import dataclass, replace
 from enum import IntEnum
 
 from backends.diagnosis.dns.expected import ExpectedAddresses, NameEntry
-from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault, see
+from backends.diagnosis.faults.causes import CauseGroup, FaultCause
+from backends.diagnosis.faults.fault import FaultLocation, NetworkFault, see
 from backends.diagnosis.faults.view import NetworkState
 from backends.diagnosis.trace import network
 from backends.diagnosis.trace.ends import TraceEnd, TraceEndpoint, end_of
@@ -20,7 +21,6 @@ from backends.util.wording import listing
 
 #: Answer size in bytes above which the resolver may omit addresses.
 _TRUNCATION_SIZE = 450
-_VIRTUAL = frozenset({FaultCause.VIP_FORWARDING, FaultCause.VIP_WITHOUT_TASKS, FaultCause.STALE_ENDPOINT})
 
 
 class NameState(IntEnum):
@@ -103,8 +103,9 @@ class Comparer:
         """Returns a known load balancer problem that keeps the container from reaching a service's virtual IP."""
         node = self.view.name(self.endpoint.node_id)
         for fault in self.rules:
+            is_virtual = fault.cause.spec.group is CauseGroup.VIRTUAL_IP
             applies = fault.where.node == node and fault.where.target in ("", entry.name)
-            if addresses.virtual_ip and applies and fault.cause in _VIRTUAL and addresses.network.id in fault.networks:
+            if addresses.virtual_ip and applies and is_virtual and addresses.network.id in fault.networks:
                 return fault
         return None
 

@@ -8,7 +8,8 @@ from itertools import islice
 
 from backends.diagnosis.doctor.measure import Measurements, balancer_address
 from backends.diagnosis.faults import between, peers
-from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
 from backends.diagnosis.faults.view import NetworkState
 from backends.diagnosis.fix import EACH_NODE, Fix
 from backends.model import Network
@@ -38,7 +39,8 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
     total: list[NetworkFault] = []
     for source, target, within in grouped(cut, pairs):
         failed = {(*pair, port): result for pair in within for port, result in lost[pair].items()}
-        total += _with_rules(view, _unreachable_fault(view, measured, source, target), failed)
+        fault = _unreachable_fault(view, measured, source, target)
+        total += _with_rules(view, _of_group(fault, source, target, within), failed)
     yield from total
     # A rule that blocks A to B also drops the replies to tests from B to A. Do not report the same fix twice.
     fixed = {fault.fix for fault in total if fault.fix}
@@ -47,6 +49,7 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
         for source, target, within in grouped(closed, pairs):
             if port != GOSSIP_UDP or not all(GOSSIP_TCP in lost[pair] for pair in within):
                 fault = _blocked_port_fault(view, port, source, target, [lost[pair] for pair in within])
+                fault = _of_group(fault, source, target, within)
                 failed = {
                     (*pair, name): result
                     for pair in within
@@ -55,6 +58,11 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
                 }
                 yield from (one for one in _with_rules(view, fault, failed) if one.fix not in fixed)
     yield from _overlay_faults(view, measured, {frozenset(pair) for pair in lost})
+
+
+def _of_group(fault: NetworkFault, source: str, target: str, within: Iterable[Pair]) -> NetworkFault:
+    """Ties a fault to a result of ``grouped``. Its ``where`` may name only the node whose firewall is to blame."""
+    return replace(fault, scope=(source, target), paths=frozenset(within))
 
 
 def _with_rules(
@@ -78,7 +86,7 @@ def _with_rules(
         return
     if fault.cause in (FaultCause.NODE_ADDRESS, FaultCause.NODE_DOWN):
         message = f"A firewall blocks all of Swarm's ports for {fault.location_text}."
-        fault = NetworkFault(FaultCause.FIREWALL, message, fault.where)
+        fault = NetworkFault(FaultCause.FIREWALL, message, fault.where, scope=fault.scope, paths=fault.paths)
     if len(blamed) == len(nodes) > 2:
         # If the fix allows every node's address, including the node's own, all nodes can run the same command.
         everyone = [(a, b, port) for port in dict.fromkeys(check[2] for check in failed) for a in nodes for b in nodes]
@@ -200,13 +208,14 @@ def _overlay_faults(
             large.add((a, b))
     pairs = {path[:2] for path in measured.pings}
     for cause, bad in small.items():
-        for source, target, _ in _grouped_undirected(bad, pairs):
-            yield _no_traffic_fault(view, cause, source, target)
+        for source, target, within in _grouped_undirected(bad, pairs):
+            yield _of_group(_no_traffic_fault(view, cause, source, target), source, target, within)
     for source, target, within in _grouped_undirected(large, pairs):
         # The cause may be a firewall rule that matches on packet length.
         failed = {(*path, f"{view.data_port} udp"): "lost" for a, b in within for path in ((a, b), (b, a))}
         size = min((link.mtu for check in failed if (link := view.uplink(check[0]))), default=1500)
-        yield from _with_rules(view, _mtu_fault(view, measured, source, target, within), failed, size)
+        fault = _mtu_fault(view, measured, source, target, within)
+        yield from _with_rules(view, _of_group(fault, source, target, within), failed, size)
 
 
 def _grouped_undirected(bad: set[Pair], pairs: set[Pair]) -> Iterator[tuple[str, str, list[Pair]]]:

@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
 from backends.diagnosis.doctor import connectivity, names
 from backends.diagnosis.doctor.measure import Measurements, confirmed, measure
 from backends.diagnosis.faults import rules
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.causes import CauseTrait, DoctorCheck, FaultCause
+from backends.diagnosis.faults.fault import NetworkFault, distinct
 from backends.diagnosis.faults.view import SETTLE_TIME, NetworkState, read
 from backends.diagnosis.proxy.model import ProxyRoute
 from backends.diagnosis.proxy.reading import read_listeners, read_static_files
@@ -27,76 +28,8 @@ from backends.nodes.probe.probes import NodeAccess, PrivilegeMethod
 from backends.nodes.swarm_ports import ESP, PortCheck
 from backends.util.wording import listing
 
-#: Causes of broken routes of reverse proxies.
-_ROUTE_CAUSES = (
-    FaultCause.NO_ROUTER,
-    FaultCause.MISPLACED_LABELS,
-    FaultCause.INVALID_LABELS,
-    FaultCause.PORT_LABEL,
-    FaultCause.PROXY_NETWORK,
-)
-#: Causes that affect only some traffic.
-_MINOR = {
-    *_ROUTE_CAUSES,
-    FaultCause.NO_COMMON_NETWORK,
-    FaultCause.AMBIGUOUS_NAME,
-    FaultCause.STALE_PORT_RULE,
-    FaultCause.PORT_CLASH,
-    FaultCause.SUBNET_OVERLAP,
-    FaultCause.KERNEL_MODULE,
-}
 #: Seconds before the recheck.
 _RECHECK_DELAY = 1.5
-#: Causes that the Overview shows without a doctor run.
-_SHOWN_IN_OVERVIEW = frozenset({FaultCause.NODE_DOWN, FaultCause.NO_ADDRESSES})
-#: Causes that cannot be transient, and so need no recheck.
-_PERSISTENT = {FaultCause.KERNEL_MODULE, FaultCause.NODE_DOWN, FaultCause.NO_COMMON_NETWORK, FaultCause.SUBNET_OVERLAP}
-#: Causes that also break service discovery on the affected nodes.
-_BREAKS_DISCOVERY = {
-    FaultCause.GOSSIP_BLOCKED,
-    FaultCause.FIREWALL,
-    FaultCause.NODE_ADDRESS,
-    FaultCause.ENGINE_HUNG,
-    FaultCause.NODE_DOWN,
-}
-#: Causes that are side effects of a node's engine being down.
-_SIDE_EFFECTS = {
-    FaultCause.STALE_FORWARDING,
-    FaultCause.STALE_NEIGHBOUR,
-    FaultCause.STALE_ENDPOINT,
-    FaultCause.VIP_WITHOUT_TASKS,
-    FaultCause.INTERFACE_TAKEN_OVER,
-    FaultCause.VXLAN_BLOCKED,
-    FaultCause.GOSSIP_BLOCKED,
-}
-#: For each check, the data that it needs and its causes; it passes if none of them was found.
-_CHECKS: dict[str, tuple[str, *tuple[FaultCause, ...]]] = {
-    "gossip and manager ports": ("ports", FaultCause.FIREWALL, FaultCause.GOSSIP_BLOCKED, FaultCause.NODE_ADDRESS),
-    "VXLAN between nodes": ("pings", FaultCause.VXLAN_BLOCKED),
-    "MTU between nodes": ("pings", FaultCause.MTU),
-    "encrypted networks": ("encrypted", FaultCause.ENCRYPTION),
-    "gossip peer lists": ("peers", FaultCause.GOSSIP_BLOCKED),
-    "ARP and MAC tables": ("overlays", FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR),
-    "kernel modules": ("nodes", FaultCause.KERNEL_MODULE),
-    "IP forwarding": ("nodes", FaultCause.FORWARDING_OFF),
-    "Docker's firewall rules": ("nodes", FaultCause.DOCKER_RULES_LOST, FaultCause.STALE_PORT_RULE),
-    "container interfaces": ("nodes", FaultCause.INTERFACE_TAKEN_OVER),
-    "published ports": ("nodes", FaultCause.PORT_CLASH),
-    "engines respond": ("nodes", FaultCause.ENGINE_HUNG, FaultCause.NODE_DOWN),
-    "no duplicate IPs": ("nodes", FaultCause.DUPLICATE_ADDRESS),
-    "load balancers": ("balancers", FaultCause.VIP_FORWARDING, FaultCause.VIP_WITHOUT_TASKS, FaultCause.STALE_ENDPOINT),
-    "service DNS records": (
-        "names",
-        FaultCause.NAME_NOT_FOUND,
-        FaultCause.DNS_BROKEN,
-        FaultCause.AMBIGUOUS_NAME,
-        FaultCause.FOREIGN_NAME,
-    ),
-    "no subnets overlap": ("services", FaultCause.SUBNET_OVERLAP),
-    "free addresses": ("services", FaultCause.NO_ADDRESSES),
-    "dependencies share a network": ("services", FaultCause.NO_COMMON_NETWORK),
-    "proxy routes": ("routes", *_ROUTE_CAUSES),
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,11 +67,6 @@ class DoctorReport:
         )
 
 
-def is_minor(fault: NetworkFault) -> bool:
-    """Returns whether a network problem is a warning rather than an error."""
-    return fault.cause in _MINOR
-
-
 async def examine(cluster: Cluster) -> DoctorReport:
     """Runs the network checks of ``dnet-tui doctor`` on all nodes and overlay networks, and returns the report.
 
@@ -150,7 +78,7 @@ async def examine(cluster: Cluster) -> DoctorReport:
     view, first = await _collect(cluster, probes, ())
     measured = confirmed(first, first)  # drops only the pairs of nodes with unfinished tests
     faults = _faults(view, measured)
-    if any(fault.cause not in _PERSISTENT for fault in faults):
+    if not all(fault.cause.has(CauseTrait.PERSISTENT) for fault in faults):
         # A starting or stopping task briefly looks like a problem, so wait and check again. Temporary diagnostic tasks
         # are slow to start, so with them no extra wait is needed.
         first_view = view
@@ -158,26 +86,26 @@ async def examine(cluster: Cluster) -> DoctorReport:
         pairs = {frozenset(path[:2]) for path in first.pings}
         view, measured = await _collect(cluster, probes, pairs)
         if first_view.one_shot or view.one_shot:
-            # A slow diagnostic task leaves some tests unfinished. That changes how failures are grouped into messages,
-            # and the rounds are compared by message, so both rounds must use the same port results.
+            # A slow diagnostic task leaves some tests unfinished. That changes how failures are grouped into faults,
+            # so both rounds must use the same port results.
             first, measured = confirmed(first, measured), confirmed(measured, first)
             faults = _faults(first_view, replace(first, port_checks=measured.port_checks))
-        before = {fault.message for fault in faults}
-        faults = [fault for fault in _faults(view, measured) if fault.message in before]
+        faults = list(lasting(faults, _faults(view, measured)))
     routes = await _routes(cluster, view)
     faults += route_faults(routes)
     order = list(FaultCause)
-    faults.sort(key=lambda one: (is_minor(one), -order.index(one.cause)))
-    first_seen = {one.message: one.since for one in cluster.snapshot.network_faults}
+    faults.sort(key=lambda one: (one.is_minor, -order.index(one.cause)))
+    first_seen = {one.identity: one.since for one in cluster.snapshot.network_faults}
     findings = (
         NetworkCheckFault(
+            identity=listed.identity,
             name=listed.location_text,
             message=listed.message,
-            severe=not is_minor(listed),
-            since=first_seen.get(listed.message, at),
+            severe=not listed.is_minor,
+            since=first_seen.get(listed.identity, at),
         )
         for listed in faults
-        if listed.cause not in _SHOWN_IN_OVERVIEW
+        if not listed.cause.has(CauseTrait.IN_OVERVIEW)
     )
     cluster.set_findings(tuple(findings))
     port_checks = {(view.name(a), view.name(b), port): result for (a, b, port), result in measured.port_checks.items()}
@@ -191,6 +119,16 @@ async def examine(cluster: Cluster) -> DoctorReport:
         at,
         time.monotonic() - started,
     )
+
+
+def lasting(first: Collection[NetworkFault], second: Iterable[NetworkFault]) -> Iterator[NetworkFault]:
+    """Yields the faults of the second round that are not transient. The rounds may group failed tests differently."""
+    identities = {fault.identity for fault in first}
+    failed = {(fault.cause, path) for fault in first for path in fault.paths}
+    for fault in second:
+        is_repeated = fault.identity in identities or any((fault.cause, path) in failed for path in fault.paths)
+        if is_repeated or fault.cause.has(CauseTrait.PERSISTENT):
+            yield fault
 
 
 async def _routes(cluster: Cluster, view: NetworkState) -> list[ProxyRoute]:
@@ -232,7 +170,8 @@ def _passed_checks(
         "routes": routes and all(one.proxy.settings is not None for one in routes),
         "services": not view.snapshot.manager_problem,
     }
-    return (name for name, (needs, *bad) in _CHECKS.items() if available[needs] and causes.isdisjoint(bad))
+    failed = {check for cause in causes for check in cause.spec.checks}
+    return (check.label for check in DoctorCheck if available[check.needs] and check not in failed)
 
 
 async def _collect(
@@ -249,7 +188,8 @@ def _faults(view: NetworkState, measurements: Measurements) -> list[NetworkFault
     """Returns the problems that the swarm network check found, except those that are symptoms of another one."""
     connectivity_faults = list(connectivity.faults(view, measurements))
     ends = {frozenset((one.where.source, one.where.target)) for one in connectivity_faults if one.where.source}
-    nodes = {one.where.node for one in connectivity_faults if not one.where.source and one.cause in _BREAKS_DISCOVERY}
+    isolating = [one for one in connectivity_faults if one.cause.has(CauseTrait.BREAKS_DISCOVERY)]
+    nodes = {one.where.node for one in isolating if not one.where.source}
     all_faults = [
         fault
         for fault in rules.faults(view)
@@ -259,7 +199,7 @@ def _faults(view: NetworkState, measurements: Measurements) -> list[NetworkFault
             and {fault.where.source, fault.where.target}.isdisjoint(nodes)
         )
     ]
-    if not _BREAKS_DISCOVERY.isdisjoint(one.cause for one in connectivity_faults):
+    if isolating:
         # Missing entries are a symptom of lost gossip, but the peer lists that would show this are unknown.
         unknown = set(map(view.name, view.one_shot))
         stale = (FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR)
@@ -269,13 +209,13 @@ def _faults(view: NetworkState, measurements: Measurements) -> list[NetworkFault
             if candidate.cause not in stale or unknown.isdisjoint((candidate.where.source, candidate.where.target))
         ]
     all_faults += [*connectivity_faults, *names.missing_network_faults(view)]
-    if _BREAKS_DISCOVERY.isdisjoint(one.cause for one in all_faults):
+    if not any(one.cause.has(CauseTrait.BREAKS_DISCOVERY) for one in all_faults):
         reported = {(one.cause, one.where.target) for one in all_faults}
         all_faults += [one for one in names.faults(view, measurements) if (one.cause, one.where.target) not in reported]
     gone = {one.where.node for one in all_faults if one.cause in (FaultCause.NODE_DOWN, FaultCause.ENGINE_HUNG)}
     return [
         fault
-        for fault in dict.fromkeys(all_faults)
-        if fault.cause not in _SIDE_EFFECTS
+        for fault in distinct(all_faults)
+        if not fault.cause.has(CauseTrait.ENGINE_SYMPTOM)
         or gone.isdisjoint((fault.where.node, fault.where.source, fault.where.target))
     ]

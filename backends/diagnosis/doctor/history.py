@@ -11,6 +11,7 @@ from pathlib import Path
 import msgspec
 
 from backends.diagnosis.doctor.examine import DoctorReport
+from backends.diagnosis.faults.fault import FaultIdentity, NetworkFault
 from backends.model import Snapshot, Value
 from backends.util import folders
 
@@ -21,9 +22,18 @@ _MAX_RUNS = 30
 class Run(Value, frozen=True, kw_only=True):
     """Summary of one run of the swarm-wide network check."""
 
+    version: int = 1
     at: float
     findings: tuple[str, ...] = ()
     """The message of each network problem that the run found."""
+    identities: tuple[FaultIdentity, ...] = ()
+    """One for each finding, since version 2."""
+
+    def positions(self, identity: FaultIdentity, message: str) -> list[int]:
+        """Returns the indexes of a fault in ``findings``. Version 1 stored nothing but the message to know it by."""
+        if self.version == 1:
+            return [at for at, text in enumerate(self.findings) if text == message]
+        return [at for at, known in enumerate(self.identities[: len(self.findings)]) if known == identity]
 
 
 def load_runs(path: Path | None, snapshot: Snapshot) -> tuple[Run, ...]:
@@ -42,7 +52,12 @@ def save_run(path: Path, snapshot: Snapshot, report: DoctorReport) -> None:
 
 
 def summarize(report: DoctorReport) -> Run:
-    return Run(at=report.at, findings=tuple(fault.message for fault in report.faults))
+    return Run(
+        version=2,
+        at=report.at,
+        findings=tuple(fault.message for fault in report.faults),
+        identities=tuple(fault.identity for fault in report.faults),
+    )
 
 
 def _swarm(snapshot: Snapshot) -> str:
@@ -58,15 +73,21 @@ def _read(path: Path | None) -> dict[str, list[Run]]:
         return {}
 
 
-def first_seen(message: str, runs: Sequence[Run]) -> float | None:
-    """Returns the time at which ``dnet-tui doctor`` began to report the problem ``message``.
+def changes_since(run: Run, faults: Sequence[NetworkFault]) -> tuple[int, int]:
+    """Returns how many faults are new, and how many are resolved."""
+    matches = [run.positions(fault.identity, fault.message) for fault in faults]
+    return matches.count([]), len(run.findings) - len({at for positions in matches for at in positions})
+
+
+def first_seen(fault: NetworkFault, runs: Sequence[Run]) -> float | None:
+    """Returns the time at which ``dnet-tui doctor`` began to report a fault.
 
     ``runs`` are its past runs, newest first. If the problem went away and came back, returns when it came back. Returns
     ``None`` if the latest run did not report it.
     """
-    since = None
+    since, message = None, fault.message
     for run in runs:
-        if message not in run.findings:
+        if not (positions := run.positions(fault.identity, message)):
             break
-        since = run.at
+        since, message = run.at, run.findings[positions[0]]
     return since

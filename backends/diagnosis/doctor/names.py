@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from backends.diagnosis.doctor.measure import Measurements, networks_of, resolvable_services
-from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
 from backends.diagnosis.faults.names import (
     unexpected_address,
     unlisted_owner,
@@ -62,7 +63,12 @@ def faults(view: NetworkState, measured: Measurements) -> Iterator[NetworkFault]
             else NO_FIX
         )
         fault = NetworkFault(
-            cause, message, FaultLocation(node, "", name), fix, ("queried 127.0.0.11 from a container there",)
+            cause,
+            message,
+            FaultLocation(node, "", name),
+            fix,
+            ("queried 127.0.0.11 from a container there",),
+            item=text,
         )
         service = next(one for one in view.snapshot.services.values() if one.name == name)
         if cause is FaultCause.STALE_ENDPOINT:
@@ -116,4 +122,5 @@ def missing_network_faults(view: NetworkState) -> Iterator[NetworkFault]:
                 if theirs
                 else NO_FIX,
                 (f"{called.name} is on {listing([one.name for one in theirs]) or 'no network'}",),
+                item=host.variable,
             )

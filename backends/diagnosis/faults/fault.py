@@ -2,87 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
-from enum import StrEnum
+from typing import NamedTuple
 
+from backends.diagnosis.faults.causes import CauseTrait, FaultCause
 from backends.diagnosis.fix import NO_FIX, Fix
 from backends.util.redaction import redacted_text
 
 
-class FaultCause(StrEnum):
-    """Causes of network problems. The values appear in machine-readable output.
+class FaultIdentity(NamedTuple):
+    """What makes two reports the same fault, whatever their wording. Stored in ``doctor.json``."""
 
-    ``dnet-tui doctor`` sorts the problems that it finds by their cause, in the reverse order of this enum.
-    """
-
-    # reverse proxies
-    NO_ROUTER = "no-router"
-    MISPLACED_LABELS = "misplaced-labels"
-    INVALID_LABELS = "invalid-labels"
-    PORT_LABEL = "port-label"
-    PROXY_NETWORK = "proxy-network"
-    CERTIFICATE = "certificate"
-    HTTP_ERROR = "http-error"
-    # names
-    NAME_NOT_FOUND = "name-not-found"
-    DNS_BROKEN = "dns-broken"
-    RESOLV_CONF = "resolv-conf"
-    FOREIGN_NAME = "foreign-name"
-    AMBIGUOUS_NAME = "ambiguous-name"
-    NOT_HEALTHY_YET = "not-healthy-yet"
-    # the client
-    CACHED_ADDRESS = "cached-address"
-    OTHER_NETWORK_ADDRESS = "other-network-address"
-    HTTP_PROXY = "http-proxy"
-    ADDRESS_FAMILY = "address-family"
-    IDLE_TIMEOUT = "idle-timeout"
-    # the target
-    NO_RUNNING_TASK = "no-running-task"
-    NOT_LISTENING = "not-listening"
-    LISTENS_ON_LOOPBACK = "listens-on-loopback"
-    WRONG_PORT = "wrong-port"
-    PORT_NOT_PUBLISHED = "port-not-published"
-    PROCESS_FROZEN = "process-frozen"
-    # networks
-    NO_COMMON_NETWORK = "no-common-network"
-    INTERNAL_NETWORK = "internal-network"
-    SUBNET_OVERLAP = "subnet-overlap"
-    NO_ADDRESSES = "no-addresses"
-    DUPLICATE_ADDRESS = "duplicate-address"
-    MACVLAN_HOST = "macvlan-host"
-    INTERFACE_TAKEN_OVER = "interface-taken-over"
-    INTERFACE_DOWN = "interface-down"
-    NO_ROUTE = "no-route"
-    BRIDGE_PORT = "bridge-port"
-    # between nodes
-    VXLAN_BLOCKED = "vxlan-blocked"
-    GOSSIP_BLOCKED = "gossip-blocked"
-    MTU = "mtu"
-    PACKET_LOSS = "packet-loss"
-    ENCRYPTION = "encryption"
-    CHECKSUM_OFFLOAD = "checksum-offload"
-    NODE_ADDRESS = "node-address"
-    STALE_FORWARDING = "stale-forwarding"
-    STALE_NEIGHBOUR = "stale-neighbour"
-    PORT_CLASH = "port-clash"
-    # virtual IPs
-    VIP_FORWARDING = "vip-forwarding"
-    VIP_WITHOUT_TASKS = "vip-without-tasks"
-    STALE_ENDPOINT = "stale-endpoint"
-    # the node
-    FIREWALL = "firewall"
-    DOCKER_RULES_LOST = "docker-rules-lost"
-    STALE_PORT_RULE = "stale-port-rule"
-    FORWARDING_OFF = "forwarding-off"
-    REVERSE_PATH_FILTER = "reverse-path-filter"
-    TRAFFIC_CONTROL = "traffic-control"
-    KERNEL_SETTING = "kernel-setting"
-    KERNEL_MODULE = "kernel-module"
-    ENGINE_HUNG = "engine-hung"
-    NODE_DOWN = "node-down"
-    # anything else
-    PACKET_DROPPED = "packet-dropped"
-    NO_ANSWER = "no-answer"
+    cause: str
+    node: str
+    subject: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,10 +48,33 @@ class NetworkFault:
     """IDs of the affected networks; empty for all networks on the node."""
     address: str = ""
     """Address of the affected container; empty if all containers are affected."""
+    port: int = 0
+    protocol: str = ""
+    """Of ``port``; empty for all. Not part of the identity: a clash on both TCP and UDP is one fault."""
+    module: str = ""
+    """The missing kernel module."""
+    http_status: int = 0
+    """The status that the message tells, if any."""
+    item: str = ""
+    """The interface, label or other thing at fault, if the other fields do not tell it from its neighbours."""
+    scope: tuple[str, ...] = ()
+    """Replaces the source and target of ``where`` in the identity, if they only say where the fault was noticed."""
+    paths: frozenset[tuple[str, str]] = frozenset()
+    """The (source, target) node IDs of the doctor's failed tests that this fault sums up."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "message", redacted_text(self.message))
         object.__setattr__(self, "evidence", tuple(map(redacted_text, self.evidence)))
+
+    @property
+    def identity(self) -> FaultIdentity:
+        ends = ">".join(self.scope or filter(None, (self.where.source, self.where.target)))
+        parts = (ends, *sorted(self.networks), self.address, self.port, self.module, redacted_text(self.item))
+        return FaultIdentity(self.cause.value, self.where.node, " ".join(str(part) for part in parts if part))
+
+    @property
+    def is_minor(self) -> bool:
+        return self.cause.has(CauseTrait.MINOR)
 
     @property
     def location_text(self) -> str:
@@ -130,6 +87,11 @@ class NetworkFault:
         return replace(self, fix=replace(self.fix, steps=fix.steps))
 
 
+def distinct(faults: Iterable[NetworkFault]) -> list[NetworkFault]:
+    """Keeps the last report of each fault, in the place of the first."""
+    return list({fault.identity: fault for fault in faults}.values())
+
+
 def see(command: str, node: str = "") -> str:
     """Returns a hint that suggests a diagnostic command, such as ``to see more, on worker1: ip route``.
 
@@ -139,11 +101,18 @@ def see(command: str, node: str = "") -> str:
 
 
 def node_fault(
-    cause: FaultCause, node: str, message: str, *evidence: str, fix: Fix = NO_FIX, network: str = "", address: str = ""
+    cause: FaultCause,
+    node: str,
+    message: str,
+    *evidence: str,
+    fix: Fix = NO_FIX,
+    network: str = "",
+    address: str = "",
+    item: str = "",
 ) -> NetworkFault:
     """Builds the report of a network problem on one node.
 
     ``fix`` runs on that node. If only one network is affected, ``network`` is its ID.
     """
     networks = frozenset(filter(None, (network,)))
-    return NetworkFault(cause, message, FaultLocation(node), fix.on(node), evidence, networks, address)
+    return NetworkFault(cause, message, FaultLocation(node), fix.on(node), evidence, networks, address, item=item)

@@ -7,7 +7,8 @@ from dataclasses import replace
 from ipaddress import ip_address
 
 from backends.change.network.subnets import read
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.faults.view import NetworkState
 from backends.diagnosis.fix import Fix, FixEffect
 from backends.model import Network, Service

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from ipaddress import ip_address
 
 from msgspec.structs import replace as changed
 
 from backends.change.network.subnets import free_subnets, overlapping, pools, read, used_subnets
-from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
 from backends.diagnosis.faults.moving import with_move
 from backends.diagnosis.faults.view import NetworkState
 from backends.diagnosis.firewall.matching import within
@@ -45,7 +47,8 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
                 )
                 evidence = (f"{other.subnet} overlaps {text}", "use a different --subnet for the network")
                 node = other.routes[0].node if other.routes else ""
-                yield _fault(FaultCause.SUBNET_OVERLAP, network, message, *evidence, node=node)
+                fault = _fault(FaultCause.SUBNET_OVERLAP, network, message, *evidence, node=node)
+                yield replace(fault, scope=tuple(sorted(pair)))
     yield from _duplicates(view)
 
 

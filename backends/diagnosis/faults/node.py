@@ -5,8 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 
-from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault, node_fault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import FaultLocation, NetworkFault, node_fault
 from backends.diagnosis.faults.view import NetworkState
 from backends.diagnosis.firewall.decide import FirewallOutcome
 from backends.diagnosis.firewall.fixes import delete_command
@@ -18,6 +20,7 @@ from backends.diagnosis.firewall.walk import nat_target, parse
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.nodes.probe import responses
 from backends.nodes.swarm_ports import manager_port
+from backends.state.ports import PublishedAt
 from backends.state.relations import relations
 from backends.state.traffic.flow import is_loopback
 from backends.util.quoting import command_line
@@ -76,7 +79,7 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
                 message = f"{link.name} on {name} is not attached to a bridge: {effect}."
                 fix = Fix.of(FixEffect.INTERFACE, "ip link set", link.name, "master", bridge) if bridge else NO_FIX
                 hint = "a program such as NetworkManager took over the interface: tell it not to manage veth*"
-                yield node_fault(FaultCause.INTERFACE_TAKEN_OVER, name, message, hint, fix=fix)
+                yield node_fault(FaultCause.INTERFACE_TAKEN_OVER, name, message, hint, fix=fix, item=link.name)
 
 
 def _with_blocked_heartbeats(view: NetworkState, node_id: str, fault: NetworkFault) -> NetworkFault:
@@ -128,7 +131,7 @@ def missing_module(
     message = f"The kernel on {listing(lacking)} lacks {module}: {effect}."
     hint = f"modprobe cannot load it: install the kernel's extra modules, or boot a kernel that has {module}"
     where = FaultLocation(lacking[0] if len(lacking) == 1 else "")
-    return NetworkFault(FaultCause.KERNEL_MODULE, message, where, evidence=(evidence, hint))
+    return NetworkFault(FaultCause.KERNEL_MODULE, message, where, evidence=(evidence, hint), module=module)
 
 
 def _lost_rules(view: NetworkState, node_id: str, chains: Sequence[Chain]) -> Iterator[NetworkFault]:
@@ -187,7 +190,14 @@ def _stale_ports(view: NetworkState, node_id: str, chains: Sequence[Chain]) -> I
             message = f"{name} still forwards port {ports[0]} to {to}, which no longer belongs to any container."
             counted = () if rule.packets is None else (f"{rule.packets} packets matched the rule",)
             fix = delete_command(chain, rule)
-            yield node_fault(FaultCause.STALE_PORT_RULE, name, message, *counted, chain.describe(rule), fix=fix)
+            fault = node_fault(FaultCause.STALE_PORT_RULE, name, message, *counted, chain.describe(rule), fix=fix)
+            first, protocols = ports[0].partition("-")[0], set(rule.values("protocol"))
+            yield replace(
+                fault,
+                port=int(first) if first.isdecimal() else 0,
+                protocol=protocols.pop() if len(protocols) == 1 else "",
+                item=f"{chain.program} {chain.name} {rule.text}",
+            )
 
 
 def _taken_ports(view: NetworkState, node_id: str, node: responses.NodeNetState) -> Iterator[NetworkFault]:
@@ -196,7 +206,10 @@ def _taken_ports(view: NetworkState, node_id: str, node: responses.NodeNetState)
     The ports checked are the overlay data port (UDP 4789 by default) and the services' published ports.
     """
     name, data = view.name(node_id), view.data_port
-    published = {(port.port, port.protocol): port.name for port in relations(view.snapshot).ports if port.service_id}
+    published = {
+        (port.port, port.protocol): port.name for port in relations(view.snapshot).ports if _binds(view, port, node_id)
+    }
+    clash = partial(NetworkFault, FaultCause.PORT_CLASH, where=FaultLocation(name))
     for listener in node.sockets:
         if not listener.process or listener.process in _DOCKER_PROCESSES or is_loopback(listener.local):
             continue
@@ -211,10 +224,20 @@ def _taken_ports(view: NetworkState, node_id: str, node: responses.NodeNetState)
         else:
             continue
         show = command_line("ss -lnp sport =", f":{listener.port}")
-        yield NetworkFault(FaultCause.PORT_CLASH, message, FaultLocation(name), evidence=(show,))
+        yield clash(message, evidence=(show,), port=listener.port, protocol=listener.protocol, item=listener.process)
     for link in node.interfaces:
         # An interface that is down binds no port. Docker's own ones are down here until it moves them to an overlay.
         if link.kind == "vxlan" and link.port == data and link.up:
             message = f"{link.name} on {name} also uses UDP {data}, the swarm's overlay port."
             show = command_line("ip -d link show", link.name)
-            yield NetworkFault(FaultCause.PORT_CLASH, message, FaultLocation(name), evidence=(show,))
+            yield clash(message, evidence=(show,), port=data, protocol="udp", item=link.name)
+
+
+def _binds(view: NetworkState, port: PublishedAt, node_id: str) -> bool:
+    """Returns whether a service needs its published port on a node, or has no task because one failed there."""
+    if not port.service_id:
+        return False
+    if port.mode == "ingress" or node_id in port.node_ids:
+        return True
+    tasks = relations(view.snapshot).tasks_of(port.service_id)
+    return not port.node_ids and any((task.node_id, task.state) == (node_id, "failed") for task in tasks)

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import compress, islice
 
 from backends.diagnosis.faults.between import blocking_rule
+from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.faults.entering import in_named, in_overlay
-from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault, node_fault
+from backends.diagnosis.faults.fault import FaultLocation, NetworkFault, node_fault
 from backends.diagnosis.faults.view import NetworkState
 from backends.diagnosis.firewall.matching import within
 from backends.diagnosis.fix import Fix, FixEffect
@@ -82,7 +84,7 @@ def _interface_fault(view: NetworkState, network: Network, node_id: str, link: r
             folder, network.id, Fix.chain(Fix.of(FixEffect.INTERFACE, "ip link set", link.name, "up"), *entries)
         )
         fix = fix if len(remote) <= _MAX_RESTORED else view.engine_restart(name)
-    return node_fault(cause, name, message, fix=fix, network=network.id, address=address)
+    return node_fault(cause, name, message, fix=fix, network=network.id, address=address, item=link.name)
 
 
 def gossip_lost(view: NetworkState, node_id: str, other_id: str, network: Network) -> NetworkFault:
@@ -93,7 +95,8 @@ def gossip_lost(view: NetworkState, node_id: str, other_id: str, network: Networ
     name, other = view.name(node_id), view.name(other_id)
     for id, caller in ((other_id, name), (node_id, other)):
         if old := _former_address(view, id, network.id):
-            return wrong_advertise_address(view, id, caller, "none of its interfaces has that address", old)
+            fault = wrong_advertise_address(view, id, caller, "none of its interfaces has that address", old)
+            return replace(fault, scope=(caller,))
     fault = NetworkFault(
         FaultCause.GOSSIP_BLOCKED,
         f"{name} and {other} have lost gossip contact: service discovery between them does not work.",

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
+from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.faults.entering import in_named
-from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault, node_fault
+from backends.diagnosis.faults.fault import FaultLocation, NetworkFault, node_fault
 from backends.diagnosis.faults.names import with_stale_record_fix
 from backends.diagnosis.faults.node import ENABLE_FORWARDING
 from backends.diagnosis.faults.view import NetworkState, balancer_of
@@ -46,7 +47,7 @@ def _of_service(view: NetworkState, node_id: str, network: Network, service: Ser
         frontend = f"port {key}" if network.ingress else f"virtual IP {virtual}"
         targets = set(balancer.targets.get(key, ()))
         start, where = f"On {name}, {frontend} of {service.name}", FaultLocation(name, "", service.name)
-        fault = partial(NetworkFault, where=where, networks=frozenset({network.id}))
+        fault = partial(NetworkFault, where=where, networks=frozenset({network.id}), item=key)
         if running and not targets:
             # New tasks do not help: Docker builds an IPVS service only for the first backend that it knows of.
             yield fault(
@@ -58,6 +59,9 @@ def _of_service(view: NetworkState, node_id: str, network: Network, service: Ser
         elif stale := sorted(targets - view.task_addresses(service.id, network.id)):
             message = f"{start} still points to {listing(stale)}, which no task uses any more."
             stale_fault = fault(
-                FaultCause.STALE_ENDPOINT, message, evidence=("some requests fail while others succeed",)
+                FaultCause.STALE_ENDPOINT,
+                message,
+                evidence=("some requests fail while others succeed",),
+                item=" ".join((key, *stale)),
             )
             yield with_stale_record_fix(view, stale_fault, service, stale, node_id)

@@ -12,7 +12,8 @@ from typing import NamedTuple
 
 import msgspec
 
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.firewall.decide import FirewallOutcome
 from backends.diagnosis.firewall.matching import within
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect

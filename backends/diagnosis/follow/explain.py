@@ -11,7 +11,8 @@ from dataclasses import dataclass, replace
 from functools import partial
 from itertools import product
 
-from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
 from backends.diagnosis.firewall.decide import Decision, FirewallOutcome, decide_all
 from backends.diagnosis.firewall.owners import DOCKER
 from backends.diagnosis.firewall.packet import FirewallPacket, Traversal

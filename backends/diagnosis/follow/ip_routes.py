@@ -6,7 +6,8 @@ from dataclasses import dataclass
 from functools import partial
 from ipaddress import ip_interface
 
-from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
 from backends.diagnosis.firewall.matching import within
 from backends.diagnosis.firewall.packet import FirewallPacket
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect

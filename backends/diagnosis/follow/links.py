@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from ipaddress import ip_interface
 
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.firewall.matching import within
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.follow.ip_routes import choice_of, fault_in, setting_name, sysctl

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from ipaddress import ip_address, ip_interface, ip_network
 
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.firewall.decide import Decision, FirewallOutcome
 from backends.diagnosis.firewall.matching import within
 from backends.diagnosis.firewall.owners import DOCKER
@@ -41,7 +43,8 @@ def firewall_fault(
     message = f"The firewall {'in' if namespace.at else 'on'} {namespace}{tool} {action} {traffic}."
     count = f"it matched {plural(decision.packets, 'packet')} during the test" if decision.packets else ""
     cause = FaultCause.VXLAN_BLOCKED if tunnel else FaultCause.FIREWALL
-    return fault_in(namespace, cause, message, decision.rule, count, decision.note, fix=decision.fix)
+    fault = fault_in(namespace, cause, message, decision.rule, count, decision.note, fix=decision.fix)
+    return replace(fault, item=f"{packet.source}>{packet.destination}", port=port, protocol=packet.protocol)
 
 
 def bad_translation(journey: Journey, transit: Transit) -> NetworkFault | None:

@@ -7,10 +7,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from difflib import get_close_matches
 
-from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.fix import NO_FIX
 from backends.diagnosis.proxy import checks
 from backends.diagnosis.proxy.model import (
+    PORT_SLOT,
     Listeners,
     ProxyRoute,
     ReverseProxy,
@@ -93,10 +94,10 @@ def _template_problems(owner: Workload, labels: Mapping[str, str], *, on_service
                     f"The label {key} of {owner.name} calls the template function {call[1]}, which does not exist."
                 )
                 fix = owner.relabel({key: corrected}) if on_service else NO_FIX
-                yield problem(FaultCause.INVALID_LABELS, owner, "invalid template", message, fix=fix)
+                yield problem(FaultCause.INVALID_LABELS, owner, "invalid template", message, fix=fix, item=key)
         if value.count("{{") > value.count("}}"):
             message = f"The label {key} of {owner.name} opens a template with {{{{, but does not close it."
-            yield problem(FaultCause.INVALID_LABELS, owner, "invalid template", message)
+            yield problem(FaultCause.INVALID_LABELS, owner, "invalid template", message, item=key)
 
 
 def _directive(key: str) -> str:
@@ -125,7 +126,7 @@ def _routes(proxy: ReverseProxy, owner: Workload, labels: Mapping[str, str], key
         address, with_port = _ADDRESS.fullmatch(text), _BAD_PORT.fullmatch(text)
         if with_port is not None and (address is None or int(address[3]) > 65535):
             message = f"The site {text} of {owner.name} is not valid: {with_port[2]} is not a port."
-            invalid = problem(FaultCause.INVALID_LABELS, owner, "invalid site", message)
+            invalid = problem(FaultCause.INVALID_LABELS, owner, "invalid site", message, item=text)
             rule = RouterRule("Host", (with_port[1],))
             yield ProxyRoute(proxy, owner, site, text, rule, 0, ((0, False), (0, True)), problems=(invalid,))
             continue
@@ -166,7 +167,7 @@ def _with_backend(
         words = template[1].replace('"', "").split()
         scheme = next((one for one in words if not one.isdecimal()), "http")
         port = next((one for one in words if re.fullmatch("[0-9]{1,5}", one)), "")
-        call = " ".join(("upstreams", *([scheme] if scheme != "http" else []), "PORT"))
+        call = " ".join(("upstreams", *([scheme] if scheme != "http" else []), PORT_SLOT))
         port_value, backend = f"{value[: template.start()]}{{{{{call}}}}}{value[template.end() :]}", owner
         virtual_ip = not is_true(settings.get("proxy-service-tasks", "true"))
     else:
@@ -175,7 +176,7 @@ def _with_backend(
         if address is None or named is None:
             return replace(route, upstream="" if "{{" in value else value, problems=tuple(problems))
         scheme, port, backend, virtual_ip = address[1] or "http", address[3], named, True
-        port_value = f"{value.rstrip().removesuffix(f':{port}')}:PORT"
+        port_value = f"{value.rstrip().removesuffix(f':{port}')}:{PORT_SLOT}"
     shared = proxy.shared_networks(backend)
     chosen = {**owner.container_labels, **owner.labels}.get(_NETWORK_LABEL) or settings.get("ingress-networks", "")
     known_to_controller = [one.name for one in proxy.controller.networks] if proxy.controller is not None else []
@@ -196,7 +197,11 @@ def _with_backend(
         )
         effect = RouteEffect.UNRELIABLE if any(one in shared for one in networks) else effect
         fix = owner.relabel({_NETWORK_LABEL: shared[0].name}) if label else NO_FIX
-        problems.append(problem(FaultCause.PROXY_NETWORK, backend, "wrong network", message, fix=fix, effect=effect))
+        problems.append(
+            problem(
+                FaultCause.PROXY_NETWORK, backend, "wrong network", message, fix=fix, effect=effect, item=proxy.name
+            )
+        )
     return replace(
         route,
         backend=backend,

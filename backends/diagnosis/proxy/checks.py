@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping
 
-from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.proxy.model import (
+    PORT_SLOT,
     TRAEFIK,
     ProxyRoute,
     ReverseProxy,
@@ -85,6 +86,7 @@ def no_shared_network(
         f"{backend.name} is on {listing(theirs) or 'no overlay network'}",
         fix=fix,
         effect=effect,
+        item=proxy.name,
     )
 
 
@@ -102,8 +104,15 @@ def wrong_port(route: ProxyRoute, listening: Mapping[int, bool]) -> RouteProblem
         f"which listens on {listing([str(one) for one in ports])}."
     )
     labelled = route.backend if route.proxy.kind == TRAEFIK else route.owner
-    fix = labelled.relabel({label: value.replace("PORT", str(port))}) if port and label else NO_FIX
+    fix = labelled.relabel({label: value.replace(PORT_SLOT, str(port))}) if port and label else NO_FIX
     hint = f"{label} must name the port inside the container" if label else ""
     return problem(
-        FaultCause.PORT_LABEL, route.backend, "wrong port", message, hint, fix=fix, effect=RouteEffect.UNREACHABLE
+        FaultCause.PORT_LABEL,
+        route.backend,
+        "wrong port",
+        message,
+        hint,
+        fix=fix,
+        effect=RouteEffect.UNREACHABLE,
+        item=f"{route.proxy.name}:{route.port}",
     )

@@ -6,7 +6,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from difflib import get_close_matches
 
-from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
 from backends.diagnosis.fix import NO_FIX, Fix
 from backends.diagnosis.proxy.model import TRAEFIK, ProxyRoute, ReverseProxy, RouteEffect
 from backends.diagnosis.proxy.rules import RoutedRequest, RouterRule

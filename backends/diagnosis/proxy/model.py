@@ -6,7 +6,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 
-from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.proxy.patterns import search
 from backends.diagnosis.proxy.rules import RoutedRequest, RouterRule
@@ -15,6 +16,8 @@ from backends.state.relations import relations
 from backends.util.redaction import redacted_text
 
 TRAEFIK, CADDY = "Traefik", "Caddy"
+#: No command line can have this character.
+PORT_SLOT = "\0"
 #: The TCP ports on which each service or container listens, by its ID. A port is false if bound only to loopback.
 Listeners = Mapping[str, Mapping[int, bool]]
 
@@ -151,8 +154,18 @@ def problem(
     effect: RouteEffect = RouteEffect.IGNORED,
     certain: bool = True,
     rival: Workload | None = None,
+    item: str = "",
+    scope: Iterable[str] = (),
 ) -> RouteProblem:
-    fault = NetworkFault(cause, message, FaultLocation(target=owner.name), fix, tuple(filter(None, evidence)))
+    fault = NetworkFault(
+        cause,
+        message,
+        FaultLocation(target=owner.name),
+        fix,
+        tuple(filter(None, evidence)),
+        item=item,
+        scope=tuple(sorted(scope)),
+    )
     return RouteProblem(fault, effect, summary, certain, rival.key if rival is not None else None)
 
 
@@ -175,7 +188,7 @@ class ProxyRoute:
     upstream: str = ""
     port: int = 0
     port_label: tuple[str, str] = ("", "")
-    """The label that sets the port, and its value with ``PORT`` in place of the number."""
+    """The label that sets the port, and its value with ``PORT_SLOT`` in place of the number."""
     scheme: str = "http"
     networks: tuple[Network, ...] = ()
     """The backend's networks, any of which the proxy may choose for its connections."""

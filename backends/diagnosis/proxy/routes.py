@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from backends.diagnosis.faults.fault import NetworkFault
+from backends.diagnosis.faults.fault import NetworkFault, distinct
 from backends.diagnosis.proxy.caddy import caddy_routes
 from backends.diagnosis.proxy.model import (
     TRAEFIK,
@@ -60,4 +60,4 @@ def route_faults(routes: Iterable[ProxyRoute]) -> list[NetworkFault]:
     A problem is left out if it may be intentional, or if the proxy or the route's service or container is not running.
     """
     firsts = (one.problems[0] for one in routes if one.problems and one.proxy.workload.running and one.owner.running)
-    return list({one.fault.message: one.fault for one in firsts if one.certain}.values())
+    return distinct(one.fault for one in firsts if one.certain)

@@ -8,10 +8,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from difflib import get_close_matches
 
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.fix import NO_FIX, Fix
 from backends.diagnosis.proxy import checks
 from backends.diagnosis.proxy.model import (
+    PORT_SLOT,
     Listeners,
     ProxyRoute,
     ReverseProxy,
@@ -144,7 +146,15 @@ class TraefikRoutes:
                     hint = f"give it an entry point of its own, in {label}"
                     cause, effect = FaultCause.INVALID_LABELS, RouteEffect.OUTRANKED
                     taken = problem(
-                        cause, owner, "taken by TCP router", message, hint, fix=fix, effect=effect, rival=owner
+                        cause,
+                        owner,
+                        "taken by TCP router",
+                        message,
+                        hint,
+                        fix=fix,
+                        effect=effect,
+                        rival=owner,
+                        item=label,
                     )
                     yield {self._entry_points[one] for one in names}, taken
 
@@ -247,17 +257,26 @@ class TraefikRoutes:
         message = f"{proxy.name} does not read the labels of services: its static configuration lacks {flag[2:]}."
         hint = "Traefik ignores its arguments if it finds a configuration file" if proxy.files and not fix else ""
         certain = self._reads_containers  # if this proxy reads no labels at all, they are meant for another proxy
-        return problem(FaultCause.NO_ROUTER, owner, "no Swarm provider", message, hint, fix=fix, certain=certain)
+        return problem(
+            FaultCause.NO_ROUTER,
+            owner,
+            "no Swarm provider",
+            message,
+            hint,
+            fix=fix,
+            certain=certain,
+            scope=(proxy.name,),
+        )
 
     def _exclusions(self, source: LabelSource, enable: str | None) -> Iterator[RouteProblem]:
         owner, name = source.owner, self._proxy.name
         fix = owner.relabel({"traefik.enable": "true"}) if source.swarm else NO_FIX
         if enable is not None and not is_true(enable):
             message = f"{name} ignores {owner.name}, which has the label traefik.enable={enable}."
-            yield problem(FaultCause.NO_ROUTER, owner, "disabled", message, fix=fix, certain=False)
+            yield problem(FaultCause.NO_ROUTER, owner, "disabled", message, fix=fix, certain=False, item=name)
         elif enable is None and self._proxy.settings is not None and not self._exposes_by_default(source):
             message = f"{name} ignores {owner.name}: exposedByDefault is false, and it lacks traefik.enable=true."
-            yield problem(FaultCause.NO_ROUTER, owner, "not enabled", message, fix=fix)
+            yield problem(FaultCause.NO_ROUTER, owner, "not enabled", message, fix=fix, item=name)
         constraints, labels = (
             self._setting(source, "constraints"),
             owner.labels if source.swarm else owner.container_labels,
@@ -266,7 +285,9 @@ class TraefikRoutes:
             needed = required_labels(constraints)
             fix = owner.relabel(needed) if source.swarm and allows(constraints, {**labels, **needed}) else NO_FIX
             message = f"{name} ignores {owner.name}, whose labels do not satisfy the constraint {constraints}."
-            yield problem(FaultCause.NO_ROUTER, owner, "excluded by a constraint", message, fix=fix, certain=False)
+            yield problem(
+                FaultCause.NO_ROUTER, owner, "excluded by a constraint", message, fix=fix, certain=False, item=name
+            )
 
     def _server_problems(self, source: LabelSource) -> Iterator[RouteProblem]:
         """Checks the address of each Traefik service. One mistake, even for TCP, makes Traefik ignore all labels."""
@@ -276,7 +297,7 @@ class TraefikRoutes:
             for name in (name for name, options in source.services_of(protocol).items() if not options.get(_PORT)):
                 label = f"traefik.{protocol}.services.{name}.{_PORT}"
                 message = f"Traefik ignores all labels of {owner.name}: its {protocol.upper()} route needs {label}."
-                yield problem(FaultCause.PORT_LABEL, owner, f"no {protocol.upper()} port label", message)
+                yield problem(FaultCause.PORT_LABEL, owner, f"no {protocol.upper()} port label", message, item=label)
         for name, options in source.services.items() if source.labels.has("http.") or not protocols else ():
             if options.get(_URL) and (options.get(_PORT) or options.get("loadbalancer.server.scheme")):
                 message = f"Traefik ignores {owner.name}: its service {name} has both a URL and a port or scheme."
@@ -301,11 +322,15 @@ class TraefikRoutes:
         evidence = f"it listens on {listing([str(one) for one in listening])}" if listening else ""
         if not value:
             message = f"Traefik ignores {owner.name}, which has no port label: a swarm service needs {label}."
-            return problem(FaultCause.PORT_LABEL, owner, "no port label", message, evidence, fix=fix)
+            return problem(FaultCause.PORT_LABEL, owner, "no port label", message, evidence, fix=fix, item=label)
         message, effect = f"The label {label} of {owner.name} is {value}, which is not a port.", RouteEffect.UNREACHABLE
         if value == "0":  # the usual way to make a router respond with an error
-            return problem(FaultCause.PORT_LABEL, owner, "port 0", message, evidence, effect=effect, certain=False)
-        return problem(FaultCause.PORT_LABEL, owner, "invalid port", message, evidence, fix=fix, effect=effect)
+            return problem(
+                FaultCause.PORT_LABEL, owner, "port 0", message, evidence, effect=effect, certain=False, item=label
+            )
+        return problem(
+            FaultCause.PORT_LABEL, owner, "invalid port", message, evidence, fix=fix, effect=effect, item=label
+        )
 
     # -- routers ---------------------------------------------------------------------------------------------
 
@@ -345,12 +370,23 @@ class TraefikRoutes:
                 "service",
                 max((one for one in source.services if name.startswith(one)), key=len, default=""),
             )
-            problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "ambiguous service", message, fix=fix))
+            problems.append(
+                problem(FaultCause.INVALID_LABELS, source.owner, "ambiguous service", message, fix=fix, item=name)
+            )
             return replace(route, problems=tuple(problems))
         if service == "api@internal" and self._settings and not is_enabled(self._settings, "api"):
             message = f"The router {name} on {source.owner.name} uses api@internal, but {self._proxy.name} has no API."
             hint = "enable api in the static configuration, but first protect the router with a middleware"
-            problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "API not enabled", message, hint))
+            problems.append(
+                problem(
+                    FaultCause.INVALID_LABELS,
+                    source.owner,
+                    "API not enabled",
+                    message,
+                    hint,
+                    item=f"{name} {self._proxy.name}",
+                )
+            )
             return replace(route, upstream=service, problems=tuple(problems))
         target = self._reference(source, name, "services", service, (service,), problems) if service else source
         if target is None:
@@ -443,7 +479,9 @@ class TraefikRoutes:
                 fix = _relabel(source, name, "rule", str(rule)) if is_usable else NO_FIX
                 hint = "&& requires both to match; use || to match either"
                 problems.append(
-                    problem(FaultCause.INVALID_LABELS, source.owner, "impossible rule", message, hint, fix=fix)
+                    problem(
+                        FaultCause.INVALID_LABELS, source.owner, "impossible rule", message, hint, fix=fix, item=name
+                    )
                 )
             return text, rule, None
         corrected = repaired(text, syntax or "v3")
@@ -454,7 +492,9 @@ class TraefikRoutes:
             working, verdict = None, "is not valid"
         message = f"The rule of the router {name} on {source.owner.name} {verdict}: {errors[0]}."
         fix = _relabel(source, name, "rule", corrected)
-        invalid = problem(FaultCause.INVALID_LABELS, source.owner, "invalid rule", message, f"rule: {text}", fix=fix)
+        invalid = problem(
+            FaultCause.INVALID_LABELS, source.owner, "invalid rule", message, f"rule: {text}", fix=fix, item=name
+        )
         if working is not None:
             return text, working, (meant, invalid.fault) if meant else None
         problems.append(invalid)
@@ -479,7 +519,16 @@ class TraefikRoutes:
             )
             # A router for Traefik's own entry point is not meant to be public.
             fix = NO_FIX if "traefik" in named else _relabel(source, name, "entrypoints", ",".join(used))
-            problems.append(problem(FaultCause.INVALID_LABELS, source.owner, "unknown entry point", message, fix=fix))
+            problems.append(
+                problem(
+                    FaultCause.INVALID_LABELS,
+                    source.owner,
+                    "unknown entry point",
+                    message,
+                    fix=fix,
+                    item=f"{name} {self._proxy.name}",
+                )
+            )
         return tuple((ports[one], tls or self._enables_tls(one)) for one in used)
 
     def _used_entry_points(self, options: Mapping[str, str]) -> list[str]:
@@ -535,7 +584,16 @@ class TraefikRoutes:
         value = ",".join(corrected if one == text else one for one in named) if corrected else ""
         fix = _relabel(source, router, "service" if kind == "services" else kind, value)
         message = f"The router {router} on {source.owner.name} uses the {kind[:-1]} {text}, which does not exist."
-        problems.append(problem(FaultCause.INVALID_LABELS, source.owner, f"unknown {kind[:-1]}", message, fix=fix))
+        problems.append(
+            problem(
+                FaultCause.INVALID_LABELS,
+                source.owner,
+                f"unknown {kind[:-1]}",
+                message,
+                fix=fix,
+                item=f"{router} {text}",
+            )
+        )
         return None
 
     def _lost_middleware(
@@ -549,7 +607,7 @@ class TraefikRoutes:
         owner, other = source.owner, definer.owner.name
         message = f"The router {router} on {owner.name} uses the middleware {name} of {other}. {reason.fault.message}"
         if reason.fault.cause is not FaultCause.NO_ROUTER:
-            return replace(reason, fault=replace(reason.fault, message=message))
+            return replace(reason, fault=replace(reason.fault, message=message, scope=(owner.name,), item=router))
         # Enabling the other service would expose it, with its own routers or the default one.
         options = definer.labels.group("middlewares")[name]
         copy = {f"traefik.http.middlewares.{name}.{key}": value for key, value in options.items()}
@@ -559,7 +617,7 @@ class TraefikRoutes:
         fix = owner.relabel(copy) if is_copyable else NO_FIX
         fix = fix if redacted_text(str(fix)) == str(fix) else NO_FIX  # it would show the middleware's credentials
         hint = f"define the middleware on {owner.name}, or let Traefik read {other}, which also exposes that service"
-        return problem(FaultCause.INVALID_LABELS, owner, "ignored middleware", message, hint, fix=fix)
+        return problem(FaultCause.INVALID_LABELS, owner, "ignored middleware", message, hint, fix=fix, item=router)
 
     # -- backends --------------------------------------------------------------------------------------------
 
@@ -577,7 +635,7 @@ class TraefikRoutes:
             route,
             backend=backend,
             port=_number(options.get(_PORT, "")) or (0 if backend.is_service else min(backend.ports, default=0)),
-            port_label=(f"traefik.http.services.{service}.{_PORT}" if target.swarm else "", "PORT"),
+            port_label=(f"traefik.http.services.{service}.{_PORT}" if target.swarm else "", PORT_SLOT),
             scheme=options.get("loadbalancer.server.scheme", "http"),
             service_options=options,
             networks=networks,
@@ -624,7 +682,15 @@ class TraefikRoutes:
             certain = proxy.settings is not None or len(candidates) == 1
             problems.append(
                 problem(
-                    FaultCause.PROXY_NETWORK, backend, summary, message, only, fix=fix, effect=effect, certain=certain
+                    FaultCause.PROXY_NETWORK,
+                    backend,
+                    summary,
+                    message,
+                    only,
+                    fix=fix,
+                    effect=effect,
+                    certain=certain,
+                    item=proxy.name,
                 )
             )
         return candidates
@@ -632,7 +698,7 @@ class TraefikRoutes:
 
 def _dropped(source: LabelSource, router: str, summary: str, why: str) -> RouteProblem:
     message = f"The router {router} on {source.owner.name} {why}."
-    return problem(FaultCause.INVALID_LABELS, source.owner, summary, message)
+    return problem(FaultCause.INVALID_LABELS, source.owner, summary, message, item=router)
 
 
 def _relabel(source: LabelSource, router: str, option: str, value: str) -> Fix:

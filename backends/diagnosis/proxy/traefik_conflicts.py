@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 
-from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.fix import Fix
 from backends.diagnosis.proxy.model import RouteEffect, RouteProblem, problem
 from backends.diagnosis.proxy.traefik_labels import LabelSource, items
@@ -42,7 +42,17 @@ def conflicts(
             message = f"{subject}, so Traefik spreads the requests of their routers over both."
         summary = f"duplicate {kind[:-1]}"
         problems[kind, name] = (
-            problem(FaultCause.INVALID_LABELS, owner, summary, message, fix=fix, effect=effect, rival=rival),
+            problem(
+                FaultCause.INVALID_LABELS,
+                owner,
+                summary,
+                message,
+                fix=fix,
+                effect=effect,
+                rival=rival,
+                scope=(owner.name, other.owner.name),
+                item=f"{kind}.{name}",
+            ),
         )
     return problems
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from difflib import get_close_matches
 
-from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.fix import NO_FIX
 from backends.diagnosis.proxy.model import RouteProblem, Workload, problem
 from backends.diagnosis.proxy.traefik_fields import expectation, fields_after, type_of
@@ -111,7 +111,7 @@ def read_labels(owner: Workload, labels: Mapping[str, str], version: tuple[int, 
             message = f"Traefik ignores {owner.name}: its label {key} has the unknown field {unknown}."
             fix = NO_FIX if ".middlewares." in name else owner.relabel({}, [key])  # it may be meant to restrict access
             parsed.problems.append(
-                problem(FaultCause.INVALID_LABELS, owner, "unknown label", message, fix=fix, certain=False)
+                problem(FaultCause.INVALID_LABELS, owner, "unknown label", message, fix=fix, certain=False, item=key)
             )
             continue
         if name != key[8:].lower() or not key.startswith("traefik."):
@@ -121,7 +121,7 @@ def read_labels(owner: Workload, labels: Mapping[str, str], version: tuple[int, 
             value = "true" if value.lower() in ("", "true") else "false"
         if kind == "section" and not any(one.lower().startswith(f"{key.lower()}.") for one in labels):
             message = f"Traefik ignores {owner.name}: {key} takes no value, only options of the form {key}.NAME."
-            parsed.problems.append(problem(FaultCause.INVALID_LABELS, owner, "invalid label", message))
+            parsed.problems.append(problem(FaultCause.INVALID_LABELS, owner, "invalid label", message, item=key))
         is_text = kind == "duration" and version < (3,) and name.startswith("http.services.")
         if not is_text and (expected := expectation(kind, value)):
             message, fix = f"Traefik ignores {owner.name}: {key} is {value or 'empty'}, not {expected}.", NO_FIX
@@ -130,7 +130,9 @@ def read_labels(owner: Workload, labels: Mapping[str, str], version: tuple[int, 
                 value = "false" if word in ("no", "off", "false") else "true"
                 is_clear = len(parts) < 3 or value == "false" or word in ("yes", "on", "true")
                 fix = owner.relabel({key: value}) if is_clear and (name, value) != ("enable", "false") else NO_FIX
-            parsed.problems.append(problem(FaultCause.INVALID_LABELS, owner, "invalid label", message, fix=fix))
+            parsed.problems.append(
+                problem(FaultCause.INVALID_LABELS, owner, "invalid label", message, fix=fix, item=key)
+            )
         parsed.values[name] = value
         if len(parts) > 2:
             parsed.spelling.setdefault(parts[2].lower(), parts[2])
@@ -138,7 +140,9 @@ def read_labels(owner: Workload, labels: Mapping[str, str], version: tuple[int, 
         wrong, right = next(iter(misspelled.items()))
         fix = owner.relabel({new: labels[old] for old, new in misspelled.items()}, misspelled)
         message = f"The label {wrong} of {owner.name} is misspelled: Traefik expects {right}."
-        parsed.problems.insert(0, problem(FaultCause.INVALID_LABELS, owner, "misspelled label", message, fix=fix))
+        parsed.problems.insert(
+            0, problem(FaultCause.INVALID_LABELS, owner, "misspelled label", message, fix=fix, item=wrong)
+        )
     return parsed
 
 

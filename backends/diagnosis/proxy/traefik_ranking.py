@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.fix import NO_FIX, Fix
 from backends.diagnosis.proxy.model import ProxyRoute, RouteEffect, RouteProblem, problem
 from backends.diagnosis.proxy.rules import RoutedRequest, is_catch_all
@@ -89,7 +89,14 @@ def _lost_to(rival: ProxyRoute, route: ProxyRoute) -> Iterator[RouteProblem]:
         message = f"The routers {names} have the same rule and priority, so only one of them gets its requests."
         hint = f"rule: {route.rule_text}"
         yield problem(
-            cause, route.owner, "duplicate rule", message, hint, effect=RouteEffect.UNRELIABLE, rival=rival.backend
+            cause,
+            route.owner,
+            "duplicate rule",
+            message,
+            hint,
+            effect=RouteEffect.UNRELIABLE,
+            rival=rival.backend,
+            scope=(f"{one.owner.name}/{one.name}" for one in (route, rival)),
         )
     elif rival.priority > route.priority and is_catch_all(rival.rule_text):
         message = f"The catch-all router {rival.name} on {owner.name} takes the requests of {route.owner.name}."
@@ -98,7 +105,15 @@ def _lost_to(rival: ProxyRoute, route: ProxyRoute) -> Iterator[RouteProblem]:
         fix = owner.relabel({f"{prefix}.priority": "1"}) if is_on_service else NO_FIX
         hint = f"without a priority, the longer rule wins: {rival.rule_text} over {route.rule_text}"
         yield problem(
-            cause, route.owner, "outranked", message, hint, fix=fix, effect=RouteEffect.OUTRANKED, rival=rival.backend
+            cause,
+            route.owner,
+            "outranked",
+            message,
+            hint,
+            fix=fix,
+            effect=RouteEffect.OUTRANKED,
+            rival=rival.backend,
+            item=f"{owner.name}/{rival.name}",
         )
 
 

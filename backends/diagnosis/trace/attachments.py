@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.faults.networks import to_free_subnet
 from backends.diagnosis.firewall.matching import within
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect

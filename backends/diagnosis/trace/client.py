@@ -10,7 +10,8 @@ from collections.abc import Iterator
 from ipaddress import ip_address
 
 from backends.change.network.subnets import read
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.trace.evidence import names_of
 from backends.diagnosis.trace.pair import HopOutcome, Pair, failed, passed, unknown

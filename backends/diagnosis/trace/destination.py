@@ -15,7 +15,8 @@ from types import MappingProxyType
 
 from msgspec.structs import replace as changed
 
-from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
 from backends.diagnosis.trace import loopback, owners, unresolved
 from backends.diagnosis.trace.ends import TraceEnd, TraceEndpoint, end_of, published
 from backends.diagnosis.trace.names import NAME, answer_text

@@ -6,7 +6,8 @@ from collections import Counter
 from collections.abc import Callable
 from dataclasses import replace
 
-from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.faults.causes import CauseGroup, CauseTrait, FaultCause
+from backends.diagnosis.faults.fault import distinct
 from backends.diagnosis.faults.rules import faults
 from backends.diagnosis.trace import attachments, client, names, network, outside, path, target
 from backends.diagnosis.trace.ends import TraceEndpoint
@@ -32,16 +33,6 @@ _CONTAINER_CHECKS: tuple[Callable[[Pair], HopOutcome], ...] = (
 )
 #: Round trip time in milliseconds above which a path is reported as slow.
 _SLOW = 100.0
-#: Problems that a connection can work in spite of: wrong ARP or forwarding entries while the right ones are still
-#: cached, and another replica that is not healthy yet.
-_NON_FATAL = (FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR, FaultCause.NOT_HEALTHY_YET)
-_BETWEEN_NODES = {
-    FaultCause.VXLAN_BLOCKED,
-    FaultCause.GOSSIP_BLOCKED,
-    FaultCause.MTU,
-    FaultCause.ENCRYPTION,
-    FaultCause.NODE_ADDRESS,
-}
 
 
 def report(evidence: Evidence) -> TraceReport:
@@ -57,7 +48,8 @@ def report(evidence: Evidence) -> TraceReport:
         pairs = [one for one in pairs if one.fate or not one.connection or one.connection.result != "timed out"]
     paths = [_evaluate_path(pair, checks) for pair in pairs] or [_not_running(evidence)]
     causes = Counter(one.fault.cause for one in paths if one.fault is not None)
-    causes[FaultCause.NO_ANSWER] = causes[FaultCause.PACKET_DROPPED] = 0  # any named cause comes first
+    for cause in CauseGroup.UNEXPLAINED.causes:
+        causes[cause] = 0  # any named cause comes first
     order = {TraceVerdict.BLOCKED: 0, TraceVerdict.UNKNOWN: 1, TraceVerdict.REACHED: 2}
     paths.sort(key=lambda one: (order[one.verdict], -causes[one.fault.cause] if one.fault is not None else 0))
     port = f":{listing([str(port) for port in evidence.ports])}" if evidence.ports else ""
@@ -66,12 +58,12 @@ def report(evidence: Evidence) -> TraceReport:
     draft = TraceReport(evidence.source.name, name, "", tuple(paths), nodes=tuple(evidence.view.reported_access()))
     untested = f"{plural(total - len(pairs), 'other UDP path')} not tested" if total > len(pairs) else ""
     impact = "; ".join(filter(None, (_impact(draft, evidence), untested)))
-    remarks = {one.message: one for traced in paths for one in traced.remarks if one != draft.fault}
+    remarks = distinct(one for traced in paths for one in traced.remarks if one != draft.fault)
     return replace(
         draft,
         message=_summary(draft, "" if evidence.target.address == evidence.target.name else evidence.target.address),
         impact=impact,
-        remarks=tuple(remarks.values()),
+        remarks=tuple(remarks),
     )
 
 
@@ -96,7 +88,9 @@ def _evaluate_path(pair: Pair, checks: tuple[Callable[[Pair], HopOutcome], ...])
             hop.name for hop, fault in outcomes if fault is not None and fault.cause is FaultCause.GOSSIP_BLOCKED
         }
     if pair.works:
-        non_blocking |= {hop.name for hop, fault in outcomes if fault is not None and fault.cause in _NON_FATAL}
+        non_blocking |= {
+            hop.name for hop, fault in outcomes if fault is not None and fault.cause.has(CauseTrait.NON_FATAL)
+        }
     root_fault = None if non_blocking else cut
     # A container that has lost its network also fails earlier checks, such as DNS. Report the lost network instead.
     root_fault = root_fault or next((one for _, one in outcomes if one and one == attachments.fault(pair)), None)
@@ -137,8 +131,8 @@ def _summary(draft: TraceReport, address: str) -> str:
         slow = max((hop.ms for one in draft.paths for hop in one.hops if hop.name == path.VXLAN), default=0.0)
         delay = f", slowly: a round trip takes {slow:.0f} ms" if slow > _SLOW else ""
         return f"{draft.source} reaches {draft.target}{f' at {address}' if address else ''}{replicas}{delay}."
-    if closing := next((hop for hop in first.hops if hop.evidence.endswith(target.CLOSES)), None):
-        return f"Cannot determine whether {draft.source} can use {draft.target}: {closing.evidence}."
+    if symptom := next((hop.symptom for hop in first.hops if hop.symptom), ""):
+        return f"Cannot determine whether {draft.source} can use {draft.target}: {symptom}."
     untested = [hop.name for hop in first.hops if hop.result is HopResult.UNKNOWN]
     return f"Cannot determine whether {draft.source} reaches {draft.target}: {listing(untested)} could not be tested."
 
@@ -153,7 +147,7 @@ def _impact(draft: TraceReport, evidence: Evidence) -> str:
         {one.source for one in draft.paths if one.verdict is TraceVerdict.REACHED} - {draft.first.source, *affected}
     )
     parts = []
-    if fault.cause in _BETWEEN_NODES and (others := _between(evidence, draft.first, fault.cause)):
+    if fault.cause.has(CauseTrait.WHOLE_PATH) and (others := _between(evidence, draft.first, fault.cause)):
         parts.append(f"probably failing too: {listing(others)}")
     if len(affected) > 1:
         parts.append(f"{listing(affected)} are all affected")

@@ -10,7 +10,8 @@ import asyncio
 from collections.abc import Sequence
 from dataclasses import replace
 
-from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
 from backends.diagnosis.firewall.matching import within
 from backends.diagnosis.trace.ends import TraceEnd, TraceEndpoint, end_of
 from backends.diagnosis.trace.evidence import DOCKER_DNS

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from dataclasses import replace
+
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.faults.moving import unused_name
 from backends.diagnosis.faults.names import (
     unexpected_address,
@@ -205,7 +208,8 @@ def lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> Netwo
         other = pair.node(pair.b)
         message = f"{node} has no record of {name}, which runs on {other}: gossip between the nodes is failing."
         hint = "gossip needs port 7946, TCP and UDP, in both directions; without UDP, new names spread slowly"
-        return pair.blocked(pair.a.node_id, pair.b.node_id, (GOSSIP_TCP, GOSSIP_UDP), message, hint)
+        fault = pair.blocked(pair.a.node_id, pair.b.node_id, (GOSSIP_TCP, GOSSIP_UDP), message, hint)
+        return replace(fault, item=name)
     message = f"{name} does not resolve in {pair.a.name}, although it is running on a shared network."
     fault, service = pair.fault(FaultCause.NAME_NOT_FOUND, message), pair.target.service
     return with_missing_record_fix(pair.view, fault, service, pair.a.node_id) if service is not None else fault

@@ -5,7 +5,8 @@ The network's interfaces and routes are checked too.
 
 from __future__ import annotations
 
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.firewall.matching import within
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.trace import attachments

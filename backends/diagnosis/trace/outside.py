@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
 from ipaddress import ip_address
 
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.causes import CauseGroup, FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.trace import attachments, client, target
 from backends.diagnosis.trace.evidence import Evidence, mesh_of
@@ -139,12 +139,17 @@ def _publications(pair: Pair) -> list[PublishedAt]:
     ]
 
 
+def _is_about_port(pair: Pair, fault: NetworkFault) -> bool:
+    is_same = fault.port == pair.port and fault.protocol in ("", pair.evidence.protocol)
+    return is_same and fault.where.node == _target_node(pair)
+
+
 def _published(pair: Pair) -> HopOutcome:
     if not pair.port:
         return passed(PUBLISHED, "no port given")
     for fault in pair.known_faults(FaultCause.PORT_CLASH, FaultCause.STALE_PORT_RULE):
         wrong = fault.cause is FaultCause.PORT_CLASH or _connect_result(pair) != "open"
-        if wrong and fault.where.node == _target_node(pair) and re.search(rf"port {pair.port}\b", fault.message):
+        if wrong and _is_about_port(pair, fault):
             return failed(PUBLISHED, fault)
     bound_to, node = _own_listeners(pair), _target_node(pair)
     if pair.target.service is not None and not pair.target.backends and _publications(pair):
@@ -252,17 +257,15 @@ def _balancer(pair: Pair) -> HopOutcome:
         return pair.fail(BALANCER, FaultCause.ADDRESS_FAMILY, message, why, hint, node=node)
     if _connect_result(pair) == "open":
         return passed(BALANCER, f"forwards to the tasks of {publications[0].name}")
-    causes = (
-        FaultCause.KERNEL_MODULE,
-        FaultCause.VIP_FORWARDING,
-        FaultCause.VIP_WITHOUT_TASKS,
-        FaultCause.STALE_ENDPOINT,
-        FaultCause.PORT_CLASH,
+    suspects = (
+        fault
+        for fault in pair.known_faults(FaultCause.KERNEL_MODULE, FaultCause.PORT_CLASH, *CauseGroup.VIRTUAL_IP.causes)
+        if not fault.port or _is_about_port(pair, fault) or (fault.port, fault.protocol) == (pair.view.data_port, "udp")
     )
     fate = pair.fate
     # Blame the load balancer only if the test packet stopped there, and no other cause was found.
     stopped = fate is not None and not fate.certain and (fate.in_balancer or (fate.delivered and not fate.ended.at))
-    if stopped and pair.target.backends and ":" not in pair.address and (known := pair.known_fault(*causes)):
+    if stopped and pair.target.backends and ":" not in pair.address and (known := next(suspects, None)):
         return failed(BALANCER, known)
     if pair.b is None or not any(node == pair.b.node_id for node, _ in pair.view.balancers):
         return unknown(BALANCER, f"could not be read on {_target_node(pair)}")

@@ -8,7 +8,8 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 
 from backends.diagnosis.faults.between import blocked_cause, blocking_rule, open_ports
-from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.diagnosis.faults.causes import CauseTrait, FaultCause
+from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
 from backends.diagnosis.faults.rules import faults
 from backends.diagnosis.faults.view import NetworkState
 from backends.diagnosis.firewall.decide import FirewallOutcome
@@ -24,8 +25,6 @@ from backends.nodes.probe import responses
 
 #: Result of one step (hop) of a connectivity test, and the problem that it found if it failed.
 HopOutcome = tuple[TraceHop, NetworkFault | None]
-#: Problems with an overlay's ARP and forwarding tables, which drop or misdirect packets silently.
-_ENTRIES = (FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR, FaultCause.DUPLICATE_ADDRESS)
 #: The bridge of a Docker network, which is named after the network's ID.
 _NETWORK_BRIDGE = re.compile(r"\bbr-([0-9a-f]{12})\b")
 
@@ -156,7 +155,9 @@ class Pair:
         if fault.cause is FaultCause.VXLAN_BLOCKED and fault.fix:
             fault = self._for_all_nodes(fault)
         for known in self.passive_faults:
-            if known.cause in _ENTRIES and (not fate.certain or fault.cause in _ENTRIES):
+            if known.cause.has(CauseTrait.ONE_ADDRESS) and (
+                not fate.certain or fault.cause.has(CauseTrait.ONE_ADDRESS)
+            ):
                 ends = (self.address, *self.a.addresses.values(), *self._backend_addresses)
                 if known.address in ends and known.where.node in ("", *fate.nodes):
                     return known
@@ -219,7 +220,7 @@ class Pair:
         view = self.view
         fix = open_ports(view, source, target, *ports, arrived=arrived)
         fault = self.fault(blocked_cause(ports[0]), message, *evidence, fix=fix.on(view.name(target)))
-        return blocking_rule(view, fault, source, target, *ports)
+        return blocking_rule(view, replace(fault, scope=(source, target)), source, target, *ports)
 
     def overlay_interface_fault(self, address: str) -> NetworkFault | None:
         """Returns a problem with an overlay network's interface that makes ``address`` unreachable, if one was found.

@@ -7,9 +7,11 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import replace
+from functools import partial
 
 from backends.diagnosis.faults import between, peers
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault, see
+from backends.diagnosis.faults.causes import CauseGroup, CauseTrait, FaultCause
+from backends.diagnosis.faults.fault import NetworkFault, see
 from backends.diagnosis.faults.node import missing_module
 from backends.diagnosis.fix import Fix, FixEffect
 from backends.diagnosis.follow.explain import PacketFate
@@ -37,7 +39,7 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
         return passed(VIRTUAL, "not needed: its tasks are reached directly")
     address = pair.virtual[0]
     call = pair.evidence.connected.get((pair.a.name, address, pair.port))
-    causes = (FaultCause.VIP_FORWARDING, FaultCause.VIP_WITHOUT_TASKS, FaultCause.STALE_ENDPOINT)
+    causes = CauseGroup.VIRTUAL_IP.causes
     # Only the source's node balances its connections.
     if known := next((one for one in pair.known_faults(*causes) if one.where.node == pair.node(pair.a)), None):
         return failed(VIRTUAL, known)
@@ -65,7 +67,7 @@ def check_virtual_ip(pair: Pair) -> HopOutcome:
         why = "cause unknown: the failure is intermittent, or the test packet could not be captured"
         return pair.fail(VIRTUAL, FaultCause.NO_ANSWER, message, seen, why, node=node)
     is_past = fate.ended.at not in ("", pair.a.id) and not fate.in_balancer
-    lacking = next((one for one in pair.known_faults(FaultCause.KERNEL_MODULE) if "ip_vs" in one.message), None)
+    lacking = next((one for one in pair.known_faults(FaultCause.KERNEL_MODULE) if one.module == "ip_vs"), None)
     if fault is not None and (fate.certain or is_past or not (lacking or fate.in_balancer)):
         return failed(VIRTUAL, fault, seen, *fate.seen)
     if lacking is not None and not is_past:
@@ -120,20 +122,21 @@ def unreachable_node_fault(pair: Pair, id: str = "") -> NetworkFault | None:
     if call is None or call in ("ok", "refused") or (ping is not None and ping.result == "ok"):
         return down
     detail = f"{address}, port {GOSSIP_PORT}: {call} from {a}"
+    of_nodes = partial(replace, scope=(pair.a.node_id, id))
     can_reach = sorted(view.name(caller) for caller, result in calls.items() if result == "ok")
     if ping is None or not (can_reach or id in view.nodes):
         responds_to_us = id in view.nodes or any(node == id for node, _ in view.networks)
         if down or responds_to_us:
             return down
         message = f"{b} is down or disconnected: neither {a} nor dnet-tui can reach it."
-        return pair.fault(FaultCause.NODE_DOWN, message, detail, node=b)
+        return of_nodes(pair.fault(FaultCause.NODE_DOWN, message, detail, node=b))
     others = listing(can_reach) or "dnet-tui"
     if call == "timed out":
         message = f"All traffic from {a} to {b} is dropped, although {others} can reach {b}."
         fault, data = pair.fault(FaultCause.FIREWALL, message, detail, fix=Fix(node=b)), f"{view.data_port} udp"
-        return between.blocking_rule(view, fault, pair.a.node_id, id, GOSSIP_TCP, GOSSIP_UDP, data)
+        return between.blocking_rule(view, of_nodes(fault), pair.a.node_id, id, GOSSIP_TCP, GOSSIP_UDP, data)
     message, lookup = f"{a} has no route to {b}, {address}: {call}.", see(command_line("ip route get", address), a)
-    return pair.fault(FaultCause.NO_ROUTE, message, f"{others} can reach it", lookup, node=a)
+    return of_nodes(pair.fault(FaultCause.NO_ROUTE, message, f"{others} can reach it", lookup, node=a))
 
 
 def _misaddressed(pair: Pair, id: str) -> NetworkFault | None:
@@ -147,7 +150,7 @@ def _misaddressed(pair: Pair, id: str) -> NetworkFault | None:
         return None
     detail = f"{address}, port {GOSSIP_PORT}: {listing(sorted(set(calls.values())))}"
     fault = peers.wrong_advertise_address(view, id, listing(list(calls)), detail)
-    return replace(fault, where=pair.where(view.name(id)))
+    return replace(fault, where=pair.where(view.name(id)), scope=(id,))
 
 
 def check_node(pair: Pair) -> HopOutcome:
@@ -239,7 +242,7 @@ def _stale(pair: Pair) -> NetworkFault | None:
 
     Returns ``None`` if there is no such problem.
     """
-    causes = (FaultCause.STALE_FORWARDING, FaultCause.STALE_NEIGHBOUR, FaultCause.DUPLICATE_ADDRESS)
+    causes = (cause for cause in FaultCause if cause.has(CauseTrait.ONE_ADDRESS))
     for fault in pair.known_faults(*causes):
         if pair.address == fault.address:
             return fault

@@ -7,7 +7,8 @@ import contextlib
 from dataclasses import replace
 from ipaddress import ip_address
 
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.follow.collect import follow
 from backends.diagnosis.follow.explain import explain
 from backends.diagnosis.trace.attachments import covering_subnet

@@ -42,9 +42,12 @@ class TraceHop:
     details: tuple[str, ...] = ()
     """Additional lines of evidence."""
     ms: float = 0.0
+    symptom: str = ""
+    """What went wrong, if the result is unknown although the test ran."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "evidence", redacted_text(self.evidence))
+        object.__setattr__(self, "symptom", redacted_text(self.symptom))
         object.__setattr__(self, "details", tuple(map(redacted_text, self.details)))
 
 

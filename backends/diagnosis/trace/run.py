@@ -76,7 +76,8 @@ async def trace(
     name = f"{target}{f':{port}' if port else ''}{'/udp' if protocol == 'udp' else ''}"
     reports = await asyncio.gather(*(_test(cluster, *group, name, port, protocol) for group in groups))
     merged = _merged(reports)
-    if len(reports) > 1 and merged.verdict is TraceVerdict.REACHED and len({one.message for one in reports}) > 1:
+    reached = {(one.target, to.end and to.end.address) for one, (_, to) in zip(reports, groups, strict=True)}
+    if merged.verdict is TraceVerdict.REACHED and len(reached) > 1:
         targets = listing(sorted({one.target for one in reports}))
         message = f"{client.name} reaches {name}. Depending on the replica, the name resolves to {targets}."
         merged = replace(merged, message=message)

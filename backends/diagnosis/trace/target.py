@@ -5,7 +5,8 @@ from __future__ import annotations
 import time
 from dataclasses import replace
 
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault, see
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault, see
 from backends.diagnosis.faults.moving import unused_name
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.trace import attachments
@@ -14,7 +15,7 @@ from backends.diagnosis.trace.evidence import LOOPBACK
 from backends.diagnosis.trace.pair import HopOutcome, Pair, failed, passed, unknown
 from backends.diagnosis.trace.path import as_loss, no_source_port, unreachable_node_fault
 from backends.diagnosis.trace.repairs import repairs
-from backends.diagnosis.trace.report import PORT
+from backends.diagnosis.trace.report import PORT, HopResult, TraceHop
 from backends.model import Service, Task
 from backends.nodes.probe import responses
 from backends.state.evaluation import services_health
@@ -25,7 +26,6 @@ from backends.util.quoting import command_line
 from backends.util.wording import count_of, listing
 
 TASK, LISTENER = "task", "listener"
-CLOSES = "accepts connections, but closes them at once"
 #: Seconds for which a task may be starting before its health check counts as the cause.
 _STARTING = 15.0
 #: Substrings of task errors, and the specific cause to report for each.
@@ -54,7 +54,8 @@ def check_task(pair: Pair) -> HopOutcome:
         name, node = index.task_name(unhealthy), pair.view.name(unhealthy.node_id)
         message = f"{name} is running, but its health check has not passed yet: until then it is not in DNS."
         evidence = (f"{name} is starting on {node}", _see_health(unhealthy, node))
-        return pair.fail(TASK, FaultCause.NOT_HEALTHY_YET, message, *evidence, node=node)
+        fault = pair.fault(FaultCause.NOT_HEALTHY_YET, message, *evidence, node=node)
+        return failed(TASK, replace(fault, scope=(name,)))
     if pair.b is not None and pair.target.is_replica:
         return passed(TASK, f"running on {pair.node(pair.b)}")
     if pair.b is not None:
@@ -94,12 +95,16 @@ def not_running(pair: Pair, service: Service) -> NetworkFault:
     newest = last_failed(pair.snapshot, service)
     if newest is not None and pair.evidence.failed_health_check is not None:
         return _unhealthy(pair, service, newest)
+    reported = newest.error if newest is not None else error
+    has_exited = "exit" in reported or (newest is not None and not reported)
     if newest is not None:
-        error = newest.error or f"its last task exited with code {newest.exit_code or 0}"
+        error = reported or f"its last task exited with code {newest.exit_code or 0}"
     node = pair.view.name(newest.node_id) if newest is not None and newest.node_id else ""
     why = f"{error}{f' (on {node})' if node else ''}" if error else reason
-    cause = next((cause for text, cause in _TASK_ERRORS.items() if text in error.lower()), FaultCause.NO_RUNNING_TASK)
-    more = see(command_line("docker service logs" if "exit" in error else "docker service ps --no-trunc", service.name))
+    cause = next(
+        (cause for text, cause in _TASK_ERRORS.items() if text in reported.lower()), FaultCause.NO_RUNNING_TASK
+    )
+    more = see(command_line("docker service logs" if has_exited else "docker service ps --no-trunc", service.name))
     message = f"{service.name} has no running task{f': {why}' if why else ''}."
     return _with_repair(pair, service, pair.fault(cause, message, reason if error else "", more, node=node))
 
@@ -172,7 +177,8 @@ def check_port(pair: Pair) -> HopOutcome:
         return failed(PORT, as_loss(pair, message, fate), f"{where} responds after {call.ms:.0f} ms", *seen)
     if call.result == "open" and call.closed:
         why = "closed before any request was sent: the server may reject this client, or a proxy may have no backend"
-        return unknown(PORT, f"{where} {CLOSES}", why)
+        symptom = f"{where} accepts connections, but closes them at once"
+        return TraceHop(PORT, HopResult.UNKNOWN, symptom, (why,), symptom=symptom), None
     if call.result == "open":
         return passed(PORT, f"{protocol} {where} responds", ms=call.ms)
     if exhausted := no_source_port(pair, call, fate):

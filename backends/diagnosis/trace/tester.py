@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 import msgspec
 
 from backends.diagnosis.doctor.measure import ports_between
-from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.faults.view import NetworkState, read
 from backends.diagnosis.follow.collect import follow
 from backends.diagnosis.follow.explain import after_handshake, explain, large_segments

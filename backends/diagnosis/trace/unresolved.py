@@ -6,7 +6,8 @@ from collections.abc import Sequence
 from difflib import get_close_matches
 from functools import partial
 
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.faults.rules import faults
 from backends.diagnosis.faults.view import read
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect

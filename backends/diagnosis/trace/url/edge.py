@@ -6,7 +6,8 @@ import time
 from collections.abc import Iterator
 from dataclasses import replace
 
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault, see
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault, see
 from backends.diagnosis.fix import FixEffect
 from backends.diagnosis.proxy.checks import stopped
 from backends.diagnosis.proxy.model import RouteEffect, workload_of
@@ -75,7 +76,8 @@ def check_outside(evidence: UrlEvidence) -> Step:
         return unknown(OUTSIDE, text)
     if http.is_served(response) and not http.loops(url, response):
         return passed(OUTSIDE, text, ms=response.ms)
-    return failed(OUTSIDE, evidence.fault(FaultCause.HTTP_ERROR, f"{subject} {http.outcome(url, response)}."))
+    message = f"{subject} {http.outcome(url, response)}."
+    return failed(OUTSIDE, evidence.fault(FaultCause.HTTP_ERROR, message, status=response.status))
 
 
 def check_published(evidence: UrlEvidence) -> Step:

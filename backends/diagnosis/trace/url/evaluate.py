@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.proxy.matching import knows_host
 from backends.diagnosis.trace.report import HopResult, TracedPath, TraceHop, TraceReport, TraceVerdict
 from backends.diagnosis.trace.url import edge, http, origin, proxy
@@ -144,7 +145,7 @@ def _hops(before: list[Step], inside: list[Step], inner: NetworkFault | None, *,
         if hop.result is HopResult.FAIL and (served or (explained and hop.name != proxy.RESPONSE)):
             hop = replace(hop, result=HopResult.UNKNOWN)
         elif explained and hop.name == proxy.RESPONSE and hop.result is HopResult.UNKNOWN and not served:
-            hop = TraceHop(hop.name, HopResult.FAIL, hop.evidence.partition("; ")[0])
+            hop = TraceHop(hop.name, HopResult.FAIL, hop.symptom or hop.evidence)
         explained = explained or (fault is not None and fault is inner and fault.cause is not FaultCause.CERTIFICATE)
         hops.append(hop)
     return tuple(hops)
@@ -174,7 +175,7 @@ def _status(evidence: UrlEvidence, fault: NetworkFault | None) -> str:
     Returns ``""`` if there is no error status, or if ``fault.message`` already mentions the status.
     """
     response = evidence.outside_response if evidence.outside else evidence.response
-    if fault is None or response is None or response.status < 400 or str(response.status) in fault.message:
+    if fault is None or response is None or response.status < 400 or response.status == fault.http_status:
         return ""
     return f"the client gets status {response.status}"
 

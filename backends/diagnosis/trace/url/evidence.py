@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
 from backends.diagnosis.fix import NO_FIX, Fix
 from backends.diagnosis.proxy.matching import chosen_route
 from backends.diagnosis.proxy.model import CADDY, ProxyRoute, ReverseProxy
@@ -153,9 +154,9 @@ class UrlEvidence:
             return address
         return relations(self.snapshot).node_names.get(node_id) or self.snapshot.node_name(node_id) or "this machine"
 
-    def fault(self, cause: FaultCause, message: str, *details: str, fix: Fix = NO_FIX) -> NetworkFault:
+    def fault(self, cause: FaultCause, message: str, *details: str, fix: Fix = NO_FIX, status: int = 0) -> NetworkFault:
         where = FaultLocation("", self.client.name, self.url.host)
-        return NetworkFault(cause, message, where, fix, tuple(filter(None, details)))
+        return NetworkFault(cause, message, where, fix, tuple(filter(None, details)), http_status=status)
 
 
 def node_addresses(snapshot: Snapshot) -> dict[str, str]:

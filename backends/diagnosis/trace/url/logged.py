@@ -7,7 +7,8 @@ import time
 
 from msgspec import structs
 
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.fix import NO_FIX
 from backends.diagnosis.proxy.model import TRAEFIK, ProxyRoute, ReverseProxy
 from backends.diagnosis.proxy.traefik import refresh_seconds
@@ -147,7 +148,7 @@ def middleware_fault(evidence: UrlEvidence, route: ProxyRoute) -> NetworkFault |
         name, error = re.search(r"middlewareName\W{1,3}([\w.-]+)", line), _error_in(line)
         if name and error and name[1] in (one.partition("@")[0] for one in route.middlewares):
             message = f"{route.proxy.name} responds with 500, because its middleware {name[1]} fails: {error}."
-            return evidence.fault(FaultCause.HTTP_ERROR, message, line)
+            return evidence.fault(FaultCause.HTTP_ERROR, message, line, status=500)
     return None
 
 

@@ -8,7 +8,8 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault, node_fault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault, node_fault
 from backends.diagnosis.firewall.decide import Decision, FirewallOutcome, decide
 from backends.diagnosis.firewall.owners import DOCKER
 from backends.diagnosis.firewall.packet import FirewallPacket, Traversal

@@ -11,7 +11,8 @@ from dataclasses import replace
 from ipaddress import ip_address
 
 from backends.change.network.subnets import read
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault, see
+from backends.diagnosis.faults.causes import CauseTrait, FaultCause
+from backends.diagnosis.faults.fault import NetworkFault, see
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.proxy.matching import chosen_route, ignored_route, knows_host, no_route
 from backends.diagnosis.proxy.model import TRAEFIK, ProxyRoute, RouteEffect
@@ -30,20 +31,6 @@ from backends.util.wording import listing, plural
 ROUTE, NETWORK, BACKEND_PORT, BACKEND, RESPONSE = "route", "proxy network", "backend port", "backend", "response"
 #: Steps of the proxy-to-backend connectivity test that are hidden: this module checks them, or they do not apply.
 _REPLACED = frozenset({"network", "name", "client", PORT})
-#: Causes that cannot affect a proxy that connects to an address.
-_CLIENT_CAUSES = frozenset(
-    {
-        FaultCause.NAME_NOT_FOUND,
-        FaultCause.DNS_BROKEN,
-        FaultCause.RESOLV_CONF,
-        FaultCause.FOREIGN_NAME,
-        FaultCause.AMBIGUOUS_NAME,
-        FaultCause.CACHED_ADDRESS,
-        FaultCause.OTHER_NETWORK_ADDRESS,
-        FaultCause.HTTP_PROXY,
-        FaultCause.IDLE_TIMEOUT,
-    }
-)
 _CLOSED_PORT = frozenset({FaultCause.NOT_LISTENING, FaultCause.WRONG_PORT})
 
 
@@ -284,7 +271,7 @@ def _path(evidence: UrlEvidence, response: WebResponse) -> Iterator[Step]:
     no_connection = dialled.result != "open" if dialled is not None else "open" not in _sender_results(evidence)
     stalled = response.failed in ("response", "body") or response.status == 504
     explains = stalled or (no_connection and _is_gateway_error(evidence, response))
-    if fault is not None and (not explains or (fault.cause in _CLIENT_CAUSES and dialled is not None)):
+    if fault is not None and (not explains or (fault.cause.has(CauseTrait.CLIENT_SIDE) and dialled is not None)):
         fault = None
     route = evidence.route
     for hop in evidence.to_backend.first.hops:
@@ -312,7 +299,10 @@ def _check_backend(evidence: UrlEvidence, response: WebResponse) -> Step:
         if status == 404 and route and (rewrite := route.middleware_label("addprefix", "stripprefix", "replacepath")):
             message = f"{text}. A middleware rewrote the request's path: {rewrite}."
         hint = see(command_line("docker service logs" if evidence.backend.service else "docker logs", name))
-        return failed(BACKEND, evidence.fault(FaultCause.HTTP_ERROR, message, _ignored_hint(evidence, response), hint))
+        return failed(
+            BACKEND,
+            evidence.fault(FaultCause.HTTP_ERROR, message, _ignored_hint(evidence, response), hint, status=status),
+        )
     if direct is None:
         why = (
             "it got the request; no response was seen"
@@ -324,7 +314,7 @@ def _check_backend(evidence: UrlEvidence, response: WebResponse) -> Step:
     if direct.status >= 400 and direct.status == response.status != 401:
         hint = _ignored_hint(evidence, response)
         message = f"{text}. The proxy returns the same status."
-        return failed(BACKEND, evidence.fault(FaultCause.HTTP_ERROR, message, hint))
+        return failed(BACKEND, evidence.fault(FaultCause.HTTP_ERROR, message, hint, status=direct.status))
     if (
         direct.failed == "response"
         and direct.error != "timed out"
@@ -356,14 +346,20 @@ def _check_response(evidence: UrlEvidence, response: WebResponse) -> Step:
         or response.status in (502, 503, 504)
         or (evidence.proxy and _is_gateway_error(evidence, response))
     ):
-        return unknown(RESPONSE, "; ".join(filter(None, (text, stale_note(evidence)))), *last_errors(evidence))
+        hop, _ = unknown(RESPONSE, "; ".join(filter(None, (text, stale_note(evidence)))), *last_errors(evidence))
+        return replace(hop, symptom=text), None
     route = evidence.route
     if response.go_not_found and evidence.proxy is not None and not evidence.forwarding.address:
         return unknown(RESPONSE, f"{text}, which may be its own response or the backend's", *last_errors(evidence))
     hint = (
         f"its route has the middlewares {listing(route.middlewares)}" if route is not None and route.middlewares else ""
     )
-    return failed(RESPONSE, evidence.fault(FaultCause.HTTP_ERROR, f"{text}.", hint, _ignored_hint(evidence, response)))
+    return failed(
+        RESPONSE,
+        evidence.fault(
+            FaultCause.HTTP_ERROR, f"{text}.", hint, _ignored_hint(evidence, response), status=response.status
+        ),
+    )
 
 
 def _dead_redirect(evidence: UrlEvidence, response: WebResponse) -> NetworkFault | None:
@@ -404,7 +400,7 @@ def _not_forwarded(evidence: UrlEvidence, response: WebResponse) -> NetworkFault
         hint = "the routing mesh replaces the client's address with an ingress network address; mode: host keeps it"
         message = f"{route.proxy.name} responds with 403, because the client's address is not in {allowed}."
         return evidence.fault(
-            FaultCause.HTTP_ERROR, message, hint if in_mesh and evidence.entry in evidence.nodes else ""
+            FaultCause.HTTP_ERROR, message, hint if in_mesh and evidence.entry in evidence.nodes else "", status=403
         )
     return middleware_fault(evidence, route) if response.status == 500 else None
 
@@ -424,4 +420,6 @@ def proxy_remarks(evidence: UrlEvidence) -> Iterator[NetworkFault]:
         yield evidence.fault(FaultCause.NO_ANSWER, f"Some requests will fail: no connection from {listing(closed, 3)}.")
     if evidence.to_backend is not None:
         faults = (evidence.to_backend.fault, *evidence.to_backend.remarks)
-        yield from (one for one in faults if one is not None and one.cause not in _CLIENT_CAUSES and not closed)
+        yield from (
+            one for one in faults if one is not None and not one.cause.has(CauseTrait.CLIENT_SIDE) and not closed
+        )

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.fix import NO_FIX, Fix
 from backends.diagnosis.proxy.model import TRAEFIK, ProxyRoute
 from backends.diagnosis.proxy.settings import is_true

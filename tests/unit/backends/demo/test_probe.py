@@ -14,7 +14,7 @@ from backends.demo.probe import handle_request
 from backends.demo.rows import network_inspect
 from backends.demo.scenario import Scene
 from backends.demo.world import FakeHost, World
-from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.trace.report import TraceReport
 from backends.diagnosis.trace.run import trace
 from backends.engine.client import SdkEngine

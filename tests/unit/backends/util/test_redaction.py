@@ -19,7 +19,8 @@ from backends.change.line import parse_words
 from backends.change.request import Request, redacted_line
 from backends.change.steps import ApiCall
 from backends.change.verbs import verb_of
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.trace.report import HopResult, TraceHop
 from backends.util.redaction import redacted, redacted_argument, redacted_arguments, redacted_text
 from tui.actions.line.history import is_safe_to_store

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Protocol
 
-from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.trace.report import TraceReport
 from backends.model import Key, Kind, LinkState, Snapshot, Task
 from backends.model.api import ExecRequest, Interest

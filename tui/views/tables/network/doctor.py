@@ -46,7 +46,7 @@ class DoctorRow(Struct, frozen=True):
 
     @property
     def key(self) -> Key:
-        return Key(Kind.ENGINE, f"doctor/{self.position if self.fault is None else self.fault.message}")
+        return Key(Kind.ENGINE, f"doctor/{self.position if self.fault is None else '/'.join(self.fault.identity)}")
 
 
 class DoctorResult(Value, frozen=True, kw_only=True):
@@ -57,10 +57,8 @@ class DoctorResult(Value, frozen=True, kw_only=True):
 
     def rows(self) -> Iterable[DoctorRow]:
         """Returns the table rows for a swarm network check: the problems found, worst first, then a summary."""
-        from backends.diagnosis.doctor.examine import is_minor
-
         report = self.report
-        rows = [DoctorRow(f.cause.value, f.message, "look" if is_minor(f) else "fail", f) for f in report.faults]
+        rows = [DoctorRow(f.cause.value, f.message, "look" if f.is_minor else "fail", f) for f in report.faults]
         if unseen := self.unprobed:
             rows.append(DoctorRow("partial", f"{listing(list(unseen), 4)} could not be probed", "unknown"))
         if note := report.one_shot_note:
@@ -82,11 +80,12 @@ class DoctorResult(Value, frozen=True, kw_only=True):
         return {name: one.reason for name, one in self.report.nodes.items() if one.method is None}
 
     def _history_summary(self) -> str:
+        from backends.diagnosis.doctor.history import changes_since
+
         if not self.runs:
             return "no earlier runs recorded"
-        new = [fault for fault in self.report.faults if fault.message not in self.runs[0].findings]
-        resolved = set(self.runs[0].findings) - {fault.message for fault in self.report.faults}
-        changes = f"{len(new)} new, {len(resolved)} resolved" if new or resolved else "nothing new"
+        new, resolved = changes_since(self.runs[0], self.report.faults)
+        changes = f"{new} new, {resolved} resolved" if new or resolved else "nothing new"
         return f"{changes} since the last run ({len(self.runs)} saved)"
 
 
@@ -95,10 +94,10 @@ def _cause(row: DoctorRow, _: RenderContext) -> Line:
     return ((symbol + row.label, style),)
 
 
-def _since(row: DoctorRow, result: DoctorResult, ctx: RenderContext) -> Line:
+def _since(fault: NetworkFault, result: DoctorResult, ctx: RenderContext) -> Line:
     from backends.diagnosis.doctor.history import first_seen
 
-    at = first_seen(row.text, result.runs)
+    at = first_seen(fault, result.runs)
     if at is None:
         return (("new since the last run" if result.runs else "found in this run", "strong"),)
     return ((f"first seen {clock(at, ctx.now)}", ""),)
@@ -116,7 +115,7 @@ def _detail(row: DoctorRow, result: DoctorResult, ctx: RenderContext, cells: int
         sheet.gap()
         sheet.fact("cause", fault.cause.value)
         sheet.fact("where", fault.location_text)
-        sheet.fact("since", _since(row, result, ctx))
+        sheet.fact("since", _since(fault, result, ctx))
         sheet.section("Evidence", *fault.evidence, hang=2)
         if fault.fix:
             sheet.head("Fix", ctx.key_hint("c", "copy"))

@@ -6,7 +6,7 @@ import pytest
 
 from backends.diagnosis.dns.compare import Comparer, NameComparison, NameState
 from backends.diagnosis.dns.expected import expected_names
-from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.faults.view import NetworkState
 from backends.diagnosis.trace.ends import end_of
 from backends.model import Network, Service, ServiceNetwork, Snapshot, Task, TaskAttachment, VirtualIP

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 import tests.fake  # noqa: F401  it registers the test scenes
-from backends.diagnosis.doctor.examine import DoctorReport
-from backends.diagnosis.doctor.history import first_seen, load_runs, save_run
-from backends.diagnosis.faults.fault import FaultCause, NetworkFault
+from backends.diagnosis.doctor.examine import DoctorReport, lasting
+from backends.diagnosis.doctor.history import changes_since, first_seen, load_runs, save_run
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
 from backends.model import EngineInfo, Snapshot
 from tui.app import cli
 
@@ -47,9 +49,41 @@ def test_history_gives_first_seen_time(tmp_path: Path) -> None:
 
     # THEN it counts from the last time it came; another swarm has nothing to do with it
     runs = load_runs(path, snapshot)
-    assert first_seen("Full packets are lost.", runs) == 3.0
-    assert first_seen("Something new.", runs) is None
+    assert first_seen(replace(wrong[0], message="Reworded."), runs) == 3.0
+    assert first_seen(replace(wrong[0], where=FaultLocation("other")), runs) is None
     assert load_runs(path, Snapshot(engine=EngineInfo(id="other"))) == ()
+
+
+def test_history_of_version_1_keeps_its_first_seen_times(tmp_path: Path) -> None:
+    # GIVEN a file that 0.17.2 wrote
+    path, snapshot = tmp_path / "doctor.json", Snapshot(engine=EngineInfo(id="e"))
+    path.write_bytes(Path(__file__).with_name("doctor-0.17.2.json").read_bytes())
+    fault = NetworkFault(FaultCause.NODE_DOWN, "w1 is down.", FaultLocation("w1"))
+    assert changes_since(load_runs(path, snapshot)[0], [fault]) == (0, 1)
+
+    # WHEN a run is added, and the message changes afterwards THEN the fault is as old as before
+    save_run(path, snapshot, DoctorReport((fault,), at=4.0))
+    runs, reworded = load_runs(path, snapshot), replace(fault, message="w1 is down: heartbeat failure.")
+    assert (first_seen(reworded, runs), changes_since(runs[0], [reworded])) == (2.0, (0, 0))
+
+
+_CUT = NetworkFault(FaultCause.FIREWALL, "", scope=("a", "b"), paths=frozenset({("a", "b")}))
+_STALE = NetworkFault(FaultCause.STALE_NEIGHBOUR, "", FaultLocation("a"), address="10.0.1.2")
+
+
+@pytest.mark.parametrize(
+    ("second", "is_reported"),
+    [
+        (replace(_STALE, message="Reworded."), True),
+        (replace(_STALE, address="10.0.1.3"), False),
+        (replace(_CUT, scope=("", "b"), paths=_CUT.paths | {("c", "b")}), True),
+        (replace(_CUT, scope=("c", "b"), paths=frozenset({("c", "b")})), False),
+        (replace(_CUT, cause=FaultCause.MTU), False),
+        (NetworkFault(FaultCause.NODE_DOWN, "", FaultLocation("b")), True),
+    ],
+)
+def test_second_round_drops_only_what_may_be_transient(second: NetworkFault, is_reported: bool) -> None:
+    assert list(lasting([_CUT, _STALE], [second])) == [second] * is_reported
 
 
 def test_damaged_history_file_is_ignored(tmp_path: Path) -> None:

@@ -11,7 +11,8 @@ from msgspec import structs
 from backends.diagnosis.doctor.connectivity import faults
 from backends.diagnosis.doctor.measure import Measurements
 from backends.diagnosis.faults.between import open_ports, undecrypted
-from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
 from backends.diagnosis.faults.node import faults as node_faults
 from backends.diagnosis.faults.view import NetworkState
 from backends.diagnosis.fix import Fix

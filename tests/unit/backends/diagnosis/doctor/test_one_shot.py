@@ -13,7 +13,7 @@ from backends.diagnosis.doctor import examine as examining
 from backends.diagnosis.doctor import measure as measuring
 from backends.diagnosis.doctor.examine import examine
 from backends.diagnosis.doctor.measure import Measurements
-from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.faults.causes import FaultCause
 from backends.model.access.relay_service import Route, ViaSwarm
 from backends.nodes import swarm_ports
 from backends.nodes.probe import responses

@@ -8,7 +8,7 @@ import pytest
 
 from backends.demo import kernel, probe
 from backends.demo.launch import DemoCluster, DemoTransport
-from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.trace.run import trace
 from backends.engine.client import SdkEngine
 from backends.model import Kind

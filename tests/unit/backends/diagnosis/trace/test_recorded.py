@@ -6,9 +6,14 @@ The expected results are those with which the lab test passed, so each fix is th
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
-from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
+from backends.diagnosis.fix import FixEffect
+from backends.diagnosis.trace.report import TraceHop
 from tests.evidence import store
 from tests.evidence.replay import Player
 
@@ -17,6 +22,22 @@ _RECORDED = [(family, name) for family in store.FAMILIES for name in store.load(
 _WITHOUT_RECORDING = "test_helper_containers_detect_each_firewall_and_find_nothing"
 
 
+@pytest.fixture
+def reworded(monkeypatch) -> None:
+    """Makes our own sentences unreadable, so that a decision by their text fails. Also checks what fixes declare."""
+
+    def reword(fault: NetworkFault) -> None:
+        object.__setattr__(fault, "message", "?")
+        object.__setattr__(fault, "evidence", ("?",) * len(fault.evidence))
+        line = str(fault.fix)
+        assert ("systemctl" in line) == (FixEffect.STOP_ENGINE in fault.fix.effects), line
+        assert set(re.findall(r"\b(?:MANAGER|NETWORK|PORT|SERVICE|TOKEN)\b", line)) == set(fault.fix.placeholders), line
+
+    monkeypatch.setattr(NetworkFault, "__post_init__", reword)
+    monkeypatch.setattr(TraceHop, "__post_init__", lambda hop: object.__setattr__(hop, "evidence", "?"))
+
+
+@pytest.mark.usefixtures("reworded")
 @pytest.mark.parametrize(("family", "name"), _RECORDED, ids=str)
 def test_replay_names_the_cause_place_and_fix_of_the_lab(family: str, name: str) -> None:
     for diagnosis in store.diagnoses(family, name):

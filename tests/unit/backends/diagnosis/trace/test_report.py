@@ -5,9 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+from msgspec import structs
 from msgspec.structs import replace as changed
 
-from backends.diagnosis.faults.fault import FaultCause
+from backends.diagnosis.faults import rules
+from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.faults.view import NetworkState
 from backends.diagnosis.trace.ends import end_of
 from backends.diagnosis.trace.evaluate import report
@@ -21,6 +23,8 @@ from backends.model import (
     Kind,
     Network,
     Node,
+    PublishedPort,
+    Service,
     Snapshot,
     SwarmMembership,
     Task,
@@ -106,6 +110,30 @@ def cause(trace: TraceReport) -> FaultCause | None:
 def test_healthy_path_has_no_fault(source: str, target: str) -> None:
     trace = report(evidence_for(source, target))
     assert (trace.verdict, cause(trace)) == (TraceVerdict.REACHED, None)
+
+
+@pytest.mark.parametrize(
+    ("protocol", "mode", "task", "by_doctor", "by_trace"),
+    [
+        ("tcp", "ingress", ("one", "running"), True, True),
+        ("udp", "ingress", ("one", "running"), True, False),
+        ("tcp", "host", ("two", "running"), True, True),
+        ("tcp", "host", ("two", "failed"), True, True),
+        ("tcp", "host", ("one", "running"), False, False),
+        ("tcp", "host", ("two", "shutdown"), False, False),
+    ],
+)
+def test_port_clash_needs_the_protocol_and_a_node_that_publishes(protocol, mode, task, by_doctor, by_trace) -> None:
+    # GIVEN a program on node two that has port 80, which a service publishes for the same protocol
+    evidence = evidence_for("one", "two")
+    service = Service(id="s", name="s", ports=(PublishedPort(published=80, target=80, protocol=protocol, mode=mode),))
+    tasks = {"t": Task(id="t", service_id="s", node_id=task[0], state=task[1])}
+    state = responses.NodeNetState(sockets=(structs.replace(HTTPD, protocol=protocol),))
+    snapshot = replace(evidence.view.snapshot, services={"s": service}, tasks=tasks)
+    view = replace(evidence.view, snapshot=snapshot, nodes={**evidence.view.nodes, "two": state})
+
+    assert any(one.cause is FaultCause.PORT_CLASH for one in rules.faults(view)) is by_doctor
+    assert (cause(report(replace(evidence, view=view))) is FaultCause.PORT_CLASH) is by_trace
 
 
 def test_unresponsive_node_is_the_root_cause() -> None:
