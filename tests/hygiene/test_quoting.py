@@ -67,7 +67,7 @@ def unquoted(source: str) -> Iterator[int]:
 
 def sources() -> Iterator[tuple[str, str]]:
     for path in python_files(*PACKAGES):
-        if not {"fake", "on_node"} & {*path.parts}:
+        if not {"demo", "on_node"} & {*path.parts}:
             yield str(path.relative_to(ROOT)), path.read_text()
 
 

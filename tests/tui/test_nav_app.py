@@ -229,11 +229,10 @@ async def test_cluster_watches_what_is_on_screen() -> None:
         await until(pilot, shows(app, "shop/web:1"))
         # WHEN the screen rests
         cluster = cluster_of(app)
-        await until(pilot, lambda: bool(cluster.watched))
+        await until(pilot, lambda: bool(cluster.watched) and WEB.id in cluster.watched[-1].services)
         # THEN services and their tasks are wanted, not all tasks
         assert Kind.SERVICE in cluster.watched[-1].kinds
         assert Kind.TASK not in cluster.watched[-1].kinds
-        assert WEB.id in cluster.watched[-1].services
         # WHEN another view is opened, THEN its kinds are wanted
         await pilot.press("6")
         await until(pilot, lambda: Kind.CONTAINER in cluster.watched[-1].kinds)

@@ -62,7 +62,7 @@ def test_only_the_folders_module_looks_up_home() -> None:
         str(path.relative_to(root))
         for package in ("backends", "tui")
         for path in (root / package).rglob("*.py")
-        if "fake" not in path.parts
+        if "demo" not in path.parts
         if any(pattern in path.read_text(encoding="utf-8") for pattern in patterns)
     }
     assert modules == {"backends/util/folders.py"}

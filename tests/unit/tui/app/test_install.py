@@ -74,7 +74,12 @@ def test_same_named_packages_on_pythonpath_are_ignored(shared_install: Path, tmp
 def test_an_install_that_cannot_keep_bytecode_is_compiled_once(installed: Path) -> None:
     first, second = (start(installed, "man", PYTHONDONTWRITEBYTECODE="1") for _ in range(2))
     assert "tui/app/cli.py" in compiled(first, installed)
-    assert compiled(second, installed) == ["dnet_tui.py", "backends/__init__.py", "backends/util/folders.py"]
+    assert compiled(second, installed) == [
+        "dnet_tui.py",
+        "backends/__init__.py",
+        "backends/util/__init__.py",
+        "backends/util/folders.py",
+    ]
     assert not list(installed.rglob("*.pyc"))
 
 
