@@ -13,7 +13,7 @@ from tui.actions.keys.names import display, parse_key
 from tui.actions.keys.presets import PRESETS
 from tui.actions.registry import actions_for
 from tui.actions.spec import ActionSpec
-from tui.actions.views import LISTS, VIEWS
+from tui.views.catalog import LISTS, VIEWS
 from tui.views.tables.registry import TABLES
 from tui.views.tabs import title
 

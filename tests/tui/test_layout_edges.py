@@ -217,7 +217,7 @@ def test_the_header_names_what_is_pending_where_it_fits(width: int, expected: st
     assert expected in plain(bar_line(place_items(head.left, head.right, width)))
 
 
-@pytest.mark.parametrize("view", [tab[0] for tab in tabs.TABS])
+@pytest.mark.parametrize("view", [tab.id for tab in tabs.TABS])
 def test_the_last_tab_names_the_first_view_behind_it(view: str) -> None:
     for width in range(80, 201):
         assert " 0 Vol" in plain(bar_line(place_items(tab_items(view, width), (), width)))

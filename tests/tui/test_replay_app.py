@@ -32,7 +32,6 @@ from tui.actions.changing import LINE
 from tui.actions.keys.keymap import Keymap, shown_in
 from tui.actions.registry import ACTIONS, actions_for
 from tui.actions.replay.refusals import VIEWS_REFUSED, replay_refusal
-from tui.actions.views import INNER, LISTS, VIEWS
 from tui.app.app import Appearance, DnetApp
 from tui.app.bootstrap import Composition
 from tui.app.replay import file_session
@@ -40,6 +39,7 @@ from tui.config.custom_commands import CustomCommand, custom_actions
 from tui.config.options import StartError, UsageError, parse
 from tui.config.settings import Settings
 from tui.text.ago import date_time
+from tui.views.catalog import INNER, LISTS, VIEWS
 from tui.views.details.errors import described_failure
 from tui.views.details.objects import all_of
 from tui.views.locations import Location

@@ -7,15 +7,17 @@ from typing import Any
 
 from tui.actions.handlers import CallHandler
 from tui.actions.spec import ActionContext, ActionSpec, Applies
-from tui.actions.views import LIST_IDS, LISTS, MORE_IDS, PAGE_IDS, TABLE_IDS, TEXT_IDS, ViewSpec
+from tui.actions.views import LIST_IDS, PAGE_IDS, TABLE_IDS, TEXT_IDS
+from tui.views import tabs
+from tui.views.catalog import LISTS, ViewSpec
 from tui.views.locations import Location
 
 
 def _view(view: ViewSpec) -> ActionSpec:
     return ActionSpec(
         id=f"view.{view.id}",
-        title=view.title,
-        help=f"{view.title}: {view.description}.",
+        title=tabs.title(view.id),
+        help=f"{tabs.title(view.id)}: {view.description}.",
         keys=(view.key,) if view.key else (),
         group="Views",
         verb=view.id,
@@ -27,8 +29,8 @@ def _view(view: ViewSpec) -> ActionSpec:
 
 def _more(context: ActionContext) -> None:
     current = context.location.view
-    at = MORE_IDS.index(current) + 1 if current in MORE_IDS else 0
-    context.ui.go(Location(MORE_IDS[at % len(MORE_IDS)]))
+    at = tabs.MORE.index(current) + 1 if current in tabs.MORE else 0
+    context.ui.go(Location(tabs.MORE[at % len(tabs.MORE)]))
 
 
 def _can_go_back(context: ActionContext) -> Applies:

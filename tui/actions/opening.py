@@ -16,7 +16,8 @@ from backends.state.relations import relations
 from backends.state.service_health import desired_tasks, restarts_immediately
 from tui.actions.handlers import GoToFound
 from tui.actions.spec import ActionContext, ActionSpec, Applies
-from tui.actions.views import LIST_IDS, VIEWS
+from tui.actions.views import LIST_IDS
+from tui.views.catalog import VIEWS
 from tui.views.details.objects import get, name_of
 from tui.views.locations import Location
 

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING
 from backends.model import Kind, LinkState
 from tui.actions.keys.footer import footer, only_kind, replay_keys
 from tui.actions.replay.refusals import replay_refusal
-from tui.actions.views import VIEWS
 from tui.text import hints
 from tui.text.bar import BarItem
 from tui.text.fit import line_width
 from tui.text.span import Line, line
 from tui.text.symbols import sym
 from tui.views.bridge import Frame
+from tui.views.catalog import VIEWS
 from tui.widgets.bar import Bar
 from tui.widgets.frame import states
 from tui.widgets.frame.header import folded_events, header, tab_items

@@ -12,12 +12,12 @@ from backends.util import own_container
 from tui.actions.keys.keymap import Keymap
 from tui.actions.keys.names import display
 from tui.actions.keys.remapped import remapped
-from tui.actions.views import VIEWS
 from tui.app.chrome import Chrome
 from tui.app.toast import Toast
 from tui.terminal.textual_internals.base import SteadyScreen, wait_until_mounted
 from tui.terminal.textual_internals.painting import paint_now
 from tui.views import tabs
+from tui.views.catalog import VIEWS
 from tui.views.locations import Location
 from tui.widgets.bar import Bar
 from tui.widgets.frame.input_guard import InputGuard
@@ -270,6 +270,6 @@ class MainScreen(SteadyScreen):
             if workspace.has_dock:
                 workspace.parts.dock.leave()
             if view == "more":
-                names, current = [name for name, _ in tabs.MORE], workspace.nav.location.view
+                names, current = tabs.MORE, workspace.nav.location.view
                 view = names[(names.index(current) + 1) % len(names)] if current in names else names[0]
             workspace.go(Location(view))

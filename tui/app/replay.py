@@ -18,10 +18,11 @@ from tui.actions.inspection import previous_task
 from tui.actions.opening import scope_with
 from tui.actions.replay.refusals import VIEWS_REFUSED
 from tui.actions.spec import ActionContext, ActionSpec
-from tui.actions.views import LISTS, PAGE_IDS
+from tui.actions.views import PAGE_IDS
 from tui.app.alarms import AlarmWatcher
 from tui.text.ago import date_time, duration
 from tui.text.clean import clean
+from tui.views.catalog import LISTS
 from tui.views.details.errors import described_failure
 from tui.views.locations import Location
 from tui.views.logs.last_lines import recorded_lines

@@ -9,7 +9,7 @@ from typing import Any
 
 from backends.model import Key, Snapshot
 from tui.actions.spec import ActionContext, ActionSpec
-from tui.actions.views import VIEWS
+from tui.actions.views import ROW_KINDS
 from tui.config.values import BOOL, KEY, LISTS, TEXT, SettingType, argv, setting
 from tui.text.spelling import nearest
 from tui.views.details.objects import get, name_of
@@ -66,7 +66,7 @@ def custom_actions(commands: Mapping[str, CustomCommand]) -> Iterator[ActionSpec
             id=f"own.{name}",
             title=command.title or name,
             help=f"Runs {command.run[0]}, a custom command from your configuration.",
-            kinds=frozenset(kind for view in command.where for kind in VIEWS[view].kinds),
+            kinds=frozenset(kind for view in command.where for kind in ROW_KINDS[view]),
             views=frozenset(command.where),
             verb=name,
             arguments="[NAME]",

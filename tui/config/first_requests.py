@@ -11,33 +11,15 @@ from backends.engine.prefetch import Prefetch, prefetch
 from backends.util import folders
 from backends.util.errors import BackendError
 from tui.config.options import StartOptions
+from tui.views.catalog import VIEWS
 
 #: An engine's address, and the requests that were sent to it.
 FirstRequests = tuple[EndpointSpec, Prefetch]
-#: The object types that a view needs besides nodes, services and networks. By default, it needs the type that it is
-#: named after. A test keeps this in sync with the tables.
-_EXTRA_KINDS = {
-    "": {"container"},
-    "overview": {"container"},
-    "nodes": {"task"},
-    "endpoints": {"container"},
-    "names": {"task", "container"},
-    "ports": {"container"},
-    "routes": {"container"},
-    "top": {"container"},
-    "volumes": {"volume", "container"},
-    "images": {"image", "container"},
-    "stacks": {"config", "secret"},
-    "revisions": {"config"},
-    "tree": {"task", "config", "secret", "volume"},
-    "grid": {"task"},
-    "disk": {"image", "volume", "container"},
-}
 
 
 def first_kinds(view: str) -> set[str]:
     """Returns the kinds of Docker object, such as ``service``, needed to draw ``view`` at start-up."""
-    return {"node", "service", "network"} | (_EXTRA_KINDS.get(view, {view.removesuffix("s")}) & LISTINGS.keys())
+    return {"node", "service", "network", *VIEWS[view or "overview"].loads}
 
 
 def send_first_requests(options: StartOptions, kinds: set[str] | None = None) -> FirstRequests | None:

@@ -5,58 +5,20 @@ Imported in the first milliseconds of startup, so it keeps its imports to a mini
 
 from __future__ import annotations
 
-#: (id, key, title, compact title), in the order of the tabs. ``0`` opens the views in ``MORE``.
-TABS: tuple[tuple[str, str, str, str], ...] = (
-    ("overview", "1", "Overview", "Over"),
-    ("nodes", "2", "Nodes", "Nodes"),
-    ("services", "3", "Services", "Svc"),
-    ("tasks", "4", "Tasks", "Tasks"),
-    ("networks", "5", "Networks", "Net"),
-    ("containers", "6", "Containers", "Ctr"),
-    ("stacks", "7", "Stacks", "Stk"),
-    ("topology", "8", "Topology", "Topo"),
-    ("events", "9", "Events", "Ev"),
-)
+from tui.views.catalog import LISTS, VIEWS
 
-#: (id, title) of the views that the ``0`` key cycles through.
-MORE: tuple[tuple[str, str], ...] = (
-    ("volumes", "Volumes"),
-    ("images", "Images"),
-    ("configs", "Configs"),
-    ("secrets", "Secrets"),
-    ("ports", "Ports"),
-)
-
-#: (id, title) of the pages that have no tab but can be opened at startup.
-STARTABLE: tuple[tuple[str, str], ...] = (
-    ("info", "Info"),
-    ("drivers", "Drivers"),
-    ("rollouts", "Rollouts"),
-    ("tree", "Tree"),
-    ("grid", "Grid"),
-    ("top", "Top"),
-    ("traffic", "Traffic"),
-    ("timeline", "Timeline"),
-)
-
-#: Views that only a swarm manager can list.
-NEEDS_MANAGER = frozenset(
-    {"nodes", "services", "tasks", "stacks", "topology", "configs", "secrets", "rollouts", "rollout"}
-)
+TABS = tuple(view for view in LISTS if view.key)
+#: IDs of the views that the ``0`` key cycles through.
+MORE = tuple(view.id for view in LISTS if view.in_more)
+NEEDS_MANAGER = frozenset(id for id, view in VIEWS.items() if view.from_manager)
 
 
 def names() -> tuple[str, ...]:
     """Returns the valid values of ``--view``, tabs first."""
-    return tuple(tab[0] for tab in TABS) + tuple(more[0] for more in MORE) + tuple(page[0] for page in STARTABLE)
+    return tuple(id for id, view in VIEWS.items() if view.startable or view in LISTS)
 
 
 def title(view: str) -> str:
-    for tab in TABS:
-        if tab[0] == view:
-            return tab[2]
-    for name, text in MORE + STARTABLE:
-        if name == view:
-            return text
     return view.capitalize()
 
 
@@ -68,17 +30,16 @@ def tab_labels(active: str, width: int) -> tuple[tuple[str, str, str, bool], ...
 
     The views in ``MORE``, such as Volumes and Images, share the last tab. Its shortcut key is ``0``.
     """
-    in_more = active in {name for name, _ in MORE}
+    in_more = active in MORE
     if width < 80:
-        for view, key, long, _ in TABS:
-            if view == active:
-                return ((view, key, long, True),)
-        return ((active, "0" if in_more else "", title(active), True),)
+        key = "0" if in_more else next((tab.key for tab in TABS if tab.id == active), "")
+        return ((active, key, title(active), True),)
     wide = width >= 120
     more = (title(active),) if in_more else ("Volumes, Images…", "Volumes…", "Vol…")[width < 140 :]
     for in_full in (active, ""):
         labels = [
-            (view, key, long if wide or view == in_full else short, view == active) for view, key, long, short in TABS
+            (tab.id, tab.key, title(tab.id) if wide or tab.id == in_full else tab.short_title, tab.id == active)
+            for tab in TABS
         ]
         used = sum(len(f" {key} {word} ") + wide for _, key, word, _ in labels)
         for label in more:

@@ -10,7 +10,7 @@ from tui.actions.keys.keymap import Keymap, availability
 from tui.actions.keys.modes import is_typed
 from tui.actions.keys.names import display
 from tui.actions.spec import ActionContext, ActionSpec
-from tui.actions.views import VIEWS
+from tui.actions.views import ROW_KINDS
 from tui.text.fit import line_width
 from tui.text.fit import width as cells
 from tui.text.span import Line, Span
@@ -170,5 +170,5 @@ def only_kind(view: str, snapshot: Snapshot) -> Kind | None:
     """Returns the kind of object that a view lists, or ``None`` if it does not list exactly one kind."""
     if view == "stacks":
         return Kind.PROJECT if is_standalone(snapshot) else Kind.STACK
-    kinds = VIEWS[view].kinds if view in VIEWS else frozenset()
+    kinds = ROW_KINDS.get(view, frozenset())
     return next(iter(kinds)) if len(kinds) == 1 else None

@@ -15,8 +15,9 @@ from tui.actions.keys.names import control_character, display, normalize_key, pa
 from tui.actions.keys.presets import PRESETS
 from tui.actions.replay.refusals import replay_refusal
 from tui.actions.spec import ActionContext, ActionSpec, Applies
-from tui.actions.views import LIST_IDS, VIEWS
+from tui.actions.views import LIST_IDS, ROW_KINDS
 from tui.text.spelling import nearest
+from tui.views.catalog import VIEWS
 from tui.views.details.objects import name_of
 from tui.views.tabs import title
 
@@ -73,8 +74,7 @@ def shown_in(action: ActionSpec, view: str) -> bool:
     """
     if action.views and view not in action.views:
         return False
-    spec = VIEWS.get(view)
-    return not action.kinds or spec is None or bool(action.kinds & spec.kinds)
+    return not action.kinds or view not in ROW_KINDS or bool(action.kinds & ROW_KINDS[view])
 
 
 class Keymap:

@@ -25,8 +25,8 @@ from tui.actions.line.context import (
 )
 from tui.actions.shell import LOOKUP_ORDER, connects_on_demand, copy_target, parse_all, parse_exec, replicas_pending
 from tui.actions.spec import ActionSpec
-from tui.actions.views import VIEWS
 from tui.text.spelling import nearest
+from tui.views.catalog import VIEWS
 from tui.views.details.objects import find, format_kinds, message_of, name_of, names
 from tui.views.tabs import title
 

@@ -7,25 +7,14 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 from backends.model import Kind
+from tui.views.catalog import VIEWS
 from tui.views.locations import Location
 from tui.views.tables.spec import TableSpec
 
 if TYPE_CHECKING:
     from backends.model.api import EventLog
 
-#: The ``tui.views.tables`` module of each view; it defines the table under the view's name in upper case.
-_MODULES = {
-    **{view: view for view in ("nodes", "services", "tasks", "containers", "stacks", "events", "rollouts", "rollout")},
-    **{view: view for view in ("journal", "alarms", "files", "tree", "grid", "top", "disk", "sessions")},
-    **dict.fromkeys(("volumes", "images", "configs", "secrets"), "storage"),
-    **dict.fromkeys(("timeline", "incident"), "timeline.incidents"),
-    "gaps": "timeline.gaps",
-    **{view: f"stack.{view}" for view in ("revisions", "updates")},
-    **{
-        view: f"network.{view}"
-        for view in ("networks", "endpoints", "ports", "routes", "forwards", "names", "doctor", "traffic", "capture")
-    },
-}
+_MODULES = {id: view.table for id, view in VIEWS.items() if view.table}
 
 
 class _Tables(Mapping[str, TableSpec[Any]]):

@@ -6,7 +6,7 @@ from tui.actions.views import PAGE_IDS
 from tui.views.locations import Location
 from tui.views.tabs import MORE, TABS
 
-_TABS = frozenset(view[0] for view in (*TABS, *MORE))
+_TABS = frozenset(view.id for view in TABS).union(MORE)
 
 #: Maximum number of history entries.
 LIMIT = 100

@@ -19,6 +19,7 @@ from tui.text.fit import line_width, wrap, wrap_line
 from tui.text.span import BLANK, Line, Span, line
 from tui.text.symbols import bullet, sym
 from tui.views import tabs
+from tui.views.catalog import VIEWS
 from tui.views.render import RenderContext
 
 if TYPE_CHECKING:
@@ -113,7 +114,7 @@ def notice(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]:
     if view == "overview":
         return ()
     if leaderless(ctx.snapshot, view):
-        listed = any(kind in ctx.snapshot.listed for kind in _KINDS_OF.get(view, ()))
+        listed = any(kind in ctx.snapshot.listed for kind in VIEWS[view].from_manager)
         return () if listed else no_quorum(ctx, width)
     return not_a_manager(ctx, view, width)
 
@@ -132,24 +133,10 @@ def leaderless(snapshot: Snapshot, view: str) -> bool:
     return bool(snapshot.manager_problem) and snapshot.is_manager and view in tabs.NEEDS_MANAGER
 
 
-#: The kinds listed by each manager-only view.
-_KINDS_OF = {
-    "nodes": (Kind.NODE,),
-    "services": (Kind.SERVICE,),
-    "tasks": (Kind.TASK, Kind.SERVICE),
-    "stacks": (Kind.SERVICE,),
-    "topology": (Kind.SERVICE,),
-    "configs": (Kind.CONFIG,),
-    "secrets": (Kind.SECRET,),
-    "rollouts": (Kind.SERVICE,),
-    "rollout": (Kind.SERVICE,),
-}
-
-
 def read_at(snapshot: Snapshot, view: str) -> float:
     """Returns when a view's rows were last up to date, in seconds since the epoch."""
     if leaderless(snapshot, view):
-        times = [snapshot.listed[kind] for kind in _KINDS_OF.get(view, ()) if kind in snapshot.listed]
+        times = [at for kind, at in snapshot.listed.items() if kind in VIEWS[view].from_manager]
         if times:
             return min(times)
     return snapshot.link.fresh or snapshot.link.since

@@ -33,7 +33,7 @@ from tui.actions.program import size
 from tui.actions.registry import ACTIONS, actions_for
 from tui.actions.shell import container_for, parse_exec
 from tui.actions.spec import ActionContext
-from tui.actions.views import LISTS
+from tui.views.catalog import LISTS
 from tui.views.details.objects import find, name_of
 from tui.views.locations import Location
 

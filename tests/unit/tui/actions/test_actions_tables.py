@@ -8,7 +8,8 @@ from tests.unit.tui.actions.support import render_context, swarm
 from tui.actions.keys.keymap import Keymap, clashes
 from tui.actions.keys.presets import PRESETS
 from tui.actions.registry import actions_for
-from tui.actions.views import INNER, LISTS, TABLE_IDS, VIEWS
+from tui.actions.views import ROW_KINDS, TABLE_IDS
+from tui.views.catalog import INNER, LISTS, VIEWS
 from tui.views.filter import compile_filter, fields
 from tui.views.locations import Location
 from tui.views.tables.registry import TABLES
@@ -35,7 +36,7 @@ def test_every_table_has_a_view() -> None:
 @pytest.mark.parametrize("view", sorted(TABLES))
 def test_table_kind_matches_its_view(view: str) -> None:
     kind = TABLES[view].kind
-    assert kind is None or kind in VIEWS[view].kinds
+    assert kind is None or kind in ROW_KINDS[view]
 
 
 @pytest.mark.parametrize("view", sorted(TABLES))

@@ -11,9 +11,10 @@ from tui.actions.keys.help import help_page
 from tui.actions.keys.help_rows import help_groups
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
-from tui.actions.views import VIEWS
+from tui.actions.views import ROW_KINDS
 from tui.text.fit import line_width
 from tui.text.span import joined, plain
+from tui.views.catalog import VIEWS
 
 KEYMAP = Keymap(actions_for({"services": services_table()}))
 TASK = Key(Kind.TASK, "task-web-1")
@@ -43,7 +44,7 @@ def test_the_footer_of_a_narrow_screen_is_shorter() -> None:
 @pytest.mark.parametrize("view", VIEWS)
 def test_the_footer_fits_and_has_eight_keys_at_most(view: str, width: int) -> None:
     # GIVEN any view and width WHEN the footer is drawn THEN it is exactly as wide, with few keys
-    kind = next(iter(VIEWS[view].kinds), None)
+    kind = next(iter(ROW_KINDS[view]), None)
     row = footer(KEYMAP, on(view=view), width, kind=kind)
     assert line_width(row) <= width
     assert sum(style in ("strong bold", "faint") and not text.startswith(" ") for text, style in row) <= MAX_HINTS + 2

@@ -16,7 +16,8 @@ from tui.actions.keys.names import CHARACTER_KEYS, display, normalize_key, parse
 from tui.actions.keys.presets import PRESETS
 from tui.actions.registry import ACTIONS, actions_for
 from tui.actions.spec import ActionSpec
-from tui.actions.views import VIEWS
+from tui.actions.views import ROW_KINDS
+from tui.views.catalog import VIEWS
 from tui.views.locations import Location
 from tui.views.tables.registry import TABLES
 
@@ -43,7 +44,7 @@ def test_every_action_can_be_reached(action: object) -> None:
         for key in spec.keys
         for view in VIEWS
         if shown_in(spec, view)
-        for kind in (spec.kinds & (VIEWS[view].kinds or spec.kinds) if spec.kinds else [None])
+        for kind in (spec.kinds & (ROW_KINDS[view] or spec.kinds) if spec.kinds else [None])
         for pane in (spec.panes or ["list"])
         if not (pane == "events" and view != "events")
     ]
@@ -159,7 +160,7 @@ def test_unbound_key_has_a_hint(key: str, view: str, kind: Kind | None, expected
 def test_unbound_hints_fit_one_row(view: str) -> None:
     keymap = Keymap(actions_for(TABLES))
     keys = {key for action in keymap.actions if not action.mode for key in action.keys}
-    for kind in VIEWS[view].kinds or (None,):
+    for kind in ROW_KINDS[view] or (None,):
         for key in keys:
             if keymap.resolve(key, view=view, kind=kind) is None:
                 assert 10 < len(keymap.unbound_hint(key, view=view, kind=kind)) < 76
