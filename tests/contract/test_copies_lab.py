@@ -7,7 +7,7 @@ import os
 import subprocess
 import tempfile
 from collections.abc import AsyncIterator, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
@@ -25,9 +25,9 @@ from tests.contract.conftest import connectable
 from tests.lab.images import BOX, DISTROLESS
 from tests.lab.lab import Lab
 from tests.lab.node import CommandError, LabNode
+from tests.unit.tui.headless.given import given
 from tui.config.options import UsageError
 from tui.headless import cp
-from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster
 
 pytestmark = pytest.mark.lab
@@ -60,13 +60,8 @@ class Bench:
         return next(c for c in self.cluster.snapshot.containers.values() if c.name == f"copy-{name}")
 
     async def cp(self, *args: str, yes: bool = False) -> None:
-        arguments = Arguments("cp", follow_link="-L" in args, archive="-a" in args, yes=yes)
-        assert (
-            await cp.run(
-                ConnectedCluster(self.cluster, "lab", False, demo=True), replace(arguments, positionals=args[-2:])
-            )
-            == 0
-        )
+        arguments = given("cp", follow_link="-L" in args, archive="-a" in args, yes=yes, positionals=args[-2:])
+        assert await cp.run(ConnectedCluster(self.cluster, "lab", False, demo=True), arguments) == 0
 
 
 @pytest.fixture(scope="module", params=["manager1", "worker1"])

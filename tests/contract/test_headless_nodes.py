@@ -22,9 +22,10 @@ from backends.nodes.transport.base import transport_for
 from tests.fake import FakeServer
 from tests.fake.scenario import open_scene
 from tests.unit.backends.cluster.test_on_fake import until
+from tests.unit.tui.headless.given import given
 from tui.config.options import UsageError
 from tui.headless import events, lists
-from tui.headless.arguments import Arguments
+from tui.headless.commands.spec import Subcommand
 from tui.headless.execute import exec, exec_all
 from tui.headless.settle import ConnectedCluster
 
@@ -66,8 +67,8 @@ async def swarm() -> AsyncIterator[Swarm]:
         yield fixture
 
 
-def json_arguments(command: str, **options: Any) -> Arguments:
-    return Arguments(command, json=True, timeout=60.0, **options)
+def json_arguments(command: str, **options: Any) -> Subcommand:
+    return given(command, json=True, timeout=60.0, **options)
 
 
 def json_rows(capture: pytest.CaptureFixture[str]) -> list[dict[str, Any]]:
@@ -100,7 +101,7 @@ async def test_lost_node_is_reported_with_its_reason(swarm: Swarm, capfd: pytest
 
 async def test_exec_runs_on_the_node_of_the_service(swarm: Swarm, capfd: pytest.CaptureFixture[str]) -> None:
     # WHEN a service that runs on a worker is entered by its name
-    arguments = Arguments("exec", target="mysql", positionals=("sh", "-c", "hostname; exit 6"), timeout=60.0)
+    arguments = given("exec", target="mysql", positionals=("sh", "-c", "hostname; exit 6"), timeout=60.0)
     code = await exec.run(ConnectedCluster(swarm.cluster), arguments)
     # THEN the command ran in its container there
     container = next(c for c in swarm.cluster.snapshot.containers.values() if c.service_name == "mysql")
@@ -109,7 +110,7 @@ async def test_exec_runs_on_the_node_of_the_service(swarm: Swarm, capfd: pytest.
 
 
 async def test_exec_accepts_a_task_name(swarm: Swarm, capfd: pytest.CaptureFixture[str]) -> None:
-    arguments = Arguments("exec", target="mysql.1", positionals=("hostname",), timeout=60.0)
+    arguments = given("exec", target="mysql.1", positionals=("hostname",), timeout=60.0)
     assert await exec.run(ConnectedCluster(swarm.cluster), arguments) == 0
 
 
@@ -119,7 +120,7 @@ async def test_ambiguous_container_name_requires_a_node(swarm: Swarm, capfd: pyt
     local = next(candidate for candidate in manager.containers.values() if candidate["Name"] == "/registry-cache")
     remote = next(candidate for candidate in worker.containers.values() if candidate["State"]["Running"])
     remote["Name"] = local["Name"]
-    arguments = Arguments("exec", target="registry-cache", positionals=("hostname",), timeout=60.0)
+    arguments = given("exec", target="registry-cache", positionals=("hostname",), timeout=60.0)
     # WHEN it is entered by name, THEN both are named
     with pytest.raises(UsageError) as caught:
         await exec.run(ConnectedCluster(swarm.cluster), arguments)

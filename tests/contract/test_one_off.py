@@ -28,8 +28,8 @@ from backends.util.errors import BackendError, ReadOnly
 from tests.contract.conftest import connectable
 from tests.contract.test_headless import DEADLINE, argv, run
 from tests.fake import FakeServer, ThreadedFakeServer
+from tests.unit.tui.headless.given import given
 from tui.config.options import UsageError
-from tui.headless.arguments import Arguments
 from tui.headless.do import confirm
 from tui.headless.plan import plan_rows
 from tui.headless.settle import RequiredData, settle
@@ -183,10 +183,10 @@ async def test_guards() -> None:
         stateless, database = [(await b.plan(name)).prepared.plan for name in ("shop_web", "shop_postgres")]
         assert (stateless.verdict, database.verdict) == (ConfirmationLevel.ASK, ConfirmationLevel.CONFIRM)
         # In production, --yes is not enough for a copy that can write to the service's data.
-        assert await confirm(stateless, Arguments("run", yes=True), True)
-        assert await confirm(database, Arguments("run", confirm="shop_postgres"), True)
+        assert await confirm(stateless, given("run", yes=True), True)
+        assert await confirm(database, given("run", confirm=("shop_postgres",)), True)
         with pytest.raises(UsageError, match="--confirm shop_postgres"):
-            await confirm(database, Arguments("run", yes=True), True)
+            await confirm(database, given("run", yes=True), True)
         b.changer = replace(b.changer, readonly=True)
         with pytest.raises(ReadOnly):
             await b.plan("shop_web")

@@ -28,9 +28,9 @@ from backends.model.api import Interest
 from backends.model.spec import nested
 from backends.util.errors import ReadOnly
 from tests.contract.test_changer_contract import ChangerHarness, harness
+from tests.unit.tui.headless.given import given
 from tui.config.options import UsageError
 from tui.headless import do, plain, recover
-from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster
 
 __all__ = ["harness"]
@@ -258,15 +258,15 @@ async def test_recovery_obeys_the_safeguards(services: ChangerHarness, monkeypat
     monkeypatch.setattr(do, "journal_of", lambda *_: services.changer.journal)
     monkeypatch.setattr(plain, "can_ask", lambda: False)
     production = ConnectedCluster(services.cluster, "prod", production=True)
-    finish = Arguments("recover", positionals=("finish",), yes=True)
+    finish = given("recover", positionals=("finish",), yes=True)
     # THEN a read-only session neither finishes nor discards it
     with pytest.raises(ReadOnly):
         await _execute(replace(await _planned(services, undo=False), changer=replace(services.changer, readonly=True)))
     with pytest.raises(ReadOnly):
-        await recover.run(replace(production, readonly=True), Arguments("recover", positionals=("discard",)))
+        await recover.run(replace(production, readonly=True), given("recover", positionals=("discard",)))
     # AND --yes is not enough in production
     with pytest.raises(UsageError, match="--confirm finish"):
         await recover.run(production, finish)
     assert list(await _specs(services)) == ["two"]
-    assert await recover.run(production, Arguments("recover", positionals=("finish",), confirm="finish")) == 0
+    assert await recover.run(production, given("recover", positionals=("finish",), confirm=("finish",))) == 0
     assert not await _specs(services)

@@ -99,7 +99,7 @@ async def main():
     # On a busy machine the start takes longer than what was fetched beforehand is fresh, and than the SDK is held back.
     from backends.engine import client, prefetch
     prefetch.MAX_AGE = client.FIRST_PAINT_TIMEOUT = 600.0
-    from tui.config.options import parse
+    from tui.app.cli import parse
     from tui.app.bootstrap import Composition
     from tui.config.settings import Settings, keymap_of
     from tui.app.app import DnetApp

@@ -28,7 +28,7 @@ from tui.actions.registry import actions_for
 from tui.app import alarms, clusters
 from tui.app import workspace as workspaces
 from tui.app.app import DnetApp
-from tui.config.options import parse
+from tui.app.cli import parse
 from tui.config.settings import AlarmSettings
 from tui.screens.yes_no import YesNo
 from tui.views.locations import Location

@@ -34,9 +34,10 @@ from tui.actions.registry import ACTIONS, actions_for
 from tui.actions.replay.refusals import VIEWS_REFUSED, replay_refusal
 from tui.app.app import Appearance, DnetApp
 from tui.app.bootstrap import Composition
+from tui.app.cli import parse
 from tui.app.replay import file_session
 from tui.config.custom_commands import CustomCommand, custom_actions
-from tui.config.options import StartError, UsageError, parse
+from tui.config.options import StartError, UsageError
 from tui.config.settings import Settings
 from tui.text.ago import date_time
 from tui.views.catalog import INNER, LISTS, VIEWS

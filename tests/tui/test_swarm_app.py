@@ -25,7 +25,7 @@ from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
 from tui.app.app import DnetApp
 from tui.app.bootstrap import Composition
-from tui.config.options import parse
+from tui.app.cli import parse
 from tui.config.settings import Settings
 from tui.screens.join.page import JoinPage
 from tui.screens.join.tokens import TokensPage

@@ -19,9 +19,9 @@ from backends.model.swarm import SwarmMembership
 from tests.tui.test_changing_app import FakeServer, Stage
 from tui.app.app import DnetApp
 from tui.app.bootstrap import Composition
+from tui.app.cli import parse
 from tui.config.guards import ContextSettings
 from tui.config.known_swarms import KnownSwarms
-from tui.config.options import parse
 from tui.config.settings import Settings, keymap_of, load_user_config
 from tui.config.swarm_guards import GuardTracker, Recognition
 from tui.headless import arguments, plain, program

@@ -11,7 +11,7 @@ import sys
 import warnings
 
 from backends.util import folders
-from tui.config.options import COMMANDS, VERSION, StartError, StartOptions, UsageError, help_text, parse, show
+from tui.config.options import VERSION, StartError, StartOptions, UsageError, check, parse_option, show
 from tui.headless.failure import report_crash, report_failure
 
 
@@ -27,28 +27,25 @@ def main(arguments: list[str] | None = None) -> int:
     if not sys.warnoptions:  # neither -W nor PYTHONWARNINGS: warnings are for developers, not users
         warnings.simplefilter("ignore")
     arguments = sys.argv[1:] if arguments is None else arguments
-    # The intended command if parsing fails, as in `-H check`, where the address is missing.
-    intended = next((word for word in arguments if word in dict(COMMANDS)), "")
     if not sys.stdout:
         return report_failure(
-            intended, arguments, "dnet-tui: stdout is closed; use > /dev/null to discard the output", 1
+            _intended(arguments), arguments, "dnet-tui: stdout is closed; use > /dev/null to discard the output", 1
         )
     try:
         options = parse(arguments)
     except UsageError as problem:
-        return report_failure(intended, arguments, f"dnet-tui: {problem}", 2)
+        return report_failure(_intended(arguments), arguments, f"dnet-tui: {problem}", 2)
     if options.command:
         try:
-            from tui.headless import main as headless
+            from tui.headless.main import main as headless
 
-            code = headless(options)
-            # Killed by a signal, or the pipe was closed.
-            interrupted = options.command == "check" and code > 3
-            return report_failure(options.command, options.args, "dnet-tui: interrupted", code) if interrupted else code
+            return headless(options)
         except Exception as crash:
             return report_crash(options, crash)
     if options.help:
-        return show(help_text())
+        from tui.headless.help import main_help
+
+        return show(main_help())
     if options.version:
         return show(f"dnet-tui {VERSION}\n")
     if not (os.isatty(0) and os.isatty(1)):
@@ -56,11 +53,36 @@ def main(arguments: list[str] | None = None) -> int:
 
         text = "dnet-tui: input and output must be a terminal; with ssh, use ssh -t HOST dnet-tui"
         text += "; docker run needs -it" if own_container.inside() else ""
-        return report_failure(intended, arguments, text, 2)
+        return report_failure(_intended(arguments), arguments, text, 2)
     if os.environ.get("TERM", "") in ("", "dumb"):
         sys.stderr.write("dnet-tui: TERM must name a terminal, such as xterm-256color\n")
         return 2
     return _run(options)
+
+
+def parse(arguments: list[str]) -> StartOptions:
+    """Parses the command line up to the name of a subcommand. Raises ``UsageError``."""
+    options, rest = StartOptions(), list(arguments)
+    while rest and rest[0].startswith("-"):
+        parse_option(options, rest.pop(0), rest)
+    if rest:
+        from tui.headless.commands import COMMANDS
+
+        options.command, *options.args = rest
+        if options.command not in COMMANDS:
+            from difflib import get_close_matches
+
+            near = "".join(f"did you mean {match}?" for match in get_close_matches(options.command, COMMANDS, 1))
+            raise UsageError(f"unknown command {options.command}; {near or 'see dnet-tui --help'}")
+    check(options)
+    return options
+
+
+def _intended(arguments: list[str]) -> str:
+    """Guesses the subcommand of a line that cannot run, such as ``-H check``, where the address is missing."""
+    from tui.headless.commands import COMMANDS
+
+    return next((word for word in arguments if word in COMMANDS), "")
 
 
 def _drop_relative_search_paths() -> None:

@@ -14,7 +14,7 @@ from backends.model.api import Interest
 from backends.util.errors import BackendError
 from tui.config.options import UsageError
 from tui.headless import plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.diagnosis import CaptureCommand
 from tui.headless.find_container import needed_nodes, resolve_name
 from tui.headless.probes import start_probes
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
@@ -28,7 +28,7 @@ _NEED = RequiredData(frozenset({Kind.NODE, *_KINDS}), frozenset({Kind.CONTAINER}
 _MAX_PACKETS = 50_000
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: CaptureCommand) -> int:
     """Runs ``dnet-tui capture``: captures packets until the user interrupts or the output file is full.
 
     Returns the exit code; raises ``UsageError`` or ``BackendError``.
@@ -84,7 +84,7 @@ class _PacketPrinter:
     Each line says whether the packet reached its destination, so a packet is not printed while it is still in transit.
     """
 
-    def __init__(self, capture: Capture, args: Arguments, style: plain.Style) -> None:
+    def __init__(self, capture: Capture, args: CaptureCommand, style: plain.Style) -> None:
         self._buffer, self._args, self._style, self._next = capture.packet_log, args, style, 0
 
     def print_new(self) -> None:

@@ -15,7 +15,7 @@ from backends.state.findings import Finding, findings
 from backends.util.wording import listing
 from tui.config.options import UsageError
 from tui.headless import plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.monitoring import CheckCommand
 from tui.headless.load import wait_for_metrics
 from tui.headless.settle import ConnectedCluster, RequiredData, settle, starting_links, wait_for_change
 from tui.text.ago import stamp
@@ -61,7 +61,7 @@ def unknown(why: str, as_json: bool) -> int:
     return _write("UNKNOWN", why, as_json)
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: CheckCommand) -> int:
     """Runs ``dnet-tui check``: prints the results of the cluster health checks and returns the exit code.
 
     Raises ``BackendError`` if the engine does not respond, or ``UsageError`` for an unknown check.

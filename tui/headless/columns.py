@@ -13,7 +13,7 @@ from typing import Any
 from backends.state.severity import severity
 from backends.util.wording import short_image
 from tui.headless import plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.spec import WithTable
 from tui.text.ago import age, size
 from tui.text.span import Line
 from tui.views.tables.spec import Record
@@ -59,7 +59,7 @@ _MUTED = frozenset(
 _TONES = {"unhealthy": "err", "exited": "muted", "dead": "err", "rejected": "err", "orphaned": "warn", "drain": "muted"}
 
 
-def write(records: Iterable[Record], column_spec: str, args: Arguments, style: plain.Style, now: float = 0.0) -> None:
+def write(records: Iterable[Record], column_spec: str, args: WithTable, style: plain.Style, now: float = 0.0) -> None:
     """Prints records as JSON lines or as a table. ``column_spec`` lists the column names, separated by spaces."""
     if args.json:
         for record in records:

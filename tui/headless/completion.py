@@ -18,12 +18,15 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from backends.util import folders, quoting
-from tui.config.options import COMMANDS, THEMES, Option, StartOptions, UsageError, parse_option, show
+from tui.config.option_types import Option
 from tui.config.options import OPTIONS as GLOBAL_OPTIONS
-from tui.headless import arguments
-from tui.headless.arguments import Arguments
+from tui.config.options import SHARED, StartOptions, UsageError, parse_option, show
+from tui.headless.commands import COMMANDS
+from tui.headless.commands.changes import DockerCommand
+from tui.headless.commands.containers import ProcessCommand
+from tui.headless.commands.setup import CompletionCommand
+from tui.headless.commands.spec import Subcommand
 from tui.text.clean import clean
-from tui.views import tabs
 
 if TYPE_CHECKING:
     from backends.model import Snapshot
@@ -45,7 +48,7 @@ _MAX_LINE_LENGTH = 10_000
 _PLACEHOLDER_KINDS = {"FROM": "SERVICE|CONTAINER|NODE", "TO": "SERVICE|CONTAINER|NODE"}
 
 
-def run(args: Arguments) -> int:
+def run(args: CompletionCommand) -> int:
     """Runs ``dnet-tui completion``: prints the tab completion script for bash, zsh or fish.
 
     With ``args.line``, it instead reads a partly typed command line from stdin and prints its completions. Raises
@@ -84,6 +87,7 @@ class _TypedCommand:
 
     def __init__(self, words: list[str]) -> None:
         self._options = StartOptions()
+        self._command: Subcommand | None = None
         self._rows = GLOBAL_OPTIONS
         self._arguments: list[str] = []
         self._pending_option: Option | None = None
@@ -93,25 +97,25 @@ class _TypedCommand:
             self._take(word)
 
     def _take(self, word: str) -> None:
-        command = self._options.command
+        command = self._command
         if self._pending_option is not None:
             self._set(self._pending_option, word)
             self._pending_option = None
         elif self._ended or not word.startswith("-"):
-            if not command and word in arguments.OPTIONS:
-                self._options.command = word
-                self._rows = (*arguments.options_of(word), *arguments.SHARED_ROWS)
+            if not command and word in COMMANDS:
+                self._command = COMMANDS[word]()
+                self._rows = (*self._command.options(), *SHARED)
             else:
                 self._arguments.append(word)
-                self._ended |= command in arguments.DOCKER_LINES
-                self._ended |= command in arguments.RUNNING and len(self._arguments) > 1
+                self._ended |= isinstance(command, DockerCommand)
+                self._ended |= isinstance(command, ProcessCommand) and len(self._arguments) > 1
         elif word == "--":
             self._ended = True
         else:
             name, equals, value = word.partition("=")
             # In ``-itu``, the last letter may take a value.
             row = self._row(name) or (self._row(f"-{name[-1]}") if name[1:].isalpha() else None)
-            if row is not None and row[2] and not equals:
+            if row is not None and row.placeholder and not equals:
                 self._pending_option = row
             elif row is not None:
                 self._set(row, value)
@@ -120,63 +124,60 @@ class _TypedCommand:
                     parse_option(self._options, word, [])  # -HURL
 
     def _row(self, name: str) -> Option | None:
-        return next((row for row in self._rows if name in row[:2]), None)
+        return next((row for row in self._rows if name in (row.name, row.short)), None)
 
     def _set(self, row: Option, value: str) -> None:
         if row in GLOBAL_OPTIONS:
             with contextlib.suppress(UsageError):
-                parse_option(self._options, row[0], [value])
-        if row[0] == "--nodes":
-            self._arguments.append(row[0])  # it takes the place of exec's target
+                parse_option(self._options, row.name, [value])
+        if row.name == "--nodes":
+            self._arguments.append(row.name)  # it takes the place of exec's target
 
     def candidates(self, typed: str) -> Iterable[_Completion]:
         """Returns shell completion candidates for ``typed``, the unfinished word at the cursor.
 
         The caller must drop the candidates that do not start with ``typed``.
         """
-        command = self._options.command
+        command = self._command
         if self._pending_option is not None:
             return self._values(self._pending_option)
         if typed.startswith("-") and not self._ended:
             name, equals, _ = typed.partition("=")
             if not equals:
-                return ((row[0], row[3]) for row in self._rows if row[3])
+                return ((row.name, row.help) for row in self._rows if row.help)
             row = self._row(name)
             values = self._values(row) if row is not None else ()
             return (value if value == _PATHS else (f"{name}={value[0]}", value[1]) for value in values)
         if not command:
-            return () if self._arguments else COMMANDS
-        if command in arguments.DOCKER_LINES:
+            return () if self._arguments else ((name, each.summary) for name, each in COMMANDS.items())
+        if isinstance(command, DockerCommand):
             return self._docker(typed)
-        if command == "cp":
+        usage = next(iter(command.usage), "")
+        if "NAME:PATH" in usage:
             names = self._names("SERVICE|CONTAINER") if typed else ()
             return (*((f"{name}:", about) for name, about in names), _PATHS)
-        if command in arguments.RUNNING and self._ended:
+        if isinstance(command, ProcessCommand) and self._ended:
             return ()
-        if command == "update-images" and self._arguments:
+        if usage.startswith("STACK [SERVICE") and self._arguments:
             services = self._snapshot("services").services.values()
             return ((service.name, "service") for service in services if service.stack == self._arguments[0])
-        return self._names(self._next_placeholder())
+        return self._names(self._next_placeholder(usage))
 
-    def _next_placeholder(self) -> str:
+    def _next_placeholder(self, usage: str) -> str:
         """Returns the name that the usage text gives to the next argument, such as ``SERVICE|TASK|CONTAINER``."""
-        usage = arguments.usage(self._options.command).partition("\n")[0].partition("[--")[0]
-        slots = [word.strip("[]").partition("[")[0] for word in usage.split()[1:]]
+        slots = [word.strip("[]").partition("[")[0] for word in usage.partition("[--")[0].split()]
         if slots[-1:] == ["..."]:
             slots[-1:] = slots[-2:-1] * len(self._arguments)
         return next(iter(slots[len(self._arguments) :]), "")
 
     def _values(self, row: Option) -> Iterable[_Completion]:
-        match row[0]:
-            case "--view":
-                return ((name, "") for name in tabs.names())
-            case "--theme":
-                return ((name, "") for name in THEMES)
-            case "--context":
-                from backends.engine.contexts import list_contexts
+        if row.choices:
+            return ((name, "") for name in row.choices)
+        if row.name == "--context":
+            from backends.engine.contexts import list_contexts
 
-                return ((context.name, context.url) for context in list_contexts(os.environ, Path(folders.home())))
-        return self._names(row[2])
+            return ((context.name, context.url) for context in list_contexts(os.environ, Path(folders.home())))
+        return self._names(row.placeholder)
 
     def _names(self, placeholder: str) -> Iterator[_Completion]:
         """Yields shell completions for a placeholder in a usage line, such as service names for ``SERVICE``."""

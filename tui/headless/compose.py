@@ -8,12 +8,12 @@ from backends.change.stack.export import compose_file
 from backends.change.steps import Recorder
 from tui.config.options import UsageError
 from tui.headless import plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.stacks import ComposeCommand
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
 from tui.text.clean import clean
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: ComposeCommand) -> int:
     """Runs ``dnet-tui compose``, which exports a stack as a Compose file, and returns the exit code.
 
     Raises ``UsageError`` and ``BackendError``.

@@ -11,18 +11,14 @@ from backends.util import folders
 from tui.config.guards import is_address
 from tui.config.settings import Settings, SettingsProblem, keymap_of
 from tui.headless import plain
+from tui.headless.commands.setup import ConfigCommand
 from tui.text.clean import clean
 
 SAMPLE = Path(__file__).parents[1].joinpath("config", "config.example.toml")
 
 
-def run(settings: Settings, problems: Sequence[SettingsProblem], *, sample: bool) -> int:
-    """Runs ``dnet-tui config`` and returns the exit code.
-
-    Prints the configuration file's path and any errors in the file. If ``sample`` is true, prints a sample
-    configuration instead.
-    """
-    if sample:
+def run(settings: Settings, problems: Sequence[SettingsProblem], args: ConfigCommand) -> int:
+    if args.sample:
         plain.write(SAMPLE.read_text(encoding="utf-8"))
         return 0
     path = Path(folders.config_file())

@@ -14,11 +14,10 @@ from backends.operations.files.copying import copy_in, copy_out
 from backends.operations.files.journaling import copy_line, journaled
 from backends.operations.files.tree import CopyProgress
 from backends.operations.files.writing import Declined, Overwrite
-from backends.util.errors import ReadOnly
 from tui.actions.copy_line import parse_copy
 from tui.config.options import UsageError
 from tui.headless import plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.containers import CpCommand
 from tui.headless.find_container import Finder
 from tui.headless.settle import ConnectedCluster
 from tui.text.ago import size
@@ -26,15 +25,13 @@ from tui.text.ago import size
 _CLEAR_ROW = "\r\x1b[K"
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: CpCommand) -> int:
     """Runs ``cp`` and returns the exit code. Raises ``UsageError`` and ``BackendError``."""
     cluster = connection.cluster
     try:
         line = parse_copy((*["-L"] * args.follow_link, *["-a"] * args.archive, "--", *args.positionals))
     except ValueError as problem:
         raise UsageError(str(problem)) from None
-    if line.into and connection.readonly:
-        raise ReadOnly(connection.readonly)
     finder = Finder(cluster, args.timeout)
     container = await finder.find_one(line.name, args.node, stopped=True)
     name = finder.name(container)
@@ -82,7 +79,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     return 0
 
 
-async def _confirm(overwrite: Overwrite, name: str, args: Arguments, production: bool) -> None:
+async def _confirm(overwrite: Overwrite, name: str, args: CpCommand, production: bool) -> None:
     """Asks the user for confirmation before ``cp`` overwrites files. Raises ``Declined`` unless the user agrees.
 
     Confirmation is needed in two cases:
@@ -92,7 +89,7 @@ async def _confirm(overwrite: Overwrite, name: str, args: Arguments, production:
     """
     loss = " ".join(overwrite.messages(name))
     if production and args.confirm:
-        if args.confirm != name:
+        if args.confirmation != name:
             raise Declined(f"--confirm must be {name}, because this cluster is marked production.")
     elif production or (overwrite.risk and not args.yes):
         why = "This cluster is marked production"

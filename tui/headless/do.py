@@ -16,9 +16,11 @@ from backends.change.run.watch import Goal, interest_for
 from backends.change.stack.compile import is_digest_warning
 from backends.change.verbs import verb_of
 from backends.model.api import Json
-from tui.config.options import STACK_COMMANDS, UsageError
+from tui.config.options import UsageError
 from tui.headless import plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.changes import DoCommand
+from tui.headless.commands.spec import ChangeCommand, SwarmCommand, WithConfirmation
+from tui.headless.commands.stacks import StackCommand
 from tui.headless.failure import record_error
 from tui.headless.plan import USAGE_ERROR, file_report, is_for_stack, plan_rows, prepare, print_usage
 from tui.headless.settle import ConnectedCluster
@@ -34,7 +36,7 @@ _CODES = {
 }
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: DoCommand | StackCommand) -> int:
     """Runs ``dnet-tui do``, which previews a docker command, asks for confirmation and runs it.
 
     Returns the exit code. Raises ``UsageError`` and ``BackendError``.
@@ -47,7 +49,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     return await confirm_and_send(Batch((prepared,), prepared[1]), args, connection.production)
 
 
-def journal_of(connection: ConnectedCluster, args: Arguments) -> Journal:
+def journal_of(connection: ConnectedCluster, args: SwarmCommand) -> Journal:
     """Returns the log of the changes made with dnet-tui.
 
     It is a file in the user's state directory. For the simulated swarm (``--demo``), it is kept in memory.
@@ -63,7 +65,7 @@ def journal_of(connection: ConnectedCluster, args: Arguments) -> Journal:
     return Journal(connection.journal_path, without_journal)
 
 
-async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> int:
+async def confirm_and_send(batch: Batch, args: ChangeCommand, production: bool) -> int:
     """Runs the docker commands in ``batch``, after confirmation if needed, and prints the result.
 
     Returns the exit code.
@@ -127,10 +129,10 @@ async def confirm_and_send(batch: Batch, args: Arguments, production: bool) -> i
     return _CODES.get(result.status, FAILED)
 
 
-def _fail(args: Arguments, code: int, *texts: str) -> int:
+def _fail(args: ChangeCommand, code: int, *texts: str) -> int:
     for text in texts:
         plain.print_message(text)
-    record_error(args.command, "\n".join(texts), as_json=args.json)
+    record_error("\n".join(texts), as_json=args.errors_as_json and args.json)
     return code
 
 
@@ -138,13 +140,15 @@ def _needs_name(plan: Plan, production: bool) -> bool:
     return plan.fatal or (production and plan.verdict >= ConfirmationLevel.CONFIRM)
 
 
-def _prompts(plan: Plan, args: Arguments, production: bool) -> bool:
+def _prompts(plan: Plan, args: WithConfirmation, production: bool) -> bool:
     """Returns whether the user will be asked on the terminal to confirm the planned change."""
-    is_settled = args.confirm if _needs_name(plan, production) else args.yes or plan.verdict is ConfirmationLevel.DO
+    is_settled = (
+        args.confirmation if _needs_name(plan, production) else args.yes or plan.verdict is ConfirmationLevel.DO
+    )
     return not is_settled and plain.can_ask()
 
 
-async def confirm(plan: Plan, args: Arguments, production: bool, *, in_full: bool = False) -> bool:
+async def confirm(plan: Plan, args: WithConfirmation, production: bool, *, in_full: bool = False) -> bool:
     """Asks the user to confirm a docker command if it needs confirmation, and returns whether to proceed.
 
     For a high-risk command, the full preview is printed before the question. With ``in_full``, lower-risk commands get
@@ -156,7 +160,7 @@ async def confirm(plan: Plan, args: Arguments, production: bool, *, in_full: boo
         return True
     if not plain.can_ask():
         message = plan.message if plan.request.is_docker else " ".join(plan.main)
-        review = ", or --plan to see the changes" if args.command in STACK_COMMANDS else ""
+        review = ", or --plan to see the changes" if isinstance(args, StackCommand) else ""
         raise UsageError(
             f"{plan.title}: {message[0].lower()}{message[1:]} Cannot ask without a terminal; use --yes{review}"
         )
@@ -169,10 +173,10 @@ async def confirm(plan: Plan, args: Arguments, production: bool, *, in_full: boo
     return await plain.agrees(f"{plan.message} Continue?")
 
 
-async def _confirm_by_name(plan: Plan, args: Arguments) -> bool:
+async def _confirm_by_name(plan: Plan, args: WithConfirmation) -> bool:
     why = "the swarm would lose quorum" if plan.fatal else "this cluster is marked production"
     if args.confirm:
-        if args.confirm != plan.confirmation_text:
+        if args.confirmation != plan.confirmation_text:
             raise UsageError(f"--confirm must be {plan.confirmation_text}, because {why}")
         return True
     if not plain.can_ask():
@@ -195,7 +199,7 @@ def _note_cancelled(batch: Batch) -> None:
         plain.print_message(str(error))
 
 
-def _show_result(result: ChangeResult, args: Arguments, revision: int | None) -> None:
+def _show_result(result: ChangeResult, args: ChangeCommand, revision: int | None) -> None:
     if args.json:
         plain.record(
             {

@@ -13,14 +13,14 @@ from backends.model import Kind
 from backends.model.api import Interest, Json
 from backends.util import folders
 from tui.headless import plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.diagnosis import DoctorCommand
 from tui.headless.probes import inaccessible_nodes
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
 
 _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: DoctorCommand) -> int:
     """Diagnoses the swarm's networks, prints the problems found and returns the exit code.
 
     Raises ``BackendError`` if the engine does not respond.

@@ -13,7 +13,7 @@ from backends.state.feed.listening import HISTORY
 from backends.util.wording import duration
 from tui.config.options import UsageError
 from tui.headless import arguments, plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.monitoring import EventsCommand
 from tui.headless.lists import filter_of, record_of
 from tui.headless.settle import ConnectedCluster, RequiredData, settle, wait_for_change
 from tui.text.ago import stamp
@@ -37,7 +37,7 @@ _BATCH_WINDOW = 0.2
 class Printer:
     """Prints the events that match the filter, one per line."""
 
-    def __init__(self, log: EventLog, args: Arguments, style: plain.Style) -> None:
+    def __init__(self, log: EventLog, args: EventsCommand, style: plain.Style) -> None:
         self._table = events_table(log)
         self._filter = filter_of(args.filter, self._table)
         self._json, self._style = args.json, style
@@ -75,7 +75,7 @@ class Printer:
         plain.line(row, self._style)
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: EventsCommand) -> int:
     """Prints events and returns the exit code. With ``--follow`` it runs until cancelled."""
     cluster = connection.cluster
     now = time.time()

@@ -8,7 +8,7 @@ import sys
 from itertools import takewhile
 
 from backends.util import folders
-from tui.config.options import STACK_COMMANDS, StartOptions, log_path
+from tui.config.options import StartOptions, log_path
 
 
 def report_failure(command: str, args: list[str], text: str, code: int) -> int:
@@ -17,7 +17,12 @@ def report_failure(command: str, args: list[str], text: str, code: int) -> int:
     For ``dnet-tui check``, prints a Nagios-style ``UNKNOWN`` status to stdout and returns 3. A monitoring system would
     take exit code 1 or 2 to mean that the cluster is in a warning or critical state.
     """
-    if command == "check":
+    from tui.headless.commands import COMMANDS
+    from tui.headless.commands.changes import DockerCommand
+    from tui.headless.commands.spec import Subcommand
+
+    declared = COMMANDS.get(command, Subcommand)
+    if declared.is_monitor:
         try:
             from tui.headless.check import unknown
 
@@ -25,17 +30,23 @@ def report_failure(command: str, args: list[str], text: str, code: int) -> int:
         except Exception:  # there is no stdout, or it is full
             code = 3
     sys.stderr.write(f"{text}\n")
-    own = list(takewhile(lambda word: word not in ("--", "docker"), args)) if command == "do" else args
-    record_error(command, text.removeprefix("dnet-tui: "), as_json="--json" in own and "--plan" not in own)
-    return 3 if command == "doctor" and code == 1 else code  # for doctor, 1 means "problems found"
+    own = (
+        list(takewhile(lambda word: word not in ("--", "docker"), args))
+        if issubclass(declared, DockerCommand)
+        else args
+    )
+    record_error(
+        text.removeprefix("dnet-tui: "), as_json=declared.errors_as_json and "--json" in own and "--plan" not in own
+    )
+    return declared.error_code if code == 1 else code
 
 
-def record_error(command: str, text: str, *, as_json: bool) -> None:
+def record_error(text: str, *, as_json: bool) -> None:
     """Prints an error message as a JSON object, if ``do`` or a stack command was run with ``--json``.
 
     This gives a script JSON to parse even if the command fails before the engine returns a result.
     """
-    if as_json and command in ("do", *STACK_COMMANDS) and sys.stdout:
+    if as_json and sys.stdout:
         from tui.headless import plain
 
         with contextlib.suppress(OSError):  # the error may be that stdout is full

@@ -14,14 +14,14 @@ from backends.nodes.probe.one_shot import OneShotProbes
 from backends.util.errors import Unsupported
 from tui.config.options import UsageError
 from tui.headless import plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.diagnosis import FirewallCommand
 from tui.headless.probes import inaccessible_nodes
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
 
 _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: FirewallCommand) -> int:
     """Prints the commands that open the swarm's ports in each node's firewall. Returns the exit code.
 
     Raises ``BackendError`` or ``UsageError``.

@@ -11,8 +11,8 @@ from backends.state.load import monitored_nodes
 from backends.state.traffic.flow import Traffic
 from tui.config.options import UsageError
 from tui.headless import plain
-from tui.headless.arguments import Arguments
 from tui.headless.columns import write
+from tui.headless.commands.monitoring import FlowsCommand
 from tui.headless.find_container import resolve_name
 from tui.headless.plain import SkippedNode
 from tui.headless.settle import ConnectedCluster, RequiredData, settle, wait_for_change
@@ -29,7 +29,7 @@ _DNS_TIMEOUT = 2.0
 _NAME_KINDS = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE, Kind.NODE)
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: FlowsCommand) -> int:
     """Prints the traffic flows between clients and servers, busiest first, and returns the exit code.
 
     Raises ``UsageError`` for invalid arguments, and ``BackendError`` if the cluster cannot be read.

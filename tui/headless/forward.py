@@ -8,13 +8,13 @@ from backends.operations.port_forwards import Forwards, is_running
 from tui.actions.network.forwarding import explicit_ports
 from tui.config.options import UsageError
 from tui.headless import plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.containers import ForwardCommand
 from tui.headless.find_container import Finder
 from tui.headless.settle import ConnectedCluster, contact, starts_links, wait_for_change
 from tui.views.details.needed_nodes import nodes_of_slot
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: ForwardCommand) -> int:
     """Runs ``dnet-tui forward``: forwards local ports to a container until the user presses ctrl-c.
 
     Raises ``UsageError`` or ``BackendError``.

@@ -16,8 +16,8 @@ from backends.state.relations import relations
 from backends.util.wording import listing
 from tui.config.options import UsageError
 from tui.headless import plain
-from tui.headless.arguments import Arguments
 from tui.headless.columns import write
+from tui.headless.commands.monitoring import LoadCommand, StatsCommand, TopCommand
 from tui.headless.find_container import needed_nodes, node_id, on_node, resolve_name
 from tui.headless.lists import filter_of, ordered
 from tui.headless.plain import SkippedNode
@@ -36,20 +36,28 @@ _NEED = RequiredData(
 _PAUSE = 1.0
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run_top(connection: ConnectedCluster, args: TopCommand) -> int:
+    return await _measure(connection, args, filter_text=args.filter)
+
+
+async def run_stats(connection: ConnectedCluster, args: StatsCommand) -> int:
+    if not args.positionals:
+        raise UsageError("stats needs the name of a service, task or container; dnet-tui top shows the busiest")
+    return await _measure(connection, args, node=args.node)
+
+
+async def _measure(connection: ConnectedCluster, args: LoadCommand, *, filter_text: str = "", node: str = "") -> int:
     """Prints the resource usage of all running containers or the named ones, busiest first. Returns the exit code."""
     cluster = connection.cluster
-    filter = filter_of(args.filter, TOP)
-    if args.command == "stats" and not args.positionals:
-        raise UsageError("stats needs the name of a service, task or container; dnet-tui top shows the busiest")
-    only = await needed_nodes(cluster, args.positionals, args.node, args.timeout)
+    filter = filter_of(filter_text, TOP)
+    only = await needed_nodes(cluster, args.positionals, node, args.timeout)
     result = await settle(cluster, replace(_NEED, only=only), args.timeout)
     cluster.watch(Interest(kinds=_NEED.kinds, load=True, all_load=True))
     seen, missing = 0.0, result.skipped
     reported: tuple[SkippedNode, ...] | None = None
     while True:
         # Resolve again each time, because replicas get replaced.
-        named = _resolve_targets(cluster.snapshot, args, missing) if args.positionals else None
+        named = _resolve_targets(cluster.snapshot, args.positionals, node, missing) if args.positionals else None
         late = await wait_for_metrics(cluster, args.timeout, seen, named)
         ctx = RenderContext(cluster.snapshot, time.time())
         rows = [
@@ -69,11 +77,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
             return 3 if reported else 0
         seen = ctx.now
         await asyncio.sleep(_PAUSE)
-        if (
-            only is not None
-            and not args.node
-            and (new := (nodes_of(cluster.snapshot, args.positionals) or only) - only)
-        ):
+        if only is not None and not node and (new := (nodes_of(cluster.snapshot, args.positionals) or only) - only):
             only |= new  # a replica has moved
             missing = (*missing, *(await settle(cluster, replace(_NEED, only=new), args.timeout)).skipped)
 
@@ -117,7 +121,9 @@ def _new(snapshot: Snapshot, node_id: str, seen: float) -> bool:
     return bool(node.problem) or node.at > seen
 
 
-def _resolve_targets(snapshot: Snapshot, args: Arguments, missing: Sequence[SkippedNode]) -> Collection[Key]:
+def _resolve_targets(
+    snapshot: Snapshot, names: Sequence[str], node: str, missing: Sequence[SkippedNode]
+) -> Collection[Key]:
     """Returns the keys of the containers and tasks that are named on the command line.
 
     A service name stands for all its replicas. Task keys are included because a replica's container may not be in the
@@ -125,11 +131,9 @@ def _resolve_targets(snapshot: Snapshot, args: Arguments, missing: Sequence[Skip
     """
     keys: set[Key] = set()
     related = relations(snapshot)
-    only_node = node_id(snapshot, args.node)
-    for name in args.positionals:
-        key = resolve_name(
-            on_node(snapshot, args.node), name, (Kind.CONTAINER, Kind.TASK, Kind.SERVICE), missing, args.node
-        )
+    only_node = node_id(snapshot, node)
+    for name in names:
+        key = resolve_name(on_node(snapshot, node), name, (Kind.CONTAINER, Kind.TASK, Kind.SERVICE), missing, node)
         targets: Collection[Container | Task | None]
         if key.kind is Kind.CONTAINER:
             targets = (snapshot.containers[key.id],)

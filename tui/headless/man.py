@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from tui.config.options import COMMANDS, NOTES, OPTIONS, PURPOSE, VERSION, Option
-from tui.headless import arguments
+from tui.config.option_types import Option
+from tui.config.options import OPTIONS, SHARED, VERSION, show
+from tui.headless.commands import GROUPS
+from tui.headless.commands.setup import ManCommand
+from tui.headless.commands.spec import RELAY_TIMEOUT
+from tui.headless.help import NOTES, PURPOSE, notes, sentence, spelling, usages
 
 _ABOUT = (
     "Shows a whole Docker Swarm live, changes it, opens a shell in any container on any node, and finds out why A "
@@ -13,7 +17,7 @@ _ABOUT = (
     "(the relay service). With a COMMAND it runs non-interactively, for scripts."
 )
 _VIA_SWARM = (
-    f"--via-swarm implies --allow-helper, and raises the default --timeout to {arguments.LINK_TIMEOUT:g} seconds "
+    f"--via-swarm implies --allow-helper, and raises the default --timeout to {RELAY_TIMEOUT:g} seconds "
     "(except for check). In a context marked production, it needs --confirm with the context's name, in addition to "
     'any --confirm that the command needs. --via-swarm is refused if the session is read-only or via_swarm is "never".'
 )
@@ -34,6 +38,10 @@ _FILES = (
 _ESCAPES = str.maketrans({"\\": "\\e", "-": "\\-", "'": "\\(aq", "`": "\\(ga", "~": "\\(ti", "^": "\\(ha"})
 
 
+def run(_: ManCommand) -> int:
+    return show(page())
+
+
 def page() -> str:
     """Returns the manual page as roff source."""
     return "".join(f"{line}\n" for line in _lines())
@@ -47,16 +55,18 @@ def _lines() -> Iterator[str]:
     yield from _paragraphs(NOTES)
     yield ".SH OPTIONS"
     yield from _options(OPTIONS)
-    shared = ", ".join(row[0] for row in arguments.SHARED_ROWS if row[3])
+    shared = ", ".join(option.name for option in SHARED if option.help)
     yield from (".SH COMMANDS", _text(f"All commands accept {shared}."))
     yield from _paragraphs(_VIA_SWARM)
-    for command, about in COMMANDS:
-        yield f".SS {command}"
-        for usage in f"dnet-tui {command} {arguments.usage(command)}".splitlines():
-            yield from (f"\\fB{_text(usage.strip())}\\fR", ".br")
-        yield from _paragraphs(f"{about[0].upper()}{about[1:]}.")
-        yield from _options(arguments.options_of(command))
-        yield from _paragraphs(arguments.notes(command))
+    for group, commands in GROUPS.items():
+        yield f".SH {group.upper()}"
+        for command in commands:
+            yield f".SS {command.name}"
+            for usage in usages(command):
+                yield from (f"\\fB{_text(usage)}\\fR", ".br")
+            yield from _paragraphs(sentence(command.summary))
+            yield from _options(command.options())
+            yield from _paragraphs(notes(command))
     yield ".SH ENVIRONMENT"
     yield from _entries(_ENVIRONMENT)
     yield ".SH FILES"
@@ -66,9 +76,7 @@ def _lines() -> Iterator[str]:
 
 
 def _options(rows: Iterable[Option]) -> Iterator[str]:
-    return _entries(
-        (f"{letter}{', ' * bool(letter)}{option} {value}".strip(), text) for option, letter, value, text in rows if text
-    )
+    return _entries((spelling(option), option.help) for option in rows if option.help)
 
 
 def _entries(entries: Iterable[tuple[str, str]]) -> Iterator[str]:
@@ -77,16 +85,8 @@ def _entries(entries: Iterable[tuple[str, str]]) -> Iterator[str]:
 
 
 def _paragraphs(text: str) -> Iterator[str]:
-    """Converts help text to roff paragraphs.
-
-    A new paragraph starts after a line that ends in a period. An indented line is a paragraph of its own.
-    """
-    ended = True
     for line in text.splitlines():
-        example = line.startswith(" ")
-        yield from [".PP"] * (ended or example)
-        yield _text(line)
-        ended = example or line.endswith(".")
+        yield from (".br" if line.startswith(" ") else ".PP", _text(line))
 
 
 def _text(text: str) -> str:

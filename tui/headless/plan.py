@@ -32,7 +32,7 @@ from backends.util import folders
 from backends.util.errors import TimedOut
 from backends.util.redaction import redacted
 from tui.headless import plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.spec import PlannedCommand, WithNode
 from tui.headless.failure import record_error
 from tui.headless.settle import (
     ConnectedCluster,
@@ -50,7 +50,7 @@ from tui.views.details.needed_nodes import node_of_container
 USAGE_ERROR = 2
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: PlannedCommand) -> int:
     """Runs ``dnet-tui plan``, which prints what a docker command would do. Returns the exit code.
 
     Raises ``UsageError`` or ``BackendError``.
@@ -71,15 +71,17 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     return 0
 
 
-def print_usage(args: Arguments) -> bool:
+def print_usage(args: PlannedCommand) -> bool:
     """If the docker command in ``args`` ends in ``--help``, prints its flags and returns ``True``."""
-    verb = help_target(args.positionals)
+    verb = help_target(args.words)
     if verb is not None:
         plain.write("\n".join(usage_lines(verb)) + "\n")
     return verb is not None
 
 
-async def prepare(connection: ConnectedCluster, args: Arguments, journal: Journal) -> tuple[Changer, Prepared] | None:
+async def prepare(
+    connection: ConnectedCluster, args: PlannedCommand, journal: Journal
+) -> tuple[Changer, Prepared] | None:
     """Parses the docker command in ``args`` and works out its API requests and effects, without applying it.
 
     If the command is invalid, prints the errors and returns ``None``.
@@ -145,10 +147,10 @@ def _environment(connection: ConnectedCluster) -> CommandEnvironment:
     )
 
 
-def _parse(args: Arguments, environment: CommandEnvironment) -> Request | None:
-    request = parse_words(args.positionals, environment)
+def _parse(args: PlannedCommand, environment: CommandEnvironment) -> Request | None:
+    request = parse_words(args.words, environment)
     if isinstance(request, Request):
-        return replace(request, node=args.node or request.node)
+        return replace(request, node=args.node) if isinstance(args, WithNode) and args.node else request
     _print_errors(request, args)
     return None
 
@@ -167,9 +169,9 @@ async def _wait_for_connection(connection: ConnectedCluster, limit: float) -> No
         await wait_for_change(cluster, 0.05)
 
 
-def _print_errors(errors: Sequence[FlagError], args: Arguments) -> None:
-    line, texts = shlex.join(args.positionals), []
-    for error in locate_in_words(errors, args.positionals):
+def _print_errors(errors: Sequence[FlagError], args: PlannedCommand) -> None:
+    line, texts = shlex.join(args.words), []
+    for error in locate_in_words(errors, args.words):
         text = with_suggestion(error.message.rstrip("."), error.suggestion)
         texts.append(text if error.file is None else f"{error.file}: {text}")
         plain.print_message(text)
@@ -178,7 +180,7 @@ def _print_errors(errors: Sequence[FlagError], args: Arguments) -> None:
             _point_at(error.file.text[error.file.line - 1], error.file.column, error.file.column + 1)
         elif error.start >= 0 and "\n" not in line:
             _point_at(line, error.start, error.end)
-    record_error(args.command, "\n".join(texts), as_json=args.json and not args.plan)
+    record_error("\n".join(texts), as_json=args.errors_as_json and args.json and not args.is_preview)
 
 
 def _point_at(line: str, start: int, end: int) -> None:

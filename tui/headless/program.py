@@ -13,8 +13,7 @@ import os
 import signal
 import sys
 import threading
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
-from importlib import import_module
+from collections.abc import AsyncIterator, Coroutine
 from pathlib import Path
 
 from backends.change.run import shutdown
@@ -23,80 +22,59 @@ from backends.cluster.swarm import open_swarm
 from backends.engine import docker_config
 from backends.engine.client import SdkEngine
 from backends.engine.contexts import EndpointSpec, engine_label, resolve
-from backends.model import EngineInfo, Kind
+from backends.model import EngineInfo
 from backends.model.access.relay_service import ViaSwarm
 from backends.model.api import Interest
 from backends.util import folders, own_container
 from backends.util.errors import BackendError, ReadOnly, TimedOut
 from tui.config.guards import ContextSettings
-from tui.config.options import STACK_COMMANDS, StartOptions, UsageError
+from tui.config.options import StartOptions, UsageError
 from tui.config.settings import Settings, load_user_config
 from tui.headless import plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.spec import ConfiguredCommand, EngineCommand, SwarmCommand, WithHelper, WithTable, WithYes
 from tui.headless.failure import report_failure
 from tui.headless.relay_service import script_policy
-from tui.headless.settle import ConnectedCluster, starts_links
+from tui.headless.settle import ConnectedCluster, starts_links, watched_kinds
 from tui.text.clean import clean
-
-_Command = Callable[[ConnectedCluster, Arguments], Awaitable[int]]
 
 #: Added to the signal number to form the exit code, as in shells.
 _BY_SIGNAL = 128
 #: Exit code after a closed pipe, like that of ``yes`` in ``yes | head``.
 _PIPE = _BY_SIGNAL + int(signal.SIGPIPE)
-#: The kinds of Docker objects that each subcommand loads. List commands such as ``ps`` declare theirs in ``lists.py``.
-_KINDS = {
-    **dict.fromkeys(("top", "stats"), frozenset({Kind.CONTAINER, Kind.TASK})),
-    **dict.fromkeys(("flows", "capture"), frozenset({Kind.CONTAINER, Kind.NETWORK, Kind.TASK})),
-    "events": frozenset({Kind.CONTAINER, Kind.NETWORK}),
-    **dict.fromkeys(("exec", "cp", "forward"), frozenset({Kind.CONTAINER})),
-    **dict.fromkeys(("check", "plan", "do", "run", "recover", "compose"), frozenset[Kind]()),
-    **dict.fromkeys(("revisions", *STACK_COMMANDS), frozenset[Kind]()),
-    **dict.fromkeys(("record", "snapshot"), frozenset[Kind]()),
-    "timeline": frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK}),
-    "trace": frozenset({Kind.TASK, Kind.NETWORK}),
-    **dict.fromkeys(("doctor", "firewall"), frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})),
-}
 #: Errors from a full or failing file or device.
 _FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO)
-#: Sub-commands that a read-only session refuses, except with ``--plan``.
-_CHANGING = ("exec", "run", "do", "forward", *STACK_COMMANDS)
-#: Sub-commands that use the user's files, such as the configuration with its safeguards, and the journal.
-_WITH_FILES = (*_CHANGING, "recover", "plan", "cp", "compose", "capture", "record", "snapshot", "config")
 
 
-def run(options: StartOptions, args: Arguments) -> int:
+def run(options: StartOptions, args: ConfiguredCommand) -> int:
     """Runs a dnet-tui subcommand that works without the UI, such as ``ps``, and returns the exit code."""
     _configure_logging(options)
     config, problems = load_user_config()
-    for problem in problems if args.command != "config" else ():
-        if args.command not in _CHANGING or args.plan or not config.readonly_reason.endswith(str(problem)):
+    for problem in problems if isinstance(args, EngineCommand) else ():
+        if not args.is_change or not config.readonly_reason.endswith(str(problem)):
             plain.print_message(str(problem))
-    if args.command in _WITH_FILES and (missing_home := own_container.missing(own_container.HostResource.HOME)):
+    if (args.changes or args.uses_files) and (missing_home := own_container.missing(own_container.HostResource.HOME)):
         plain.print_message(missing_home)
     caught: list[int] = []
     try:
-        if args.command == "config":
-            from tui.headless import config as command
-
-            return command.run(config, problems, sample=args.sample)
+        if not isinstance(args, EngineCommand):
+            return int(args.load_runner()(config, problems, args))
         return asyncio.run(_with_signal_handlers(_run(options, config, args), caught))
     except (asyncio.CancelledError, KeyboardInterrupt):
         code = _BY_SIGNAL + (caught[0] if caught else int(signal.SIGINT))
-        if args.command == "check":
-            return report_failure(args.command, options.args, "interrupted before a result was available", code)
+        if args.is_monitor:
+            return report_failure(args.name, options.args, "interrupted before a result was available", code)
         return code
     except UsageError as problem:
-        return report_failure(args.command, options.args, f"dnet-tui: {clean(str(problem))}", 2)
+        return report_failure(args.name, options.args, f"dnet-tui: {clean(str(problem))}", 2)
     except BackendError as error:
-        return report_failure(args.command, options.args, f"dnet-tui: {clean(error.with_hint)}", 1)
+        return report_failure(args.name, options.args, f"dnet-tui: {clean(error.with_hint)}", 1)
     except BrokenPipeError:
         return _PIPE
     except OSError as error:
         if error.errno not in _FULL:
             raise
         text = f"dnet-tui: the output cannot be written: {error.strerror}"
-        return report_failure(args.command, options.args, text, 1)
+        return report_failure(args.name, options.args, text, 1)
     finally:
         _flush_stdout()
 
@@ -143,43 +121,24 @@ async def _with_signal_handlers(work: Coroutine[None, None, int], caught: list[i
     return await task
 
 
-async def _run(options: StartOptions, config: Settings, args: Arguments) -> int:
+async def _run(options: StartOptions, config: Settings, args: EngineCommand) -> int:
     async with _connected(options, config, args) as connection:
-        # Each module is imported only when its command runs, to keep start-up fast.
-        run_command: _Command = import_module(f"tui.headless.{_module(args)}").run
         try:
-            return await run_command(connection, args)
+            return int(await args.load_runner()(connection, args))
         except BackendError as error:
             plain.explain_access(connection.cluster, error)
             raise
 
 
-def _module(args: Arguments) -> str:
-    """Returns the name of the module in this package whose ``run`` function implements the command."""
-    if args.command == "exec" and (args.nodes or args.all):
-        return "execute.exec_nodes" if args.nodes else "execute.exec_all"
-    if args.command in ("exec", "run"):
-        return f"execute.{args.command}"
-    if args.command in ("record", "snapshot"):
-        return f"recording.{args.command}"
-    if args.command == "timeline":
-        return "timeline.command"
-    if args.command in ("top", "stats"):
-        return "load"
-    if args.command in STACK_COMMANDS:
-        return "stack"
-    return args.command if args.command in _KINDS else "lists"
-
-
 @contextlib.asynccontextmanager
-async def _connected(options: StartOptions, config: Settings, args: Arguments) -> AsyncIterator[ConnectedCluster]:
+async def _connected(options: StartOptions, config: Settings, args: EngineCommand) -> AsyncIterator[ConnectedCluster]:
     """Starts connecting to the cluster chosen on the command line, and yields the connection.
 
     The connection may not be established yet. Raises ``BackendError`` for an invalid engine address.
     """
     async with contextlib.AsyncExitStack() as stack:
         marks, context = ContextSettings(), "demo"
-        interest = Interest(kinds=_watched(args.command))
+        interest = Interest(kinds=watched_kinds(args))
         demo = bool(options.demo or options.scene)
         if not demo:
             if problem := docker_config.load(os.environ, Path(folders.home())).problem:
@@ -188,13 +147,12 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
             marks = config.marks(spec)
             context = engine_label(spec.context, spec.url)
         readonly = _checked_readonly(options, config, marks, args)
-        if not demo and _makes_changes(args) and own_container.config_missing():
+        if not demo and args.is_change and own_container.config_missing():
             await _confirm_without_config(args)
         if demo:
-            cluster: EngineCluster = _demo(options.scene, interest, logins=args.command == "timeline")
+            cluster: EngineCluster = _demo(options.scene, interest, logins=args.needs_logins)
             stack.push_async_callback(cluster.aclose)
         else:
-            keeps_running = args.follow or args.command == "record"
             cluster = swarm = open_swarm(
                 spec,
                 engine_for=SdkEngine,
@@ -202,7 +160,7 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
                 sudo=config.ssh_sudo,
                 interest=interest,
                 connect_nodes=config.ssh,
-                failover=keeps_running and spec.scheme != "unix",  # other commands act on the engine that was named
+                failover=args.keeps_running and spec.scheme != "unix",
             )
             stack.push_async_callback(cluster.aclose)
             config = await _with_swarm_guards(options, config, spec, args, cluster)
@@ -210,31 +168,34 @@ async def _connected(options: StartOptions, config: Settings, args: Arguments) -
             readonly = _checked_readonly(options, config, marks, args)
             relay = await script_policy(options, config, spec, args, lambda: cluster.snapshot)
             swarm.relay_service.set_policy(relay)
-            swarm.on_demand = relay.mode is ViaSwarm.ALWAYS and _names_its_targets(args)
+            swarm.on_demand = relay.mode is ViaSwarm.ALWAYS and isinstance(args, SwarmCommand) and args.names_targets
         cluster.watch(interest)
         await cluster.start()
-        if args.allow_helper or (options.via_swarm and not readonly):
+        if _allows_helper(args) or (options.via_swarm and not readonly):
             cluster.inside.helpers = True
-        style = plain.Style.detect(os.environ, no_color=options.no_color or config.color == "none", wide=args.wide)
+        wide = isinstance(args, WithTable) and args.wide
+        style = plain.Style.detect(os.environ, no_color=options.no_color or config.color == "none", wide=wide)
         production = marks.mark == "production"
         connection = ConnectedCluster(cluster, context, readonly, production, demo, style, config.tools_image, config)
-        if args.command not in ("recover", "exec", "run", "check", "record"):
-            stack.callback(_mention_unfinished, connection, args)
+        if args.mentions_unfinished:
+            stack.callback(_mention_unfinished, connection)
         yield connection
 
 
-def _checked_readonly(options: StartOptions, config: Settings, marks: ContextSettings, args: Arguments) -> bool | str:
+def _checked_readonly(
+    options: StartOptions, config: Settings, marks: ContextSettings, args: EngineCommand
+) -> bool | str:
     """Returns whether the session is read-only. Raises ``ReadOnly`` or ``UsageError`` if that forbids the command."""
     readonly = config.effective_readonly(options.readonly or marks.readonly)
-    if readonly and args.command in _CHANGING and not args.plan:
+    if readonly and args.is_change:
         raise ReadOnly(readonly)
-    if readonly and args.allow_helper:
+    if readonly and _allows_helper(args):
         raise UsageError("a read-only session cannot start a helper container; omit --allow-helper")
     return readonly
 
 
 async def _with_swarm_guards(
-    options: StartOptions, config: Settings, spec: EndpointSpec, args: Arguments, cluster: EngineCluster
+    options: StartOptions, config: Settings, spec: EndpointSpec, args: EngineCommand, cluster: EngineCluster
 ) -> Settings:
     """Returns the settings with the safeguards of the cluster's swarm, and warns of those that the command bypasses.
 
@@ -246,11 +207,11 @@ async def _with_swarm_guards(
     from tui.config.swarm_guards import GuardTracker
 
     tracker = GuardTracker(config, spec, KnownSwarms())
-    may_change = _makes_changes(args) or options.via_swarm or args.allow_helper
+    may_change = args.is_change or options.via_swarm or _allows_helper(args)
 
     def identify(engine: EngineInfo | None) -> Settings:
         guards = tracker.update(engine)
-        if guards and (may_change or args.plan or args.command == "plan" or starts_links(cluster)):
+        if guards and (may_change or args.is_preview or starts_links(cluster)):
             for problem in guards.problems:
                 if problem != guards.config.readonly_reason or not may_change:  # otherwise the refusal says it
                     plain.print_message(problem)
@@ -262,7 +223,7 @@ async def _with_swarm_guards(
         identify(cluster.snapshot.engine)
 
     cluster.subscribe(on_change)
-    if not config.swarms or args.command == "record":
+    if not config.swarms or not isinstance(args, SwarmCommand):
         return config
     try:
         async with asyncio.timeout(args.timeout):
@@ -273,43 +234,25 @@ async def _with_swarm_guards(
         raise TimedOut(f"The engine did not respond within {args.timeout:g} s.", hint=hint) from None
 
 
-def _names_its_targets(args: Arguments) -> bool:
-    """Returns whether a subcommand acts on specific objects, as ``exec web`` does, and so may not need all nodes.
-
-    For such a command, dnet-tui can connect to each node on demand instead of to all nodes at startup.
-    """
-    if args.command == "exec" and args.nodes:
-        return bool(args.node)
-    return args.command in ("exec", "run", "cp", "forward", "plan", "do", "stats", "capture", *STACK_COMMANDS)
+def _allows_helper(args: EngineCommand) -> bool:
+    return isinstance(args, WithHelper) and args.allow_helper
 
 
-def _mention_unfinished(connection: ConnectedCluster, args: Arguments) -> None:
+def _mention_unfinished(connection: ConnectedCluster) -> None:
     if shutdown.has_records(Path(folders.state())):
         from tui.headless import recover
 
         with contextlib.suppress(OSError):
-            recover.notice(connection, args)
+            recover.notice(connection)
 
 
-def _makes_changes(args: Arguments) -> bool:
-    """Returns whether a subcommand may change something, as ``exec`` may. Read-only mode rejects such subcommands."""
-    if args.command == "cp":
-        from tui.actions.copy_line import parse_copy
-
-        with contextlib.suppress(ValueError):  # the command reports it
-            return parse_copy(args.positionals).into
-    if args.command == "recover":
-        return bool({"finish", "undo"} & set(args.positionals[:1]))
-    return args.command in _CHANGING and not args.plan
-
-
-async def _confirm_without_config(args: Arguments) -> None:
+async def _confirm_without_config(args: EngineCommand) -> None:
     """Asks the user to confirm a change when dnet-tui itself runs in a container and cannot see the user's config file.
 
     Without that file, safeguards such as read-only mode do not apply. If there is no terminal to ask on, ``--yes`` is
     required. Raises ``UsageError`` if the user does not confirm.
     """
-    if args.yes:
+    if isinstance(args, WithYes) and args.yes:
         plain.print_message(own_container.NO_GUARDS)
         return
     if not plain.can_ask():
@@ -318,14 +261,6 @@ async def _confirm_without_config(args: Arguments) -> None:
     plain.note(own_container.CONFIG_HINT)
     if not await plain.agrees("Continue without safeguards?"):
         raise UsageError("cancelled; nothing was changed")
-
-
-def _watched(command: str) -> frozenset[Kind]:
-    if command in _KINDS:
-        return _KINDS[command]
-    from tui.headless.lists import LISTS
-
-    return LISTS[command].watched
 
 
 def _demo(scene: str, interest: Interest, *, logins: bool) -> EngineCluster:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from backends.change.diagnostic import format_diagnostic
 from backends.change.run.changer import Changer
+from backends.change.run.journal import Journal
 from backends.change.run.recovery import RecoveryPlan, Unfinished, discard, find_unfinished, prepare_recovery
 from backends.change.run.unfinished import InUse, abandoned, folder_of
 from backends.model import Kind
@@ -14,7 +15,7 @@ from backends.model.api import Json
 from backends.util.wording import listing
 from tui.config.options import UsageError
 from tui.headless import do, plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.changes import RecoverCommand
 from tui.headless.plan import plan_rows
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
 from tui.text.ago import stamp
@@ -23,9 +24,9 @@ from tui.text.clean import clean
 _ACTIONS = ("finish", "undo", "discard")
 
 
-def notice(connection: ConnectedCluster, args: Arguments) -> None:
+def notice(connection: ConnectedCluster) -> None:
     """Warns on stderr about multi-step changes to this cluster that dnet-tui started but did not finish."""
-    records, _ = abandoned(folder_of(do.journal_of(connection, args)))
+    records, _ = abandoned(folder_of(Journal(connection.journal_path)))
     for record in records:
         if record.belongs_to(connection.cluster.snapshot):
             plain.print_message(
@@ -33,7 +34,7 @@ def notice(connection: ConnectedCluster, args: Arguments) -> None:
             )
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: RecoverCommand) -> int:
     """Runs ``dnet-tui recover``, which handles docker commands that an earlier run left unfinished.
 
     It lists, finishes, undoes or discards them. Returns the exit code. Raises ``UsageError`` or ``BackendError``.

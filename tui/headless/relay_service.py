@@ -27,7 +27,7 @@ from tui.config.options import StartOptions, UsageError
 from tui.config.relay_service import journal_problem, journal_recorder, production_names, relay_policy
 from tui.config.settings import Settings
 from tui.headless import plain
-from tui.headless.arguments import LINK_TIMEOUT, Arguments
+from tui.headless.commands.spec import RELAY_TIMEOUT, EngineCommand, SwarmCommand
 
 _WHAT = "a temporary service with root rights"
 #: Seconds to delay the "starting" message, so that it can name all nodes: SSH fails on each at a different time.
@@ -35,7 +35,7 @@ _GATHER = 0.25
 
 
 async def script_policy(
-    options: StartOptions, config: Settings, spec: EndpointSpec, args: Arguments, snapshot: Callable[[], Snapshot]
+    options: StartOptions, config: Settings, spec: EndpointSpec, args: EngineCommand, snapshot: Callable[[], Snapshot]
 ) -> RelayPolicy:
     """Decides whether a subcommand may start the relay service, a temporary swarm service to reach nodes without SSH.
 
@@ -43,14 +43,16 @@ async def script_policy(
 
     - If the service is allowed, the default timeout is increased, because the service takes time to start.
     - The user may pass ``--confirm`` twice: once for ``--via-swarm``, and once for the subcommand itself.
-      ``args.confirm`` is set to the value for the subcommand.
+      ``args.confirm`` keeps only the values for the subcommand.
 
     Raises ``UsageError`` if ``--via-swarm`` is forbidden or not confirmed. Raises ``BackendError`` if dnet-tui's log of
     changes cannot be written.
     """
-    if args.command == "record":
+    if not isinstance(args, SwarmCommand):
         if options.via_swarm:
-            raise UsageError("record only reads the cluster, so it cannot start the relay service; omit --via-swarm")
+            raise UsageError(
+                f"{args.name} only reads the cluster, so it cannot start the relay service; omit --via-swarm"
+            )
         return RelayPolicy(mode=ViaSwarm.NEVER, refusal="The recorder never starts the relay service.")
     decide = functools.partial(
         relay_policy,
@@ -63,22 +65,22 @@ async def script_policy(
     names = production_names(config, spec)
     policy = decide()
     if policy.mode is ViaSwarm.ASK and decide(confirmed=True).mode is ViaSwarm.ALWAYS:  # production
-        confirmed = any(name in args.confirmations for name in names)
+        confirmed = any(name in args.confirm for name in names)
         if options.via_swarm and not confirmed:
             await _confirm_by_name(names, args)
         policy = decide(confirmed=confirmed or options.via_swarm)
         # The command itself may need its own --confirm value; use the last one that is not the context's name.
-        args.confirm = next((word for word in reversed(args.confirmations) if word not in names), args.confirm)
+        args.confirm = tuple(word for word in args.confirm if word not in names) or args.confirm
     path = Path(folders.state(), "journal.jsonl")
     if policy.mode is ViaSwarm.ALWAYS and not await _journal_allows(path, args, requested=options.via_swarm):
         policy = replace(policy, mode=ViaSwarm.NEVER, refusal="The journal cannot be written.")
-    if policy.mode is ViaSwarm.ALWAYS and not args.timeout_given and args.command != "check":
-        args.timeout = LINK_TIMEOUT
-    announce = options.via_swarm and args.command != "check"
+    if policy.mode is ViaSwarm.ALWAYS and not args.timeout_given and not args.is_monitor:
+        args.timeout = RELAY_TIMEOUT
+    announce = options.via_swarm and not args.is_monitor
     return replace(policy, record=_recorder(path, engine_label(spec.context, spec.url), snapshot, announce))
 
 
-async def _confirm_by_name(names: tuple[str, ...], args: Arguments) -> None:
+async def _confirm_by_name(names: tuple[str, ...], args: SwarmCommand) -> None:
     """Asks the user to confirm ``--via-swarm`` by typing the name of the docker context, which is marked production.
 
     ``names`` holds the accepted names of the context. Raises ``UsageError`` if the user types something else or there
@@ -95,7 +97,7 @@ async def _confirm_by_name(names: tuple[str, ...], args: Arguments) -> None:
         raise UsageError("cancelled; nothing was started")
 
 
-async def _journal_allows(path: Path, args: Arguments, *, requested: bool) -> bool:
+async def _journal_allows(path: Path, args: SwarmCommand, *, requested: bool) -> bool:
     """Checks that the start of the relay service can be recorded in the journal, dnet-tui's log of changes.
 
     Returns ``True`` if the journal is writable or ``--without-journal`` was given.

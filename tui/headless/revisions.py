@@ -19,7 +19,7 @@ from backends.util.redaction import redacted_text
 from backends.util.wording import listing
 from tui.config.options import UsageError
 from tui.headless import plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.stacks import RevisionsCommand
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
 from tui.text.ago import age, stamp
 from tui.text.clean import clean
@@ -32,7 +32,7 @@ _TONES: dict[str, str] = {RevisionStatus.FAILED: "err", RevisionStatus.UNCONFIRM
 _Changes = Sequence[ServiceChange]
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: RevisionsCommand) -> int:
     """Runs ``dnet-tui revisions`` and returns the exit code. Raises ``UsageError`` and ``BackendError``."""
     if len(args.positionals) not in (1, 2, 3):
         raise UsageError("revisions needs a stack, and at most two numbers: dnet-tui revisions STACK [N [M]]")

@@ -15,6 +15,7 @@ from backends.util import folders
 from backends.util.errors import BackendError, NotManager, TimedOut, Unreachable
 from backends.util.quoting import command_line
 from tui.config.settings import Settings
+from tui.headless.commands.spec import EngineCommand
 from tui.headless.plain import SkippedNode, Style
 
 _GONE = frozenset({LinkState.UNREACHABLE, LinkState.DENIED})
@@ -65,6 +66,10 @@ class Settled:
 
     snapshot: Snapshot
     skipped: tuple[SkippedNode, ...] = ()
+
+
+def watched_kinds(args: EngineCommand) -> frozenset[Kind]:
+    return frozenset(map(Kind, args.watched.split()))
 
 
 def settle_progress(snapshot: Snapshot, need: RequiredData) -> SettleProgress:

@@ -19,7 +19,7 @@ from backends.util.errors import BackendError, NotFound, TimedOut
 from tui.actions.network.trace_endpoints import KINDS, is_url, parse_endpoint, problem_with, run_trace
 from tui.config.options import UsageError
 from tui.headless import plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.diagnosis import TraceCommand
 from tui.headless.find_container import resolve_name
 from tui.headless.probes import inaccessible_nodes
 from tui.headless.settle import ConnectedCluster, RequiredData, Settled, settle, starts_links
@@ -35,7 +35,7 @@ _USAGE = "trace takes a source and a destination, or a URL: dnet-tui trace web d
 _SYMBOLS = {"pass": "ok", "fail": "FAILS", "unknown": "?"}
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: TraceCommand) -> int:
     """Traces the network path from a source to a destination, prints the report and returns the exit code.
 
     Raises ``UsageError``.

@@ -16,7 +16,7 @@ from backends.operations.exec_results import exit_code_for, next_bytes
 from backends.util.errors import BackendError, Disconnected, TimedOut, Unreachable
 from tui.config.options import UsageError
 from tui.headless import plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.containers import ExecCommand, ProcessCommand
 from tui.headless.find_container import Finder
 from tui.headless.settle import ConnectedCluster
 from tui.terminal.handover import hand_over, window
@@ -26,7 +26,7 @@ from tui.terminal.pipes import ThreadedReader, ThreadedWriter
 HUNG_UP = 129
 
 
-def build_request(args: Arguments) -> ExecRequest:
+def build_request(args: ProcessCommand) -> ExecRequest:
     """Builds the exec request from the arguments and the local terminal's size.
 
     Raises ``UsageError`` if a shell or ``-it`` is requested without a terminal.
@@ -34,7 +34,7 @@ def build_request(args: Arguments) -> ExecRequest:
     tty, interactive = args.tty, args.interactive
     if not args.positionals and not interactive:
         if not (os.isatty(0) and os.isatty(1)):
-            example = f"dnet-tui {args.command} NAME -- COMMAND"
+            example = f"dnet-tui {args.name} NAME -- COMMAND"
             raise UsageError(f"a shell needs a terminal; otherwise specify a command: {example}")
         tty = interactive = True
     if tty and interactive and not os.isatty(0):
@@ -49,12 +49,12 @@ def build_request(args: Arguments) -> ExecRequest:
         user=args.user,
         workdir=args.workdir,
         env=env,
-        privileged=args.privileged,
+        privileged=isinstance(args, ExecCommand) and args.privileged,
         size=window(1 if os.isatty(1) else 0),
     )
 
 
-def warn_of_unread_input(args: Arguments) -> None:
+def warn_of_unread_input(args: ProcessCommand) -> None:
     """Warns if a file or pipe on stdin has data that the command did not get.
 
     The data is not consumed, because it may be meant for a surrounding ``while read`` loop. A file that is partly read
@@ -67,7 +67,8 @@ def warn_of_unread_input(args: Arguments) -> None:
         else:
             is_waiting = stat.S_ISFIFO(status.st_mode) and any(fcntl.ioctl(0, termios.FIONREAD, bytes(4)))
         if is_waiting and not args.interactive:
-            fix = "run it in one container with -i" if args.all or args.nodes else "add -i"
+            in_many = isinstance(args, ExecCommand) and (args.all or args.nodes)
+            fix = "run it in one container with -i" if in_many else "add -i"
             plain.print_message(f"stdin was not passed to the command: {fix}, or silence this with </dev/null")
 
 
@@ -81,7 +82,7 @@ def _env(variable: str) -> str:
     return variable if "=" in variable or variable not in os.environ else f"{variable}={os.environ[variable]}"
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: ExecCommand) -> int:
     """Implements ``dnet-tui exec``: runs a command in a container and returns the command's exit code.
 
     With ``--tools``, opens a debug shell in the container's network namespace instead. The shell uses the programs of

@@ -19,7 +19,7 @@ from backends.operations.exec_results import (
     worst,
 )
 from tui.headless import plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.containers import ExecCommand
 from tui.headless.execute.exec import build_request, warn_of_unread_input
 from tui.headless.find_container import Finder
 from tui.headless.plain import SkippedNode
@@ -31,7 +31,7 @@ from tui.text.span import Line
 _T = TypeVar("_T")
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: ExecCommand) -> int:
     """Runs the user's command in every replica of a service and prints the results. Returns the exit code.
 
     Raises ``UsageError`` and ``BackendError``.
@@ -78,7 +78,7 @@ def interrupted(blank: ExecResult) -> ExecResult:
 def report(
     results: Sequence[ExecResult],
     skipped: Sequence[SkippedNode],
-    args: Arguments,
+    args: ExecCommand,
     connection: ConnectedCluster,
     *,
     stopped: bool,

@@ -12,7 +12,7 @@ from backends.nodes.cluster_api import Nodes
 from backends.operations.exec_results import AT_ONCE, ExecResult
 from backends.util.errors import BackendError
 from tui.config.options import UsageError
-from tui.headless.arguments import Arguments
+from tui.headless.commands.containers import ExecCommand
 from tui.headless.execute import exec_all
 from tui.headless.execute.exec import warn_of_unread_input
 from tui.headless.find_container import node_id
@@ -29,7 +29,7 @@ def line_of(argv: Sequence[str]) -> str:
     return argv[0] if len(argv) == 1 else shlex.join(argv)
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: ExecCommand) -> int:
     """Runs a shell command on all nodes, or only on ``args.node``, and prints the results.
 
     Returns the exit code. Raises ``UsageError`` and ``BackendError``.

@@ -12,7 +12,7 @@ from backends.model import Kind
 from backends.operations.exec_results import exit_code_for
 from backends.util.errors import BackendError
 from tui.headless import plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.containers import RunCommand
 from tui.headless.do import confirm, journal_of
 from tui.headless.execute.exec import attach, build_request, warn_of_unread_input
 from tui.headless.find_container import node_id, resolve_name
@@ -22,7 +22,7 @@ from tui.headless.settle import ConnectedCluster, RequiredData, settle
 _KINDS = frozenset({Kind.NODE, Kind.SERVICE})
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: RunCommand) -> int:
     """Runs ``dnet-tui run``: starts a temporary copy of a service, runs a command in it, and removes the copy.
 
     Returns the command's exit code. Raises ``UsageError`` and ``BackendError``.
@@ -56,7 +56,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
         warn_of_unread_input(args)
 
 
-async def _confirmed(copy: OneOff, changer: Changer, args: Arguments, production: bool) -> bool:
+async def _confirmed(copy: OneOff, changer: Changer, args: RunCommand, production: bool) -> bool:
     confirmed, plan = False, copy.prepared.plan
     try:
         confirmed = await confirm(plan, args, production, in_full=True)

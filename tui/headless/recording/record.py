@@ -17,7 +17,7 @@ from backends.util import folders
 from backends.util.errors import PermissionRefused
 from tui.config.options import UsageError
 from tui.headless import plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.history import RecordCommand
 from tui.headless.settle import ConnectedCluster, RequiredData, skipped_nodes
 from tui.text.ago import plural
 
@@ -26,7 +26,7 @@ _CHECK_INTERVAL = 1.0
 _EVERYWHERE = RequiredData(frozenset({Kind.CONTAINER}), everywhere=True)
 
 
-async def run(connection: ConnectedCluster, _: Arguments) -> int:
+async def run(connection: ConnectedCluster, _: RecordCommand) -> int:
     if connection.demo:
         raise UsageError("the demo has its own recording, and is not recorded; omit --demo")
     cluster, settings = connection.cluster, connection.settings

@@ -24,7 +24,7 @@ from backends.util import folders
 from backends.util.quoting import command_line
 from tui.config.options import UsageError
 from tui.headless import arguments, plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.history import SnapshotCommand
 from tui.headless.events import wait_for_replay
 from tui.headless.load import wait_for_metrics
 from tui.headless.plain import SkippedNode
@@ -35,7 +35,7 @@ from tui.text.ago import moment, plural, size
 _TOLERANCE = 30.0
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: SnapshotCommand) -> int:
     now, target = time.time(), Path(args.positionals[0])
     since = arguments.since(args.since or "1h", now)
     until = arguments.since(args.until, now, "--until") if args.until else now
@@ -63,7 +63,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     return 3 if skipped else 0
 
 
-def _check_target(target: Path, args: Arguments) -> None:
+def _check_target(target: Path, args: SnapshotCommand) -> None:
     if args.positionals[0] == "-" or (os.path.exists(target) and not os.path.isfile(target)):
         raise UsageError(f"{target} is not a regular file; give a file name, such as night.dnet")
     if target.parent.resolve() == recording_path(Path(folders.state()), EMPTY).parent.resolve():
@@ -75,7 +75,7 @@ def _check_target(target: Path, args: Arguments) -> None:
 
 
 async def _write_present(
-    connection: ConnectedCluster, args: Arguments, target: Path, since: float
+    connection: ConnectedCluster, args: SnapshotCommand, target: Path, since: float
 ) -> tuple[Sequence[SkippedNode], int]:
     """Writes the cluster's current state and its recent events to a snapshot file.
 

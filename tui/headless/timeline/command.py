@@ -18,7 +18,7 @@ from backends.util import folders
 from backends.util.errors import BackendError
 from tui.config.options import UsageError
 from tui.headless import arguments, plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.history import TimelineCommand
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
 from tui.headless.timeline.output import print_json, print_text
 
@@ -30,7 +30,7 @@ _LOG_TIMEOUT = 30.0
 _MIN_ID = 4
 
 
-async def run(connection: ConnectedCluster, args: Arguments) -> int:
+async def run(connection: ConnectedCluster, args: TimelineCommand) -> int:
     """Prints the timeline and returns the exit code. Raises ``UsageError`` and ``BackendError``."""
     since, until = _period(args, time.time())
     cluster = connection.cluster
@@ -59,7 +59,7 @@ async def run(connection: ConnectedCluster, args: Arguments) -> int:
     return 3 if settled.skipped else 0
 
 
-def _period(args: Arguments, now: float) -> tuple[float, float | None]:
+def _period(args: TimelineCommand, now: float) -> tuple[float, float | None]:
     """Returns the (start, end) timestamps given by ``--since`` and ``--until``. The end is ``None`` for "now".
 
     Without ``--since``, the period starts 12 hours before its end.

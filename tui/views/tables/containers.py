@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from backends.model import Changes, Container, Key, Kind, Snapshot, Value
+from backends.model import RUNNING, Changes, Container, Key, Kind, Snapshot, Value
 from backends.state.projects import projects
 from backends.state.relations import relations
 from backends.state.secrets import redacted_field
@@ -248,6 +248,7 @@ CONTAINERS: TableSpec[ContainerRow] = TableSpec(
     ),
     fault=_fault,
     record=_record,
+    cli_current=lambda row: row.container.state in RUNNING,
     cli_columns="id name node state health since image addresses ports exit+ service+ stack+ command+",
     detail=lambda r, ctx, cells: container_pane(r.container, ctx, cells),
     note=coverage_note,

@@ -99,6 +99,8 @@ def _record(n: Node, ctx: RenderContext) -> Record:
     """Returns a node's fields as a dict for JSON output."""
     own = n.id == ctx.snapshot.node_id
     link = ctx.snapshot.link if own else ctx.snapshot.links.get(n.id)
+    status = ctx.access_status.get(n.id) if not own and link and link.state is LinkState.LIVE else None
+    route, how = str(status.relay.route or "") if status and status.relay else "", access_text(n, ctx)
     return {
         "id": n.id,
         "name": n.name,
@@ -117,9 +119,11 @@ def _record(n: Node, ctx: RenderContext) -> Record:
         "labels": dict(n.labels),
         "reached": "self" if own else "no" if link is None else link.state.value,
         "reached_by": link.endpoint if link and (own or link.state is LinkState.LIVE) else "",
-        "reached_how": access_text(n, ctx),
+        "reached_how": how if route in how else f"{how} ({route})",
         "problem": "" if own or link is None else link.problem,
         "hint": "" if own or link is None else link.hint,
+        "reached_via": "" if status is None else "swarm" if status.relay else "ssh",
+        "route": route,
     }
 
 

@@ -145,6 +145,8 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
     A name that ends in ``+`` is printed only with ``--wide``. Each name is a field of the row's JSON (``record``), or a
     value computed in ``tui.headless.columns``.
     """
+    cli_current: Callable[[R], bool] = lambda _: True
+    """Returns whether the command-line interface prints a row without ``--all``."""
     detail: Callable[[R, RenderContext, int], Detail] | None = None
     """Returns the content of the detail pane for a row, given the pane's width."""
     note: Callable[[RenderContext, Location], str] | None = None

@@ -323,6 +323,7 @@ TASKS: TableSpec[TaskRow] = TableSpec(
     ),
     fault=_fault,
     record=_record,
+    cli_current=lambda row: not row.past,
     cli_columns="id name node state desired since container+ image+ error",
     detail=lambda r, ctx, cells: task_detail(r.task, ctx, cells),
     empty=("No tasks in this swarm yet.", "Create a service to run tasks."),

@@ -7,7 +7,8 @@ import sys
 
 import pytest
 
-from tui.config.options import OPTIONS, StartOptions, UsageError, log_path, parse
+from tui.app.cli import parse
+from tui.config.options import OPTIONS, StartOptions, UsageError, log_path
 from tui.headless.failure import report_crash
 from tui.views import tabs
 
@@ -83,7 +84,7 @@ def test_help_names_every_option_that_is_not_hidden() -> None:
     done = run("--help")
     # THEN every option is there but the one for development
     assert done.returncode == 0
-    shown = {option for option, _, _, text in OPTIONS if text}
+    shown = {option.name for option in OPTIONS if option.help}
     assert all(option in done.stdout for option in shown)
     assert "--scene" not in done.stdout
     assert max(len(line) for line in done.stdout.splitlines()) <= 110

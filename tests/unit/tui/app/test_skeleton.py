@@ -11,8 +11,9 @@ from pathlib import Path
 import pytest
 from rich.color import ColorSystem
 
+from tui.app.cli import parse
 from tui.app.start.skeleton import Skeleton, _SgrStyler, frame, read_appearance
-from tui.config.options import StartOptions, parse
+from tui.config.options import StartOptions
 from tui.text.look.detection import wants_ascii
 from tui.text.look.tokens import ColorMode, Depth, detect, palette
 

@@ -13,7 +13,7 @@ from backends.change.run.journal import Journal
 from backends.util.errors import ReadOnly
 from tests.fake import ThreadedFakeServer
 from tui.app.bootstrap import Composition
-from tui.config.options import parse
+from tui.app.cli import parse
 from tui.config.settings import load
 
 WRONG = '[contexts.default]\nmark = "production"\nread-only = true\n'

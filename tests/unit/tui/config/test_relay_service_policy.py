@@ -19,7 +19,8 @@ from backends.model import EMPTY
 from backends.model.access.relay_service import RelayPolicy, RelayRecord
 from backends.util import folders, own_container
 from tui.app.bootstrap import Composition
-from tui.config.options import UsageError, parse
+from tui.app.cli import parse
+from tui.config.options import UsageError
 from tui.config.settings import load_user_config
 
 ALWAYS = 'via_swarm = "always"\n'

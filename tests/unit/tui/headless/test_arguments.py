@@ -7,13 +7,16 @@ import sys
 
 import pytest
 
+from tui.app.cli import parse as parse_global
 from tui.config import options as cli
 from tui.headless import arguments
-from tui.headless.arguments import Arguments
+from tui.headless.commands import COMMANDS
+from tui.headless.commands.spec import Subcommand
+from tui.headless.help import main_help
 
 
-def parse(*argv: str) -> tuple[cli.StartOptions, Arguments]:
-    options = cli.parse(list(argv))
+def parse(*argv: str) -> tuple[cli.StartOptions, Subcommand]:
+    options = parse_global(list(argv))
     return options, arguments.parse(options)
 
 
@@ -99,18 +102,17 @@ def test_since_takes_dates_with_a_zone() -> None:
         arguments.since("someday", 0.0)
 
 
-@pytest.mark.parametrize("command", [name for name, _ in cli.COMMANDS])
+@pytest.mark.parametrize("command", COMMANDS)
 def test_command_help_lists_all_options(command: str) -> None:
     # WHEN --help follows the command
     done = subprocess.run([sys.executable, "-m", "tui", command, "--help"], capture_output=True, text=True, timeout=60)
     # THEN all options are there, the shared ones as well, within a terminal's width
     assert (done.returncode, done.stderr) == (0, "")
-    assert all(row[0] in done.stdout for row in arguments.options_of(command))
+    assert all(option.name in done.stdout for option in COMMANDS[command].options())
     assert "--context" in done.stdout
     assert "--theme" not in done.stdout
-    assert max(map(len, done.stdout.splitlines())) <= 110
+    assert max(map(len, done.stdout.splitlines())) <= 80
 
 
 def test_main_help_lists_all_commands() -> None:
-    assert all(f"  {name} " in cli.help_text() for name, _ in cli.COMMANDS)
-    assert set(arguments.OPTIONS) == {name for name, _ in cli.COMMANDS}
+    assert all(f"  {name} " in main_help() for name in COMMANDS)

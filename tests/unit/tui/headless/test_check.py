@@ -13,7 +13,8 @@ import pytest
 from backends.state.alarms import RULES
 from tests.fake.clock import FixedClock
 from tui.app import cli
-from tui.headless import arguments, check, program
+from tui.headless import check, program
+from tui.headless.commands.monitoring import CheckCommand
 
 Run = Callable[..., tuple[int, str]]
 
@@ -111,7 +112,7 @@ def test_json_has_each_problem_in_full(run: Run) -> None:
 
 
 def test_help_names_every_check() -> None:
-    text = arguments.help_text("check")
+    text = CheckCommand.notes
     assert [name for name in check.CHECKS if name not in text] == []
 
 

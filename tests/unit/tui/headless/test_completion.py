@@ -17,8 +17,9 @@ from hypothesis import strategies as st
 
 from tests.fake import ThreadedFakeServer
 from tests.walk.tmux import Tmux
-from tui.config.options import COMMANDS, SHARED
-from tui.headless import arguments, completion, man
+from tui.config.options import SHARED
+from tui.headless import completion, man
+from tui.headless.commands import COMMANDS
 
 
 @pytest.fixture(scope="module")
@@ -37,10 +38,12 @@ def candidates(line: str) -> list[str]:
     return [word for word, _ in completion.completions(f"dnet-tui {line}")]
 
 
-@pytest.mark.parametrize("command", list(arguments.OPTIONS))
+@pytest.mark.parametrize("command", COMMANDS)
 def test_every_option_of_a_command_is_offered(command: str) -> None:
     assert command in candidates("")
-    assert set(candidates(f"{command} -")) == {row[0] for row in arguments.options_of(command)} | SHARED - {"--scene"}
+    assert set(candidates(f"{command} -")) == {row.name for row in (*COMMANDS[command].options(), *SHARED)} - {
+        "--scene"
+    }
 
 
 @pytest.mark.parametrize(
@@ -166,8 +169,8 @@ def test_tab_in_a_real_shell(shell: str, tmp_path: Path) -> None:
 def test_the_manual_page_has_every_command_and_option() -> None:
     page = man.page()
     sections = dict(re.findall(r"^\.SS ([\w-]+)\n(.*?)(?=^\.S)", page.replace("\\-", "-"), re.MULTILINE | re.DOTALL))
-    assert list(sections) == [name for name, _ in COMMANDS]
-    assert all(row[0] in sections[command] for command in sections for row in arguments.options_of(command))
+    assert list(sections) == list(COMMANDS)
+    assert all(row.name in sections[command] for command in sections for row in COMMANDS[command].options())
     assert "scene" not in page
     if shutil.which("groff"):
         done = subprocess.run(["groff", "-man", "-ww", "-z", "-Tutf8"], input=page, capture_output=True, text=True)

@@ -9,9 +9,9 @@ from unittest.mock import AsyncMock
 import pytest
 
 from tests.unit.backends.change.planned import planned
+from tests.unit.tui.headless.given import given
 from tui.config.options import UsageError
 from tui.headless import do, plain
-from tui.headless.arguments import Arguments
 
 HARMLESS, STOPS, LOSES, NO_QUORUM = (
     "network create new",
@@ -24,7 +24,7 @@ plan_of = cache(planned)
 
 def confirms(line, production, **flags):
     try:
-        return asyncio.run(do.confirm(plan_of(line), Arguments("do", **flags), production))
+        return asyncio.run(do.confirm(plan_of(line), given("do", **flags), production))
     except UsageError:
         return False
 
@@ -52,12 +52,12 @@ def test_only_the_requested_answer_confirms(line, production, accepted, monkeypa
         (HARMLESS, True, {}),
         (STOPS, True, {"yes": True}),
         (LOSES, False, {"yes": True}),
-        (LOSES, True, {"confirm": "web"}),
-        (NO_QUORUM, False, {"confirm": "mgr"}),
+        (LOSES, True, {"confirm": ("web",)}),
+        (NO_QUORUM, False, {"confirm": ("mgr",)}),
     ],
 )
 def test_only_the_required_flag_confirms_without_a_terminal(line, production, needed, monkeypatch) -> None:
     monkeypatch.setattr(plain, "can_ask", lambda: False)
     assert confirms(line, production, **needed)
-    for flags in ({}, {"yes": True}, {"confirm": "we"}, {"yes": True, "confirm": "we"}):
+    for flags in ({}, {"yes": True}, {"confirm": ("we",)}, {"yes": True, "confirm": ("we",)}):
         assert confirms(line, production, **flags) is (needed.items() <= flags.items()), flags

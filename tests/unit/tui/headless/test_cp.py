@@ -7,7 +7,6 @@ import contextlib
 import itertools
 import re
 from collections.abc import AsyncIterator
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 from unittest.mock import AsyncMock, Mock
@@ -29,10 +28,11 @@ from backends.operations.files.writing import Declined
 from backends.util.errors import ApiError, BackendError, Disconnected, NotFound, ReadOnly
 from tests.fake import FakeServer
 from tests.unit.backends.cluster.test_on_fake import cluster_on
+from tests.unit.tui.headless.given import given
 from tui.actions.copy_line import CopyLine, cp_arguments, parse_copy
+from tui.app.cli import main
 from tui.config.options import UsageError
 from tui.headless import cp
-from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster
 
 
@@ -75,12 +75,12 @@ async def test_file_round_trip(tmp_path: Path, capsys: pytest.CaptureFixture[str
     source = tmp_path / "in"
     source.write_bytes(bytes(range(256)) * 100)
     async with connected() as connection:
-        assert await cp.run(connection, Arguments("cp", positionals=(str(source), "toolbox:/tmp/there"))) == 0
-        assert await cp.run(connection, Arguments("cp", positionals=("toolbox:/tmp/there", str(tmp_path / "out")))) == 0
+        assert await cp.run(connection, given("cp", positionals=(str(source), "toolbox:/tmp/there"))) == 0
+        assert await cp.run(connection, given("cp", positionals=("toolbox:/tmp/there", str(tmp_path / "out")))) == 0
         # THEN it also works for an image without a shell
-        assert await cp.run(connection, Arguments("cp", positionals=(str(source), "cert-watcher:/there"))) == 0
+        assert await cp.run(connection, given("cp", positionals=(str(source), "cert-watcher:/there"))) == 0
         with pytest.raises(BackendError, match="/nosuch does not exist in the container"):
-            await cp.run(connection, Arguments("cp", positionals=("toolbox:/nosuch", str(tmp_path))))
+            await cp.run(connection, given("cp", positionals=("toolbox:/nosuch", str(tmp_path))))
     assert (tmp_path / "out").read_bytes() == source.read_bytes()
     assert "25 KiB copied to toolbox:/tmp/there" in capsys.readouterr().err
 
@@ -106,18 +106,18 @@ async def test_path_through_missing_directory_is_normalized(tmp_path: Path, monk
     # GIVEN programs that resolve each path component, as real ones do
     monkeypatch.setattr(ShellState, "path", lambda _, args: args)
     async with connected() as connection:
-        assert await cp.run(connection, Arguments("cp", positionals=(str(source), "toolbox:/tmp/nosuch/../there"))) == 0
-        assert await cp.run(connection, Arguments("cp", positionals=("toolbox:/tmp/there", str(tmp_path / "out")))) == 0
+        assert await cp.run(connection, given("cp", positionals=(str(source), "toolbox:/tmp/nosuch/../there"))) == 0
+        assert await cp.run(connection, given("cp", positionals=("toolbox:/tmp/there", str(tmp_path / "out")))) == 0
         # WHEN the container has its own mount over the directory THEN the copy fails
         monkeypatch.setattr(ContainerFiles, "run", no_such_file)
         with pytest.raises(
             BackendError,
             match=r"cannot access /tmp: the container mounted a file system over it.* Nothing was copied\.$",
         ):
-            await cp.run(connection, Arguments("cp", positionals=(str(source), "toolbox:/tmp/a b")))
+            await cp.run(connection, given("cp", positionals=(str(source), "toolbox:/tmp/a b")))
         # WHEN a folder is known to be in memory THEN the hint is a line that works
         with pytest.raises(BackendError, match="/dev is kept in memory") as caught:
-            await cp.run(connection, Arguments("cp", positionals=(str(source), "toolbox:/dev/shm/a b")))
+            await cp.run(connection, given("cp", positionals=(str(source), "toolbox:/dev/shm/a b")))
         assert "dnet-tui exec -i toolbox -- tee '/dev/shm/a b' < FILE" in caught.value.hint
 
 
@@ -141,9 +141,9 @@ async def test_cancelled_copy_leaves_nothing_behind(
         old = await text_of(connection, name, "/etc/passwd")
         monkeypatch.setattr(SdkEngine, "write_files", cancelled)
         with pytest.raises(asyncio.CancelledError):
-            await cp.run(connection, Arguments("cp", positionals=(str(tmp_path / "in"), f"{name}:/etc/passwd")))
+            await cp.run(connection, given("cp", positionals=(str(tmp_path / "in"), f"{name}:/etc/passwd")))
         assert capsys.readouterr().err == "dnet-tui: cancelled. No partial copy remains.\n"
-        await cp.run(connection, Arguments("cp", positionals=(f"{name}:/etc", str(tmp_path))))
+        await cp.run(connection, given("cp", positionals=(f"{name}:/etc", str(tmp_path))))
     assert (tmp_path / "etc" / "passwd").read_bytes() == old
     assert not list((tmp_path / "etc").glob(".*"))
 
@@ -154,7 +154,7 @@ async def test_lost_connection_reports_staging_directory(tmp_path: Path, monkeyp
         monkeypatch.setattr(SdkEngine, "write_files", AsyncMock(side_effect=Disconnected("It was lost.")))
         monkeypatch.setattr(ContainerFiles, "run", AsyncMock(side_effect=Disconnected("It was lost.")))
         with pytest.raises(Disconnected, match=r"Nothing was copied\. .* may remain .*: /tmp/\.f\.\w+\.dnet-part\.$"):
-            await cp.run(connection, Arguments("cp", positionals=(str(tmp_path / "in"), "toolbox:/tmp/f")))
+            await cp.run(connection, given("cp", positionals=(str(tmp_path / "in"), "toolbox:/tmp/f")))
 
 
 @pytest.mark.parametrize("failing", ["the trial link", "the link"])
@@ -186,7 +186,7 @@ async def test_failure_after_staging_reports_possible_loss(
         # THEN on a file system without hard links it is written in place, and only after a yes
         assert isinstance(caught.value, Declined)
         calls = itertools.count(1)
-        await cp.run(connection, Arguments("cp", yes=True, positionals=(str(tmp_path / "in"), f"{name}:/etc/passwd")))
+        await cp.run(connection, given("cp", yes=True, positionals=(str(tmp_path / "in"), f"{name}:/etc/passwd")))
         assert await text_of(connection, name, "/etc/passwd") == b"new"
 
 
@@ -201,7 +201,7 @@ async def test_colliding_link_is_retried(tmp_path: Path, monkeypatch: pytest.Mon
 
     monkeypatch.setattr(SdkEngine, "write_files", colliding)
     async with connected() as connection:
-        await cp.run(connection, Arguments("cp", positionals=(str(tmp_path / "in"), "cert-watcher:/etc/passwd")))
+        await cp.run(connection, given("cp", positionals=(str(tmp_path / "in"), "cert-watcher:/etc/passwd")))
         assert await text_of(connection, "cert-watcher", "/etc/passwd") == b"new"
 
 
@@ -210,14 +210,14 @@ async def test_production_overwrite_requires_confirm(tmp_path: Path) -> None:
     source.write_text("first")
     async with connected(production=True) as connection:
         # GIVEN a new file, which needs no confirmation
-        await cp.run(connection, Arguments("cp", positionals=(str(source), "toolbox:/tmp")))
+        await cp.run(connection, given("cp", positionals=(str(source), "toolbox:/tmp")))
         source.write_text("second")
         for argv in ((str(source), "toolbox:/tmp"), (f"{tmp_path}/.", "toolbox:/tmp")):
-            for args in (Arguments("cp"), Arguments("cp", yes=True), Arguments("cp", confirm="other")):
+            for flags in ({}, {"yes": True}, {"confirm": ("other",)}):
                 with pytest.raises(UsageError, match=r"--confirm (must be )?toolbox"):
-                    await cp.run(connection, replace(args, positionals=argv))
+                    await cp.run(connection, given("cp", positionals=argv, **flags))
         assert await text_of(connection, "toolbox", "/tmp/f") == b"first"
-        await cp.run(connection, Arguments("cp", confirm="toolbox", positionals=(str(source), "toolbox:/tmp")))
+        await cp.run(connection, given("cp", confirm=("toolbox",), positionals=(str(source), "toolbox:/tmp")))
         assert await text_of(connection, "toolbox", "/tmp/f") == b"second"
 
 
@@ -226,14 +226,14 @@ async def test_production_overwrite_requires_confirm(tmp_path: Path) -> None:
 async def test_production_local_overwrite_needs_no_confirm(tmp_path: Path, source: str, confirm: str) -> None:
     (tmp_path / "hostname").write_text("last night's")
     async with connected(production=True) as connection:
-        await cp.run(connection, Arguments("cp", positionals=(source, str(tmp_path)), confirm=confirm))
+        await cp.run(connection, given("cp", positionals=(source, str(tmp_path)), confirm=tuple(confirm.split())))
         assert (tmp_path / "hostname").read_bytes() == await text_of(connection, "toolbox", "/etc/hostname")
 
 
 @pytest.mark.parametrize("source", ["toolbox:/etc/hostname", "toolbox:/etc/."])
 async def test_local_mode_change_is_reported(tmp_path: Path, source: str, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "hostname").touch(0o600)
-    args = Arguments("cp", positionals=(source, str(tmp_path)))
+    args = given("cp", positionals=(source, str(tmp_path)))
     async with connected(production=True) as connection:
         await cp.run(connection, args)
     assert "hostname now has mode 0644 (was 0600)" in capsys.readouterr().err
@@ -243,7 +243,7 @@ async def test_copy_succeeds_when_journal_write_fails(tmp_path: Path, monkeypatc
     (tmp_path / "f").write_text("new")
     monkeypatch.setattr(Journal, "append", Mock(side_effect=[None, OSError("No space left on device")]))
     async with connected() as connection:
-        assert await cp.run(connection, Arguments("cp", positionals=(str(tmp_path / "f"), "toolbox:/tmp"))) == 0
+        assert await cp.run(connection, given("cp", positionals=(str(tmp_path / "f"), "toolbox:/tmp"))) == 0
     assert Journal.append.call_count == 2
 
 
@@ -265,11 +265,10 @@ async def test_container_commands_have_size_and_time_limits(
         assert "passwd" in {entry.name for entry in (await list_folder(connection.cluster, container, "/etc")).entries}
 
 
-async def test_a_readonly_session_copies_out_only(tmp_path: Path) -> None:
-    async with connected(readonly=True) as connection:
-        assert await cp.run(connection, Arguments("cp", positionals=("toolbox:/etc/hostname", str(tmp_path)))) == 0
-        with pytest.raises(ReadOnly):
-            await cp.run(connection, Arguments("cp", positionals=(str(tmp_path / "hostname"), "toolbox:/tmp")))
+def test_a_readonly_session_copies_out_only(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    assert main(["--demo", "--readonly", "cp", "toolbox:/etc/hostname", str(tmp_path)]) == 0
+    assert main(["--demo", "--readonly", "cp", str(tmp_path / "hostname"), "toolbox:/tmp"]) == 1
+    assert str(ReadOnly(True)) in capfd.readouterr().err
 
 
 def test_cp_arguments_are_extracted_from_journal_line() -> None:

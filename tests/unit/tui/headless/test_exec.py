@@ -16,8 +16,9 @@ from backends.model import SwarmMembership as Membership
 from backends.model.api import ExecRequest, ExecSession
 from backends.nodes.cluster_api import Cluster
 from backends.util.errors import ApiError, BackendError, Conflict, Disconnected, Unreachable
+from tests.unit.tui.headless.given import given
 from tui.config.options import UsageError
-from tui.headless.arguments import Arguments
+from tui.headless.commands.spec import Subcommand
 from tui.headless.execute import exec
 from tui.headless.settle import ConnectedCluster
 from tui.terminal.pipes import ThreadedReader, ThreadedWriter
@@ -99,8 +100,8 @@ class Swarm:
         return session_or_error
 
 
-def exec_args(**more: object) -> Arguments:
-    return Arguments("exec", target="web", positionals=("x",), **more)  # type: ignore[arg-type]
+def exec_args(**more: object) -> Subcommand:
+    return given("exec", target="web", positionals=("x",), **more)
 
 
 async def test_all_bytes_pass_and_streams_stay_apart(capfdbinary: pytest.CaptureFixture[bytes]) -> None:

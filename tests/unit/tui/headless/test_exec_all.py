@@ -6,8 +6,8 @@ import pytest
 
 from backends.operations import exec_results as results
 from backends.operations.exec_results import ExecResult, grouped, worst
+from tests.unit.tui.headless.given import given
 from tests.unit.tui.headless.test_exec import StubSession, Swarm
-from tui.headless.arguments import Arguments
 from tui.headless.execute import exec_all
 from tui.headless.settle import ConnectedCluster
 
@@ -46,7 +46,7 @@ async def test_lines_that_differ_are_marked(capfd: pytest.CaptureFixture[str]) -
     )
     # WHEN a command is run on all
     code = await exec_all.run(
-        ConnectedCluster(swarm.cluster), Arguments("exec", target="web", all=True, positionals=("x",))
+        ConnectedCluster(swarm.cluster), given("exec", target="web", all=True, positionals=("x",))
     )
     # THEN equal output is printed once, and differences are marked
     assert code == 4
@@ -59,7 +59,7 @@ async def test_long_output_is_truncated_with_a_note(capfd: pytest.CaptureFixture
     # GIVEN a replica that writes more than is kept
     swarm = Swarm({"web.1": StubSession(b"x" * (results.MAX_OUTPUT + 2048))})
     # WHEN its output is shown
-    await exec_all.run(ConnectedCluster(swarm.cluster), Arguments("exec", target="web", all=True, positionals=("x",)))
+    await exec_all.run(ConnectedCluster(swarm.cluster), given("exec", target="web", all=True, positionals=("x",)))
     out = capfd.readouterr().out
     # THEN the rest is counted
     assert out.endswith("  2 KiB more omitted\n")
@@ -69,7 +69,7 @@ async def test_long_output_is_truncated_with_a_note(capfd: pytest.CaptureFixture
 async def test_binary_output_is_base64(capfd: pytest.CaptureFixture[str]) -> None:
     swarm = Swarm({"web.1": StubSession(b"\xff\x00")})
     await exec_all.run(
-        ConnectedCluster(swarm.cluster), Arguments("exec", target="web", all=True, json=True, positionals=("x",))
+        ConnectedCluster(swarm.cluster), given("exec", target="web", all=True, json=True, positionals=("x",))
     )
     out = capfd.readouterr().out
     assert '"encoding":"base64","stdout":"/wA="' in out

@@ -13,9 +13,11 @@ from backends.model.api import Completed
 from backends.nodes.cluster_api import Cluster
 from backends.util.errors import Unreachable
 from tests.unit.backends.cluster.scripted import NODE, ManualClock, ScriptedEngine, populate
-from tui.config.options import UsageError, parse
+from tests.unit.tui.headless.given import given
+from tui.app.cli import parse
+from tui.config.options import UsageError
 from tui.headless import arguments
-from tui.headless.arguments import Arguments
+from tui.headless.commands.spec import Subcommand
 from tui.headless.execute import exec_nodes
 from tui.headless.settle import ConnectedCluster
 
@@ -50,7 +52,7 @@ class Swarm(EngineCluster):
         return self.machines
 
 
-async def run_on_nodes(results: dict[str, Completed | Exception], args: Arguments) -> tuple[int, Machines]:
+async def run_on_nodes(results: dict[str, Completed | Exception], args: Subcommand) -> tuple[int, Machines]:
     clock = ManualClock()
     engine = ScriptedEngine(clock)
     populate(engine)
@@ -78,7 +80,7 @@ async def test_equal_output_is_grouped_and_unreachable_nodes_reported(capfd: pyt
         "w2": Unreachable("No route."),
     }
     # WHEN a command is run on all
-    code, machines = await run_on_nodes(results, Arguments("exec", nodes=True, positionals=("uname", "-r")))
+    code, machines = await run_on_nodes(results, given("exec", nodes=True, positionals=("uname", "-r")))
     # THEN the two are grouped, and the third is reported with its reason
     out, err = capfd.readouterr()
     assert out == f"{NODE}, w1  exit 0\n  6.1\n"
@@ -92,7 +94,7 @@ async def test_worst_exit_code_wins_and_json_lists_each_node(capfd: pytest.Captu
         "w1": completed(b"b", 4),
         "w2": Completed(-1, b"", b""),
     }
-    code, _ = await run_on_nodes(results, Arguments("exec", nodes=True, json=True, positionals=("x",)))
+    code, _ = await run_on_nodes(results, given("exec", nodes=True, json=True, positionals=("x",)))
     rows = {row["name"]: row for row in map(json.loads, capfd.readouterr().out.splitlines())}
     assert code == 4
     assert [rows[name]["exit_code"] for name in (NODE, "w1", "w2")] == [0, 4, None]
@@ -102,7 +104,7 @@ async def test_worst_exit_code_wins_and_json_lists_each_node(capfd: pytest.Captu
 
 async def test_node_option_selects_one_node(capfd: pytest.CaptureFixture[str]) -> None:
     code, machines = await run_on_nodes(
-        {"w1": completed(b"", 7)}, Arguments("exec", nodes=True, node="w1", positionals=("exit 7",))
+        {"w1": completed(b"", 7)}, given("exec", nodes=True, node="w1", positionals=("exit 7",))
     )
     assert (code, machines.lines) == (7, ["exit 7"])
 

@@ -13,8 +13,8 @@ from backends.operations.port_forwards import Dialer, ForwardRoute
 from backends.util.errors import BackendError
 from tests.fake import FakeServer
 from tests.unit.backends.cluster.test_on_fake import cluster_on, until
+from tests.unit.tui.headless.given import given
 from tui.headless import forward
-from tui.headless.arguments import Arguments
 from tui.headless.settle import ConnectedCluster
 
 
@@ -31,7 +31,7 @@ async def test_stopped_container_is_reported_once_and_not_dialled(
     async with FakeServer("demo") as server, cluster_on(server, Kind.CONTAINER, Kind.NODE, Kind.SERVICE) as cluster:
         container = next(c for c in cluster.snapshot.containers.values() if c.name == "toolbox")
         running = asyncio.ensure_future(
-            forward.run(ConnectedCluster(cluster), Arguments("forward", positionals=("toolbox", "80")))
+            forward.run(ConnectedCluster(cluster), given("forward", positionals=("toolbox", "80")))
         )
         await until(lambda: running.done() or printed("ctrl-c to stop"), "the port")
         port = int(re.findall(r"127\.0\.0\.1:(\d+)", stderr)[0])
@@ -40,7 +40,7 @@ async def test_stopped_container_is_reported_once_and_not_dialled(
         await engine.call("POST", f"/containers/{container.id}/kill")
         await until(lambda: printed("toolbox has stopped"), "the stop message")
         with pytest.raises(BackendError, match=r"^toolbox is exited; forwarding needs a running container\.$"):
-            await forward.run(ConnectedCluster(cluster), Arguments("forward", positionals=("toolbox", "80")))
+            await forward.run(ConnectedCluster(cluster), given("forward", positionals=("toolbox", "80")))
         # THEN connections are closed without trying its old address, which may not even refuse them
         dialled: list[ForwardRoute] = []
         monkeypatch.setattr(Dialer, "_connect_via", lambda _, route: dialled.append(route))

@@ -7,8 +7,8 @@ from typing import Any, cast
 
 import pytest
 
+from tests.unit.tui.headless.given import given
 from tui.config.options import UsageError
-from tui.headless.arguments import Arguments
 from tui.headless.lists import run
 from tui.headless.settle import ConnectedCluster
 
@@ -21,4 +21,4 @@ async def test_load_filter_is_refused_and_suggests_top(command: str, text: str, 
     # WHEN a filter uses load THEN it is refused before any request: all rows would appear idle
     message = f"{command} cannot filter by {part}; use dnet-tui top for container metrics"
     with pytest.raises(UsageError, match=re.escape(message)):
-        await run(ConnectedCluster(cast(Any, None), style=cast(Any, None)), Arguments(command, filter=text))
+        await run(ConnectedCluster(cast(Any, None), style=cast(Any, None)), given(command, filter=text))

@@ -9,16 +9,15 @@ from typing import Any, cast
 from backends.model import Key, Kind, Link, LinkState
 from tests.unit.backends.state.test_load import swarm
 from tests.unit.tui.headless.test_settle import StubCluster
-from tui.headless.arguments import Arguments
 from tui.headless.load import _resolve_targets, wait_for_metrics
 
 
 def test_replicas_known_only_as_tasks_are_measured() -> None:
     # GIVEN a service with a replica on a node whose engine refuses us
-    targets = _resolve_targets(swarm(), Arguments("stats", positionals=("web",)), ())
+    targets = _resolve_targets(swarm(), ("web",), "", ())
     # THEN it is among those that are measured
     assert {Key(Kind.CONTAINER, "a" * 64), Key(Kind.TASK, "t2")} <= set(targets)
-    assert Key(Kind.TASK, "t2") in _resolve_targets(swarm(), Arguments("stats", positionals=("web.2",)), ())
+    assert Key(Kind.TASK, "t2") in _resolve_targets(swarm(), ("web.2",), "", ())
 
 
 async def test_waits_for_metrics_of_nodes_with_denied_engine() -> None:

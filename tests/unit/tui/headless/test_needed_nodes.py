@@ -18,9 +18,11 @@ from backends.nodes.transport.base import transport_for
 from backends.util.errors import BackendError, PermissionRefused
 from tests.fake import FakeServer
 from tests.unit.backends.nodes.relay.test_consent import Link
-from tui.config.options import StartOptions, parse
+from tui.app.cli import parse
+from tui.config.options import StartOptions
 from tui.config.settings import Settings
 from tui.headless import arguments, capture, load, program
+from tui.headless.commands.spec import Subcommand
 from tui.headless.find_container import Finder
 from tui.views.details.needed_nodes import node_of_container
 
@@ -58,7 +60,7 @@ class Script:
 
     async def aclose(self) -> None: ...
 
-    def _parse(self, line: str) -> tuple[StartOptions, Settings, arguments.Arguments]:
+    def _parse(self, line: str) -> tuple[StartOptions, Settings, Subcommand]:
         self.started.clear()
         options = parse(["-H", f"unix://{self.server.socket_path}", "--via-swarm", *line.split()])
         return options, Settings(relay_image="busybox"), arguments.parse(options)

@@ -21,11 +21,12 @@ from backends.model.access.status import NodeAccessStatus, SshObstacle, SshStep
 from backends.util import folders
 from backends.util.errors import BackendError
 from tests.unit.tui.headless.test_settle import NEED, link, loaded
+from tui.app.cli import parse
 from tui.config.guards import ContextSettings
-from tui.config.options import UsageError, parse
+from tui.config.options import UsageError
 from tui.config.settings import Settings
 from tui.headless import arguments, plain
-from tui.headless.arguments import Arguments
+from tui.headless.commands.spec import Subcommand
 from tui.headless.plain import SkippedNode
 from tui.headless.relay_service import script_policy
 from tui.headless.settle import settle
@@ -40,7 +41,7 @@ def _no_terminal(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
 
 
-async def decide(line: str, **settings: Any) -> tuple[RelayPolicy, Arguments]:
+async def decide(line: str, **settings: Any) -> tuple[RelayPolicy, Subcommand]:
     options = parse(shlex.split(line))
     args = arguments.parse(options)
     spec = resolve("unix:///nowhere.sock", None, {}, Path(folders.home()))
@@ -104,7 +105,7 @@ async def test_name_can_be_typed(monkeypatch: pytest.MonkeyPatch) -> None:
 
 async def test_link_and_change_are_confirmed_separately() -> None:
     policy, args = await decide("do --via-swarm --confirm web --confirm shop -- rm web", contexts=PRODUCTION)
-    assert (policy.mode, args.confirm) == ("always", "web")
+    assert (policy.mode, args.confirmation) == ("always", "web")
 
 
 async def test_unwritable_journal_stops_the_link(tmp_path: Path) -> None:

@@ -1,0 +1,75 @@
+"""The subcommands that report health, events and load."""
+
+from __future__ import annotations
+
+from tui.config.option_types import Switch, TextOption
+from tui.headless.commands.spec import (
+    WithFilter,
+    WithFollow,
+    WithJson,
+    WithNode,
+    WithTable,
+)
+
+GROUP = "Monitor"
+
+
+class CheckCommand(WithJson):
+    name = "check"
+    summary = "print one status line, for Nagios and similar tools"
+    usage = ("[CHECK ...]",)
+    changes = False
+    runner = "check"
+    is_monitor = True
+    mentions_unfinished = False
+    exit_codes = {0: "OK", 1: "WARNING", 2: "CRITICAL", 3: "UNKNOWN: any failure, even a usage error"}
+    notes = (
+        "By default, all checks run: replicas (missing; critical if none runs), updates (paused), nodes (down), "
+        "quorum (unreachable managers), certificate (root CA expires within 30 days), networks (few free addresses), "
+        "ports (conflicts), health (unhealthy, restarting or dead containers), disk (under 10 % free), load (at CPU "
+        "or memory limit, OOM kills).\n"
+        "Unreachable nodes follow 'not checked:'. They turn OK into UNKNOWN only if you name health, disk or load."
+    )
+
+
+class EventsCommand(WithFollow, WithFilter, WithJson):
+    name = "events"
+    summary = "print the events of all nodes, in order"
+    changes = False
+    runner = "events"
+    watched = "container network"
+    since = TextOption("TIME", "such as 10m or 2026-01-31T14:32:07Z; by default 1h (the maximum), or now with --follow")
+    notes = (
+        "An engine keeps only 256 events. Gaps are marked, on stderr if --filter hides them. Of the relay service, "
+        "only the start and end appear."
+    )
+
+
+class LoadCommand(WithFollow, WithTable):
+    changes = False
+    watched = "container task"
+
+
+class TopCommand(WithFilter, LoadCommand):
+    name = "top"
+    summary = "list the busiest containers, sampled for one second"
+    runner = "load:run_top"
+    notes = "Only top filters by metrics: cpu>50%, mem>1g."
+
+
+class StatsCommand(WithNode, LoadCommand):
+    name = "stats"
+    summary = "measure CPU, memory, network and disk for one second"
+    usage = ("SERVICE|TASK|CONTAINER ...",)
+    runner = "load:run_stats"
+
+
+class FlowsCommand(WithTable):
+    name = "flows"
+    summary = "list the connections of the last minute"
+    usage = ("[SERVICE|TASK|CONTAINER|NODE]",)
+    changes = False
+    runner = "flows"
+    watched = "container network task"
+    tasks = Switch("by task, not by service; implied by any name but a service's")
+    notes = "Needs Python on the nodes, but no root."
