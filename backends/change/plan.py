@@ -239,7 +239,7 @@ def preview(
     description = verb.plan(request, snapshot, compiled)
     undo = verb.undo(request, compiled, snapshot) if compiled is not None and compiled.writes else Undo()
     if undo.request is not None and description.quorum is not None and not description.quorum.after.has_quorum:
-        undo = Undo(note="none: without quorum nothing can be changed")
+        undo = Undo.impossible("without quorum nothing can be changed")
     effects = compiled.effects if compiled is not None else ()
     explained = summary.unschedulable(effects)
     findings = [finding for finding in findings if finding.unschedulable not in explained]
@@ -278,12 +278,12 @@ def _limit_undo(undo: Undo, effects: Sequence[PredictedEffect]) -> Undo:
         return Undo()
     kinds = {effect.kind for effect in effects if effect.certain}
     if {"container", "task"} <= kinds:
-        return Undo(note="none: the swarm does not reuse a task's container")
+        return Undo.impossible("the swarm does not reuse a task's container")
     if undo.request is None:
-        lost = summary.lost_volumes(effects) and not undo.note.startswith("none")
-        return Undo(note="none: the data in anonymous volumes is not restored") if lost else undo
+        lost = summary.lost_volumes(effects) and undo.possible
+        return Undo.impossible("the data in anonymous volumes is not restored") if lost else undo
     if any((e.action, e.kind, e.certain) == (Action.REMOVE, "container", True) for e in effects):
-        return Undo(note="none: the container is removed")
+        return Undo.impossible("the container is removed")
     if summary.lost_volumes(effects):
         return replace(undo, note="; ".join(filter(None, (undo.note, "the data in anonymous volumes is not restored"))))
     return undo

@@ -99,14 +99,20 @@ class Undo:
     """How to revert a docker command after it has been applied."""
 
     request: Request | None = None
-    """The request that reverts the change; ``None`` if the change cannot be undone."""
+    """The request that reverts the change; ``None`` if there is no such command."""
     note: str = ""
     """What the undo command cannot restore, or why there is no such command, as in ``none: the data is deleted``."""
+    possible: bool = True
+    """False if the change is known to be irreversible."""
+
+    @classmethod
+    def impossible(cls, reason: str) -> Undo:
+        return cls(note=f"none: {reason}", possible=False)
 
 
-#: Values of ``Undo.note`` for a removed object, and for a node that has left the swarm.
-UNDO_RECREATE = "none: it must be recreated, and gets a new ID"
-UNDO_REJOIN = "none: it must rejoin with a join token"
+#: For a removed object, and for a node that has left the swarm.
+UNDO_RECREATE = Undo.impossible("it must be recreated, and gets a new ID")
+UNDO_REJOIN = Undo.impossible("it must rejoin with a join token")
 
 
 @dataclass(frozen=True, slots=True)

@@ -203,6 +203,8 @@ class Compiled:
     """Names of the services for which it is unknown whether they run the image that their tag points to."""
     outdated: tuple[str, ...] = ()
     """Names of the services whose tasks keep running, although their tag points to another image on their node."""
+    digest_warnings: tuple[str, ...] = ()
+    """Those ``warnings`` of a deploy that are about images without a digest."""
 
     def target_of(self, write: ApiCall) -> SpecChange | None:
         """Returns the old and new spec of the object that an API request updates.
@@ -256,6 +258,7 @@ class Recorder:
         self._lookup = lookup
         self.steps: list[ApiCall] = []
         self.warnings: list[str] = []
+        self.digest_warnings: tuple[str, ...] = ()
         self.unchanged: list[str] = []
         self.ignored: list[str] = []
         self.stack: StackChange | None = None
@@ -282,6 +285,7 @@ class Recorder:
             tuple(self.superseded),
             self.unresolved,
             tuple(self.unverified),
+            digest_warnings=self.digest_warnings,
         )
 
     @property

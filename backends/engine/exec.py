@@ -274,7 +274,7 @@ class HijackedExec:
                 "The container no longer exists; the command ended with it.", original=error.original
             ) from error
         except ApiError as error:
-            if "not running" in error.original or "not running" in str(error):
+            if "not running" in error.original:
                 raise ContainerGone("The container stopped while the command ran.", original=error.original) from error
             raise
         return state if isinstance(state, dict) else {}

@@ -55,6 +55,8 @@ class Finding(Struct, frozen=True):
     """
     hint: str = ""
     """Optional details of a suggested action, such as ``roll back to shop/worker:1.9``."""
+    brief: str = ""
+    """The part of a long ``message`` that a one-line report shows. For a service, it adds to the replica count."""
 
     @property
     def kind(self) -> Kind:
@@ -133,7 +135,14 @@ def _load_findings(s: Snapshot) -> Iterator[Finding]:
             else:
                 name = index.short_name(workload.name, workload.task_id)
             yield Finding(
-                "load", workload.key, name, "warn", "degraded", "; ".join(reasons), suggestions=("open", "logs")
+                "load",
+                workload.key,
+                name,
+                "warn",
+                "degraded",
+                "; ".join(reasons),
+                brief=reasons[0],
+                suggestions=("open", "logs"),
             )
 
 
@@ -153,35 +162,32 @@ def _swarm_findings(s: Snapshot, now: float) -> Iterator[Finding]:
         return
     key = Key(Kind.SWARM, s.swarm.id if s.swarm else membership.cluster_id)
     if membership.state in ("locked", "error", "pending"):
-        message = {
-            "locked": "this manager is locked; unlock it with: docker swarm unlock",
+        brief = {
+            "locked": "this manager is locked",
             "pending": "this node is still joining the swarm",
             "error": "this node cannot take part in the swarm",
         }[membership.state]
+        message = f"{brief}; unlock it with: docker swarm unlock" if membership.state == "locked" else brief
         state = "waiting" if membership.state == "pending" else "failed"
         severity: Severity = "warn" if state == "waiting" else "err"
-        yield Finding("quorum", key, "swarm", severity, state, message, membership.error)
+        yield Finding("quorum", key, "swarm", severity, state, message, membership.error, brief=brief)
         return
     if not membership.control_available:
         return
     q = quorum(s)
     if q.state == "failed":
-        message = (
-            f"no quorum: {q.reachable} of {plural(q.managers, 'manager')} up, {q.needed} needed; "
-            "tasks keep running, but nothing can be changed"
-        )
-        yield Finding("quorum", key, "swarm", "err", "failed", message, q.problem, None, ("nodes",))
+        brief = f"no quorum: {q.reachable} of {plural(q.managers, 'manager')} up, {q.needed} needed"
+        message = f"{brief}; tasks keep running, but nothing can be changed"
+        yield Finding("quorum", key, "swarm", "err", "failed", message, q.problem, None, ("nodes",), brief=brief)
     elif s.manager_problem:
         # The number of reachable managers is not known yet, so the message leaves it out.
         message = "no quorum: tasks keep running, but nothing can be changed"
         yield Finding("quorum", key, "swarm", "err", "failed", message, s.manager_problem, None, ("nodes",))
     elif q.state == "degraded":
         lost = [n.name for n in s.nodes.values() if n.manager and n.manager.reachability != "reachable"]
-        message = (
-            f"{q.reachable} of {plural(q.managers, 'manager')} reachable, {listing(lost)} unreachable; "
-            f"losing {q.survives + 1} more would break quorum"
-        )
-        yield Finding("quorum", key, "swarm", "warn", "degraded", message, "", None, ("nodes",))
+        brief = f"{q.reachable} of {plural(q.managers, 'manager')} reachable, {listing(lost)} unreachable"
+        message = f"{brief}; losing {q.survives + 1} more would break quorum"
+        yield Finding("quorum", key, "swarm", "warn", "degraded", message, "", None, ("nodes",), brief=brief)
     if s.swarm is not None and s.swarm.ca_expires is not None and s.swarm.ca_expires - now < _CA_SOON:
         left = s.swarm.ca_expires - now
         message = (
@@ -197,6 +203,7 @@ def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: flo
             continue
         service = s.services[id]
         message, error, suggestions, hint = h.reason, h.error, ["open"], ""
+        brief = h.detail
         if stuck:
             message, suggestions = f"{h.reason}; the other replicas are not starting", ["why", "open"]
         elif h.state == "failing":
@@ -205,14 +212,15 @@ def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: flo
             suggestions = ["why", "open"]
             why = why_pending(service, s)
             if why is not None and not why.fitting and why.nodes:
-                message = f"{count_of(h.running, h.desired, 'replicas')}; no suitable node: {why.summary}"
+                brief = f"no suitable node: {why.summary}"
+                message = f"{count_of(h.running, h.desired, 'replicas')}; {brief}"
         if h.state in ("failing", "degraded") and service.rollback_may_help:
             suggestions.append("rollback")
             hint = f"roll back to {short_image(service.previous_image)}"
         if error and error in message:
             error = ""
         if now - s.killed.get(service.id, 0.0) < RECENT:
-            message += "; OOM-killed at its memory limit"
+            message, brief = (f"{text and f'{text}; '}OOM-killed at its memory limit" for text in (message, brief))
         yield Finding(
             "updates" if h.state == "updating" or (h.state == "degraded" and h.running >= h.desired) else "replicas",
             service.key,
@@ -224,6 +232,7 @@ def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: flo
             h.since,
             tuple(suggestions),
             hint,
+            brief if h.running >= h.desired else "",
         )
 
 
@@ -247,7 +256,9 @@ def _node_findings(s: Snapshot) -> Iterator[Finding]:
             continue  # reported for the swarm as a whole
         message = "; ".join(p for p in (h.reason, _describe_rescheduled(node, index)) if p)
         severity: Severity = "err" if h.state == "down" else "warn"
-        yield Finding("nodes", node.key, node.name, severity, h.state, message, "", node.updated, ("open",))
+        yield Finding(
+            "nodes", node.key, node.name, severity, h.state, message, "", node.updated, ("open",), brief=h.brief
+        )
 
 
 def _describe_rescheduled(node: Node, index: Relations) -> str:
@@ -274,7 +285,9 @@ def _network_findings(s: Snapshot) -> Iterator[Finding]:
         h = network_health(network, index.addresses(network))
         if h.state in ("filling", "failing"):
             severity: Severity = "err" if h.state == "failing" else "warn"
-            yield Finding("networks", network.key, network.name, severity, h.state, h.reason, "", None, ("open",))
+            yield Finding(
+                "networks", network.key, network.name, severity, h.state, h.reason, "", None, ("open",), brief=h.brief
+            )
 
 
 def _port_findings(ports: Sequence[PublishedAt]) -> Iterator[Finding]:

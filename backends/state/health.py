@@ -19,10 +19,12 @@ class Health(Struct, frozen=True):
     state: str
     severity: Severity
     reason: str = ""
+    brief: str = ""
+    """``reason`` without its consequence."""
 
 
-def _health(state: str, reason: str = "") -> Health:
-    return Health(state, severity(state), reason)
+def _health(state: str, reason: str = "", consequence: str = "") -> Health:
+    return Health(state, severity(state), f"{reason}; {consequence}" if consequence else reason, reason)
 
 
 def node_health(node: Node) -> Health:
@@ -87,16 +89,17 @@ def network_health(network: Network, use: AddressUse) -> Health:
     if network.is_swarm and network.driver in ("overlay", "") and not network.config_only and not network.subnets:
         return _health(
             "failing",
-            "no subnet was allocated (subnet overlap, or address pools exhausted); tasks on this network cannot start",
+            "no subnet was allocated (subnet overlap, or address pools exhausted)",
+            "tasks on this network cannot start",
         )
     free, size = use.free, use.size
     if free is None or size is None:
         return _health("ready")
     base = f"{use.used} of {size} addresses used in {use.subnet}"
     if free == 0 and size > 0:
-        return _health("failing", f"{base}; no room for more tasks")
+        return _health("failing", base, "no room for more tasks")
     if free < 4 or free * 10 < size:
-        return _health("filling", f"{base}; {free} more {'fits' if free == 1 else 'fit'}")
+        return _health("filling", base, f"{free} more {'fits' if free == 1 else 'fit'}")
     return _health("ready")
 
 

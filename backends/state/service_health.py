@@ -76,6 +76,8 @@ class ServiceHealth(Struct, frozen=True):
     """Time at which this result must be recomputed even without new input, e.g. when a failure becomes too old to
     count.
     """
+    detail: str = ""
+    """If all replicas run, the part of ``reason`` that says what is wrong or under way."""
 
     @property
     def severity(self) -> Severity:
@@ -199,7 +201,9 @@ def service_health(
     if (loop := exit_loop(service, slots, nodes, now)) is not None:
         reason = f"{runs}; {loop.reason}"
         until = loop.until if until is None else min(loop.until, until)
-        return replace(base, state="failing", reason=reason, error=error or EXIT_LOOP_FIX, until=until)
+        return replace(
+            base, state="failing", reason=reason, detail=loop.reason, error=error or EXIT_LOOP_FIX, until=until
+        )
     if running < desired and waiting:
         return _pending(base, count, waiting)
     rollout = service.update.state if service.update else ""
@@ -209,18 +213,25 @@ def service_health(
     if service.update and rollout in ("paused", "rollback_paused"):
         operation = "rollback" if rollout == "rollback_paused" else "update"
         update_message = service.update.message
-        reason = f"{count}; its {operation} is paused: {update_message or 'the engine gives no reason'}"
+        detail = f"its {operation} is paused: {update_message or 'the engine gives no reason'}"
         since = service.update.started
-        return replace(base, state="degraded", reason=reason, since=since, error=error or update_message)
+        return replace(
+            base,
+            state="degraded",
+            reason=f"{count}; {detail}",
+            detail=detail,
+            since=since,
+            error=error or update_message,
+        )
     if running < desired:
         reason = count if tasks is not None else f"{count}; its tasks are not loaded yet"
         changed = max((t.since or t.created or 0.0 for t in tasks or ()), default=None)
         return replace(base, state="starting", reason=reason, since=changed)
     settles = _recovery_time(slots, failed, now)
     if settles is not None:
-        reason = f"{runs} again; {_describe_failures(slots, failed, at_least, nodes)}"
+        detail = _describe_failures(slots, failed, at_least, nodes)
         until = settles if until is None else min(settles, until)
-        return replace(base, state="failing", reason=reason, since=first, until=until)
+        return replace(base, state="failing", reason=f"{runs} again; {detail}", detail=detail, since=first, until=until)
     return replace(base, reason=count if running == desired else f"{running} running, {desired} desired")
 
 
@@ -439,8 +450,10 @@ def _rollout(base: ServiceHealth, service: Service, tasks: Sequence[Task] | None
     elapsed = now - start if start else 0.0
     if 0 < done < base.desired and elapsed > 5:
         parts.append(f"about {duration(elapsed * (base.desired - done) / done)} left")
-    reason = "; ".join(parts)
-    return replace(base, state="updating", reason=reason, since=update.started, updated=done, until=now + 2.0)
+    reason, detail = "; ".join(parts), "; ".join(parts[1:])
+    return replace(
+        base, state="updating", reason=reason, detail=detail, since=update.started, updated=done, until=now + 2.0
+    )
 
 
 def _job(base: ServiceHealth, service: Service, tasks: Sequence[Task] | None, waiting: Sequence[Task]) -> ServiceHealth:

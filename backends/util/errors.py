@@ -7,7 +7,24 @@
 from __future__ import annotations
 
 import re
-from typing import Any
+from enum import StrEnum
+from typing import Any, NamedTuple
+
+
+class SuggestedAction(StrEnum):
+    START_ENGINE = "start-engine"
+    JOIN_GROUP = "join-group"
+    ACTIVATE_GROUP = "activate-group"
+
+
+class Suggestion(NamedTuple):
+    """The action that an error's hint advises, for the UI to offer."""
+
+    action: SuggestedAction
+    command: str
+
+
+START_ENGINE = Suggestion(SuggestedAction.START_ENGINE, "systemctl start docker")
 
 
 class BackendError(Exception):
@@ -16,9 +33,11 @@ class BackendError(Exception):
     ``hint`` is optional advice for the user; ``original`` is the engine's unedited error message.
     """
 
-    def __init__(self, message: str, *, hint: str = "", original: str = "") -> None:
+    def __init__(
+        self, message: str, *, hint: str = "", original: str = "", suggestion: Suggestion | None = None
+    ) -> None:
         super().__init__(message)
-        self.hint = hint
+        self.hint, self.suggestion = hint, suggestion
         self.original = original or message
 
     @property

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from backends.model import EMPTY, Changes, Event, Link, LinkState
+from backends.nodes.ssh.obstacles import join_docker_group
 from tests.tui.stage import NOW, all_changed, cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
 
@@ -18,6 +19,7 @@ async def test_permission_denied_page_has_keys_and_recovers() -> None:
         state=LinkState.DENIED,
         problem="deploy may not use it.",
         hint="To join the group: sudo usermod -aG docker deploy, then.",
+        suggestion=join_docker_group("deploy"),
     )
     app = make_app(replace(EMPTY, link=denied), view="services")
     cluster = cluster_of(app)

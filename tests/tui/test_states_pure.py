@@ -10,7 +10,9 @@ import msgspec
 import pytest
 
 from backends.model import EMPTY, Kind, Link, LinkState, Snapshot
+from backends.nodes.ssh.obstacles import join_docker_group
 from backends.state.service_health import service_health
+from backends.util.errors import START_ENGINE
 from tests.tui.stage import NOW, FakeCluster, live
 from tests.unit.tui.actions.support import WORKER
 from tui.text.span import joined, plain
@@ -84,6 +86,7 @@ def test_permission_denied_shows_the_cause_and_the_fix() -> None:
         LinkState.DENIED,
         problem="deploy may not use /var/run/docker.sock: it belongs to root, group docker, with mode 0660.",
         hint="You are deploy, in group deploy. To join the group: sudo usermod -aG docker deploy, then log in again.",
+        suggestion=join_docker_group("deploy"),
     )
     # WHEN it is shown
     screen = states.whole_screen(at(snapshot), session(), 120)
@@ -103,6 +106,7 @@ def test_unreachable_shows_the_reason_and_the_next_retry() -> None:
         LinkState.UNREACHABLE,
         problem="There is no socket /x.",
         hint="Try: systemctl start docker",
+        suggestion=START_ENGINE,
         attempt=4,
         next_try=NOW + 7,
     )

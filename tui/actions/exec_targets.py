@@ -42,6 +42,10 @@ class ExecTarget(Struct, frozen=True):
         return self.key == other.key or (self.task_id != "" and self.task_id == other.task_id)
 
 
+class NoReplica(str):
+    """The refusal for a service without a running task."""
+
+
 def exec_targets(
     snapshot: Snapshot, key: Key, *, can_connect: bool, needs: str = "this needs"
 ) -> tuple[ExecTarget, ...] | str:
@@ -182,7 +186,7 @@ def _of_service(snapshot: Snapshot, key: Key, name: str, can_connect: bool) -> t
         return f"the tasks of {name} are not loaded yet; select it in Services and try again"
     if service.running:
         return f"{name} has no replica on a reachable node"
-    return f"no replica of {name} is running"
+    return NoReplica(f"no replica of {name} is running")
 
 
 def _exec_target(snapshot: Snapshot, task: Task | None, container: Container | None, name: str) -> ExecTarget:

@@ -14,7 +14,7 @@ from msgspec import Struct
 from backends.model import Container, Key, Kind, LinkState, Snapshot
 from backends.model.api import ExecRequest
 from backends.util import own_container
-from tui.actions.exec_targets import EXEC_KINDS, exec_targets, tasks_unlisted, unreachable_reason
+from tui.actions.exec_targets import EXEC_KINDS, NoReplica, exec_targets, tasks_unlisted, unreachable_reason
 from tui.actions.spec import ActionContext, ActionSpec, Applies, Ui
 from tui.actions.views import LIST_IDS
 from tui.views.details.objects import find
@@ -76,7 +76,7 @@ def can_exec(context: ActionContext, needs: str = "a shell needs") -> Applies:
 
 def _can_open_shell(context: ActionContext) -> Applies:
     result = can_exec(context)
-    return f"{result}; :run-copy starts a temporary copy" if str(result).startswith("no replica of") else result
+    return f"{result}; :run-copy starts a temporary copy" if isinstance(result, NoReplica) else result
 
 
 def replicas_pending(context: ActionContext, key: Key) -> bool:

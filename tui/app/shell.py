@@ -183,7 +183,7 @@ async def _open(
         request = replace(request, tools=image)
     size = into.size if into is not None else workspace.parts.dock.next_pane_size if docked else window(1)
     request = replace(request, env=request.env or ("TERM=xterm-256color",), size=size)
-    workspace.hint(f"opening {target.title}")
+    workspace.hint(f"opening {target.phrase}")
     session = await (one_off.open(request) if one_off is not None else _start(workspace, key, request))
     target = replace(target, request=request, tools_note=tools_note)
     # As with ssh, a node's shell parses the words again.
@@ -203,7 +203,7 @@ async def _open(
         return
     if docked:
         workspace.show_toast(shell.no_emulator, "warn")
-    await _use_terminal(workspace, shell, banner(workspace, target.title.removeprefix("the "), tools_note or command))
+    await _use_terminal(workspace, shell, banner(workspace, target.title, tools_note or command))
 
 
 class _Cancelled(Exception):

@@ -113,4 +113,4 @@ async def successor(workspace: Workspace, target: ShellTarget, *, is_gone: bool)
     for container in snapshot.containers.values():
         if (container.node_id, container_name(container, snapshot)) == (target.node_id, target.name):
             return container.key
-    raise BackendError(f"{target.title} no longer exists.")
+    raise BackendError(f"{target.phrase} no longer exists.")

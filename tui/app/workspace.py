@@ -552,8 +552,7 @@ class Workspace:
 
     def copy(self, text: str, what: str) -> None:
         async def report() -> None:
-            message = await copy_and_report(text, what, os.environ)
-            (self.show_message if message.startswith("copied") else self.hint)(message)
+            self.show_message(await copy_and_report(text, what, os.environ))
 
         self.app.copy_to_clipboard(text)
         if self.app.is_headless:  # there is no terminal

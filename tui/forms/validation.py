@@ -106,18 +106,13 @@ def _bad_values(view: FormView, fields: Mapping[str, Field]) -> Iterator[tuple[s
         for number, text in enumerate(texts):
             problem = value_error(flag, text) or _not_a_choice(field, text)
             if problem is not None:
-                message = _short(problem, flag.display_name)
+                message = _short(problem)
                 yield name, number, Diagnostic(message, name, Severity.ERROR, problem.suggestion)
 
 
-def _short(problem: FlagError, spelled: str) -> str:
-    """Removes the flag name from an error message, since the message is shown at that flag's field.
-
-    The parameter ``spelled`` is the flag as it is written in the message.
-    """
-    marker = f'for "{spelled}" flag: '
-    _, separator, reason = problem.message.partition(marker)
-    if not separator:
+def _short(problem: FlagError) -> str:
+    """Returns the error without the flag's name, for display at that flag's field."""
+    if not (reason := problem.value_problem):
         return problem.message
     reason = reason.rpartition("parsing ")[2] if reason.startswith("strconv.") else reason
     return f"{reason[:1].upper()}{reason[1:]}"

@@ -54,6 +54,12 @@ class FlagError:
     """Where the error is in a file that the command reads, such as a Compose file."""
     miss: Miss | None = None
     """Set if the error is that a named object was not found."""
+    alternative: str = ""
+    """The command line that ``suggestion`` advises running instead."""
+    variables: tuple[str, ...] = ()
+    """The unset or empty environment variables that caused the error."""
+    value_problem: str = ""
+    """If the flag's value is invalid, the reason alone, without the flag's name."""
 
     def at(self, start: int, end: int) -> FlagError:
         """Returns a copy with the given offsets in the command line, unless the error already has a position."""

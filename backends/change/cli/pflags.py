@@ -164,7 +164,7 @@ def _invalid(flag: Flag, value: str, reason: BadValue) -> FlagError:
         value, detail = f"{value[:_TRUNCATED_LENGTH]}…", detail.replace(value, f"{value[:_TRUNCATED_LENGTH]}…")
     detail = detail if len(detail) <= 2 * _MAX_QUOTED else f"{detail[: 2 * _MAX_QUOTED]}…"
     message = f'invalid argument {quoted(value)} for "{flag.display_name}" flag: {escape_unprintable(detail)}'
-    return FlagError(message, flag.name, suggestion=flag.type.hint)
+    return FlagError(message, flag.name, suggestion=flag.type.hint, value_problem=escape_unprintable(detail))
 
 
 def _error_at(message: str, flag: str, word: Word, suggestion: str = "") -> BadCommand:

@@ -107,7 +107,7 @@ def _known_causes(text: str, sources: ProjectSources, uses: Sequence[VariableUse
     if re.search(r"invalid interpolation format|Invalid template", text):
         yield from _bad_dollars(sources)
     if re.search(r"no such file|not found|is a directory|permission denied|not a file|Couldn't find", text, re.I):
-        yield from (error for error in sources.missing if error.message.partition(" ")[0] in text)
+        yield from (error for path, error in sources.missing.items() if path in text)
     for source in sources.documents:
         if "already defined" in text:
             yield from _repeated_keys(source)
@@ -120,7 +120,7 @@ def _known_causes(text: str, sources: ProjectSources, uses: Sequence[VariableUse
                 position = source.file.position(member(source.services[name][1], "extends") or source.root)
                 yield file_error(f"{name} extends itself", "remove one of these extends", position)
     if sources.missing and re.search(r"no such file|not found|is a directory|permission denied", text):
-        yield sources.missing[0]
+        yield next(iter(sources.missing.values()))
 
 
 def _required(name: str, sources: ProjectSources, uses: Sequence[VariableUse]) -> Iterator[FlagError]:

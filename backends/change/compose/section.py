@@ -94,7 +94,7 @@ class ModelSection:
         """Returns whether ``key`` appears in a Compose file. False for a default that Compose itself added."""
         return bool(self.project.locate.places(*self.path, key))
 
-    def _label(self, key: str) -> str:
+    def _label(self, key: str, label: str = "") -> str:
         """Returns a Compose key's name for use in messages, such as ``web: ports.host_ip``.
 
         The part before the colon names the object that has the key. For objects other than services it includes the
@@ -106,6 +106,8 @@ class ModelSection:
         if len(words) < 2:
             return key
         owner = words[1] if words[0] == "services" else f"{words[0].removesuffix('s')} {words[1]}"
+        if label:
+            return f"{owner}: {label}"
         return f"{owner}: {'.'.join(words[2:])}" if words[2:] else owner
 
     def note(self, key: str, message: str, *, translated: bool = False, serious: bool = False, label: str = "") -> None:
@@ -116,7 +118,7 @@ class ModelSection:
         - ``serious``: if true, the message is shown as a warning.
         - ``label``: text to show instead of the key's path.
         """
-        name = f"{self._label('').partition(':')[0]}: {label}" if label else self._label(key)
+        name = self._label("", label) if label else self._label(key)
         position = self.position(key) if key else self.position()
         self._log.notes.append(FileNote(name, message, position, translated, serious))
 

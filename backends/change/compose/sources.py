@@ -81,7 +81,7 @@ class ProjectSources:
         self.extended: dict[tuple[str, VariableScope], YamlSource] = {}
         self.env_files = {file.path: file for file in env_files}
         """The env files of the project, of included projects and of services."""
-        self.missing: list[FlagError] = []
+        self.missing: dict[str, FlagError] = {}
         """Errors for referenced files that are missing or unreadable. They are reported only if Compose fails, since
         Compose may not need these files.
         """
@@ -215,7 +215,7 @@ class ProjectSources:
             return False
         else:
             raise source.refusal(node, f"{node.value} is a device or a pipe", "use a regular file")
-        self.missing += source.refusal(node, f"{path} {problem}", fix).errors
+        self.missing.setdefault(path, source.refusal(node, f"{path} {problem}", fix).errors[0])
         return False
 
 

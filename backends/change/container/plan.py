@@ -190,7 +190,7 @@ def undo_update(request: ContainerUpdate, compiled: Compiled, snapshot: Snapshot
         return Undo(note="available only when one container is updated")
     previous = {name: _current_value(compiled.targets[0].before, name) for name in request.options}
     if not all(previous.values()):
-        return Undo(note=f"none: docker update cannot unset {listing([n for n, v in previous.items() if not v])}")
+        return Undo.impossible(f"docker update cannot unset {listing([n for n, v in previous.items() if not v])}")
     options = OptionSet.of(ContainerUpdate.flags, {name: (value,) for name, value in previous.items()})
     return Undo(ContainerUpdate(names=request.names, options=options))
 
@@ -210,7 +210,7 @@ def undo_kill(request: ContainerKill, compiled: Compiled, snapshot: Snapshot) ->
     """
     if _signal(request) in _TERMINATING_SIGNALS:
         return Undo(ContainerStart(names=request.names))
-    return Undo(note="none: a signal cannot be taken back")
+    return Undo.impossible("a signal cannot be taken back")
 
 
 def undo_rename(request: ContainerRename, compiled: Compiled, snapshot: Snapshot) -> Undo:

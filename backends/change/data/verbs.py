@@ -176,7 +176,7 @@ def _verbs(create: type[DataCreate], remove: type[DataRemove], since: str) -> tu
             _plan_remove,
             (Source(noun),),
             check=_check_removable,
-            undo=lambda *_: Undo(note="none: its content is deleted"),
+            undo=lambda *_: Undo.impossible("its content is deleted"),
             done="removed",
             since=since,
         ),

@@ -100,7 +100,7 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
     )
 
 
-def _located(project: LoadedProject, message: str, key: str = "") -> FlagError:
+def _located(project: LoadedProject, message: str, key: str = "", *, has_other_content: bool = False) -> FlagError:
     """Converts an error message about a deploy to a ``FlagError`` that points at a line in the Compose files.
 
     The line is found from the service or other object that the message names. ``key`` narrows the position to one

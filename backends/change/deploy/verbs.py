@@ -82,7 +82,7 @@ def _undo(request: SingleTargetRequest, compiled: Compiled, snapshot: Snapshot) 
     if compiled.stack is not None and compiled.stack.undo:
         return Undo(StackRollback(name=request.name, revision=str(compiled.stack.undo)))
     if any(service.stack == request.name for service in snapshot.services.values()):
-        return Undo(note="none: no earlier revision is known to work")
+        return Undo.impossible("no earlier revision is known to work")
     return Undo(StackRemove(names=(request.name,)))
 
 

@@ -59,11 +59,11 @@ def pull(request: ImagePull, snapshot: Snapshot, compiled: Compiled | None) -> P
 
 def undo_pull(request: ImagePull, compiled: Compiled, snapshot: Snapshot) -> Undo:
     if request.options.flag("all-tags") or find_image(snapshot, request.name) is not None:
-        return Undo(note="none: the tag already existed, possibly with other content")
+        return Undo.impossible("the tag already existed, possibly with other content")
     # The pull may merely tag an image that was pulled by digest, and removing the last tag removes the image.
     pinned = (image for image in own_images(snapshot) if all("@" in name for name in image.tags))
     if any(repository(digest) == repository(with_tag(request.name)) for image in pinned for digest in image.digests):
-        return Undo(note="none: the image may already be on the node, untagged, so removing it is not safe")
+        return Undo.impossible("the image may already be on the node, untagged, so removing it is not safe")
     return Undo(ImageRemove(names=(with_tag(request.name),)))
 
 
@@ -83,7 +83,7 @@ def undo_tag(request: ImageTag, compiled: Compiled, snapshot: Snapshot) -> Undo:
     before = find_image(snapshot, request.target)
     source = find_image(snapshot, request.source)
     if before is None and source is not None and all("@" in name for name in source.tags):
-        return Undo(note="none: removing the image's only tag could remove the image")
+        return Undo.impossible("removing the image's only tag could remove the image")
     if before is None:
         return Undo(ImageRemove(names=(with_tag(request.target),)))
     return Undo(ImageTag(source=before.image_id, target=with_tag(request.target)))
@@ -209,7 +209,7 @@ def _no_registry(image: Image) -> str:
 
 def undo_remove(request: ImageRemove, compiled: Compiled, snapshot: Snapshot) -> Undo:
     if _variants(request, snapshot):
-        return Undo(note="none: each platform has to be pulled or built again")
+        return Undo.impossible("each platform has to be pulled or built again")
     removal = _removal(request, snapshot)
     untagged = _losing_names(removal, snapshot)
     deleted = [image for image in removal.deleted if image.id in snapshot.images]
@@ -220,10 +220,10 @@ def undo_remove(request: ImageRemove, compiled: Compiled, snapshot: Snapshot) ->
             return Undo(ImageTag(source=untagged[0].image_id, target=removal.untagged[0]))
         return Undo(note="no single command: docker tag restores a tag")
     if untagged or len(deleted) > 1:
-        return Undo(note="none: each has to be pulled or built again")
+        return Undo.impossible("each has to be pulled or built again")
     source = pull_reference(deleted[0], snapshot)
     if not source:
-        return Undo(note="none: it has to be built or loaded again, unless a registry has it")
+        return Undo.impossible("it has to be built or loaded again, unless a registry has it")
     others = [name for name in deleted[0].tags if name != source]
     without = f", but does not restore {listing(others)}" if others else ""
     return Undo(ImagePull(name=source), f"pulls the registry's current version{without}")

@@ -201,7 +201,7 @@ def undo_remove(request: NetworkRemove, compiled: Compiled, snapshot: Snapshot) 
     If several networks are removed, or the network is unknown, the result has only a note for the user and no command.
     """
     network = find_network(snapshot, request.names[0]) if len(request.names) == 1 else None
-    return Undo(recreate_request(network), "it gets a new ID") if network is not None else Undo(note=UNDO_RECREATE)
+    return Undo(recreate_request(network), "it gets a new ID") if network is not None else UNDO_RECREATE
 
 
 def undo_disconnect(request: NetworkDisconnect, compiled: Compiled, snapshot: Snapshot) -> Undo:

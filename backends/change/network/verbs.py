@@ -112,7 +112,7 @@ VERBS = (
         NetworkPrune,
         prunes("networks"),
         plan.prune,
-        undo=lambda *_: Undo(note=UNDO_RECREATE),
+        undo=lambda *_: UNDO_RECREATE,
         needs=frozenset({Kind.CONTAINER}),
         check=check_filters,
         fetch_inputs=fetch_inputs,

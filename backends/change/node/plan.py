@@ -35,7 +35,7 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
     if role and nodes and is_manager(nodes[0]) is not (role == "manager"):
         description = demote((request.name,), snapshot) if role == "worker" else promote((request.name,), snapshot)
     if availability:
-        description = _merge(description, _availability_summary(availability, name, nodes, snapshot))
+        description = _merge(name, description, _availability_summary(availability, name, nodes, snapshot))
         if availability == "active" and compiled is not None and (counts := task_counts(compiled.effects)):
             description = replace(description, main=(*description.main, f"{task_summary(counts)}."))
     added, removed = options.values("label-add"), options.values("label-rm")
@@ -51,17 +51,17 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
             outdated = " or because some tasks still use an older service spec" if Action.REPLACE in actions else ""
             unaffected = "Tasks may start or be replaced." if actions else "No task is affected."
             lines.append(f"Because of placement constraints{outdated}, {summary}." if summary else unaffected)
-        description = _merge(description, PlanSummary(f"Label {name}", tuple(lines)))
+        description = _merge(name, description, PlanSummary(f"Label {name}", tuple(lines)))
     return description
 
 
-def _merge(first: PlanSummary, second: PlanSummary) -> PlanSummary:
+def _merge(name: str, first: PlanSummary, second: PlanSummary) -> PlanSummary:
     """Combines the descriptions of two changes to the same node, such as its role and its labels."""
     if not first.main:
         return second
     return replace(
         first,
-        title=f"Update {first.title.partition(' ')[2]}",
+        title=f"Update {name}",
         main=(*first.main, *second.main),
         cautions=(*first.cautions, *second.cautions),
         facts=(*first.facts, *second.facts),

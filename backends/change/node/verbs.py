@@ -7,7 +7,7 @@ from collections.abc import Callable
 from backends.change.cli.flags import OptionSet, Source
 from backends.change.node import check, compile, plan
 from backends.change.node.requests import NodeDemote, NodePromote, NodeRemove, NodeUpdate
-from backends.change.plan_summary import UNDO_REJOIN, Undo
+from backends.change.plan_summary import UNDO_REJOIN
 from backends.change.request import Request
 from backends.change.steps import Compiled, removes
 from backends.change.verb import Verb
@@ -82,7 +82,7 @@ VERBS = (
         plan.remove,
         _NODE,
         check=check.remove,
-        undo=lambda *_: Undo(note=UNDO_REJOIN),
+        undo=lambda *_: UNDO_REJOIN,
         needs=_TASKS,
         done="removed",
     ),

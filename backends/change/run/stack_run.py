@@ -21,7 +21,7 @@ from backends.change.run.bound import Prepared
 from backends.change.run.identity import fingerprint
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.unfinished import InUse, Operation, abandoned
-from backends.change.run.watch import Goal, progress_text, watch_all, watches
+from backends.change.run.watch import DependencyWait, Goal, progress_text, watch_all, watches
 from backends.change.service.convergence import Convergence, ConvergenceState, Watch
 from backends.change.stack import history
 from backends.change.stack.lock import StackLock
@@ -187,7 +187,7 @@ class StackRun:
                     return failed.message
                 if not (waiting := [goal.name for goal, _ in pending]):
                     return ""
-                text = f"{dependent} waits for {listing(waiting)}: {progress_text(goals, statuses)}"
+                text = DependencyWait.of(f"{dependent} waits for {listing(waiting)}", progress_text(goals, statuses))
                 if text != last_text:
                     self.on_progress(last_text := text)
         return f"{listing(waiting)} did not become ready within {duration(limit)} (--wait-timeout)"

@@ -124,7 +124,6 @@ _PENDING_TIMEOUT = 15.0
 _DISCONNECT_TIMEOUT = 60.0
 #: Seconds between checks for fresher data. Subscribers are not notified of a refresh that changes nothing.
 _RECHECK_INTERVAL = 0.1
-_UNKNOWN = "Its progress is unknown: "
 #: Maximum number of services named in a progress line.
 _MAX_NAMED = 4
 _DISCONNECTED = frozenset({LinkState.STALE, LinkState.UNREACHABLE, LinkState.DENIED})
@@ -287,7 +286,8 @@ class ChangeWatcher:
         left = _DISCONNECT_TIMEOUT - self._duration("disconnected", lost, now)
         if not lost:
             return status
-        message = f"{_UNKNOWN}{snapshot.link.problem or 'the engine is not responding.'}"
+        status = replace(status, is_disconnected=True)
+        message = f"Its progress is unknown: {snapshot.link.problem or 'the engine is not responding.'}"
         if left > 0 or self._wait_forever:
             wait = None if self._wait_forever else left
             return replace(status, progress=ConvergenceState.WORKING, message=message, wait=wait)
@@ -345,6 +345,18 @@ async def watch_all(
         unsubscribe()
 
 
+class DependencyWait(str):
+    """The progress line of a deploy that waits for the services in a ``depends_on``."""
+
+    summary: str
+
+    @classmethod
+    def of(cls, summary: str, progress: str) -> DependencyWait:
+        line = cls(f"{summary}: {progress}")
+        line.summary = summary
+        return line
+
+
 def progress_text(targets: Sequence[Goal], statuses: Sequence[Convergence]) -> str:
     """Returns one line on the progress of a docker command, such as ``2 of 5 services running``.
 
@@ -352,7 +364,7 @@ def progress_text(targets: Sequence[Goal], statuses: Sequence[Convergence]) -> s
     once there is nothing left to wait for.
     """
     working = [(target, status) for target, status in zip(targets, statuses, strict=True) if not status.progress.ended]
-    unknown = any(status.message.startswith(_UNKNOWN) for _, status in working)
+    unknown = any(status.is_disconnected for _, status in working)
     if len(targets) < 2 or not working or unknown or any(isinstance(target, NodeWatch) for target in targets):
         return " ".join(dict.fromkeys(status.message for _, status in working))
     incomplete = [(target.name, status) for target, status in working if not 0 < status.desired <= status.running]

@@ -280,10 +280,7 @@ def create(request: ServiceCreate, snapshot: Snapshot, context: CheckContext) ->
         return
     if build.networks:
         build.task["Networks"] = build.networks
-    for text in build.warnings:
-        # Warnings begin with their flag.
-        flag = text.partition(" ")[0]
-        yield warning(text, flag.removeprefix("--") if flag.startswith("--") else "")
+    yield from build.warnings
     yield from _check_spec(checked_service(build.spec), snapshot, context.env.api_version)
 
 

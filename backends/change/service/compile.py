@@ -10,6 +10,7 @@ from backends.change.cli.environment import CommandEnvironment, requires_newer_a
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.cli.flags import FlagTable, OptionSet
 from backends.change.cli.image_reference import with_digest, with_tag
+from backends.change.diagnostic import warning
 from backends.change.service.parts import Build, SpecPart
 from backends.change.service.registry import failure_reason, look_up
 from backends.change.service.requests import ServiceCreate, ServiceRollback, ServiceScale, ServiceUpdate
@@ -92,7 +93,7 @@ async def create(request: ServiceCreate, recorder: Recorder, env: CommandEnviron
     auth = await _auth(request.image, request.options, env)
     await _resolve_image(build, request.options, recorder, auth)
     recorder.write("POST", "/services/create", build.spec, _headers(auth))
-    recorder.warnings += build.warnings
+    recorder.warnings += [each.message for each in build.warnings]
 
 
 async def update(request: ServiceUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
@@ -113,7 +114,7 @@ async def update(request: ServiceUpdate, recorder: Recorder, env: CommandEnviron
         await _resolve_image(build, options, recorder, auth)
     if not auth:
         params["registryAuthFrom"] = "spec"
-    recorder.warnings += build.warnings
+    recorder.warnings += [each.message for each in build.warnings]
     _replace(service, build.spec, recorder, params, auth)
 
 
@@ -265,8 +266,10 @@ async def _resolve_image(build: Build, options: OptionSet, recorder: Recorder, a
     if distribution is None:
         reason = failure_reason(image, recorder.unresolved[image], sends_login=bool(auth))
         build.warnings.append(
-            f"image {image} could not be accessed on a registry to record its digest: {reason}."
-            + ("" if "@" in image else " Nodes may run different versions of the image.")
+            warning(
+                f"image {image} could not be accessed on a registry to record its digest: {reason}."
+                + ("" if "@" in image else " Nodes may run different versions of the image.")
+            )
         )
         return
     digest = nested(distribution, "Descriptor", "digest")

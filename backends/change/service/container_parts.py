@@ -8,6 +8,7 @@ from backends.change.check_values import capability
 from backends.change.cli import numbers
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.value_types import CREDENTIAL, ULIMIT
+from backends.change.diagnostic import warning
 from backends.change.service.parts import CONTAINER, Build, FlagTexts, FlagValues, last, same_members
 from backends.model.spec import Spec, assign, ensure_dict, nested
 from backends.util import quoting
@@ -107,7 +108,11 @@ class HealthPart:
 
     def update(self, build: Build, flag_values: FlagValues) -> None:
         if "health-start-interval" in flag_values:
-            build.warnings.append("--health-start-interval has no effect: docker service update ignores it.")
+            build.warnings.append(
+                warning(
+                    "--health-start-interval has no effect: docker service update ignores it.", "health-start-interval"
+                )
+            )
         flags = [flag for flag in self._fields if flag in flag_values and flag != "health-start-interval"]
         if flags or "no-healthcheck" in flag_values:
             self._write(build, flag_values, flags)

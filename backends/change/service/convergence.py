@@ -109,6 +109,8 @@ class Convergence:
     """Advice on how to fix a failed change; empty if there is no advice other than to roll back."""
     note: str = ""
     """A warning to show although the change succeeded, such as ``no node can run web``."""
+    is_disconnected: bool = False
+    """True if the progress is unknown, because the engine is unreachable."""
 
 
 _Facts = tuple[int, int, tuple[str, ...], str]

@@ -14,6 +14,7 @@ from typing import Any, Protocol
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.value_types import cut
+from backends.change.diagnostic import Diagnostic
 from backends.model.spec import Spec, assign, ensure_dict, nested
 
 #: Parsed values of the flags that were given, by flag name.
@@ -44,7 +45,7 @@ class Build:
     spec: Spec
     env: CommandEnvironment
     updating: bool = False
-    warnings: list[str] = field(default_factory=list)
+    warnings: list[Diagnostic] = field(default_factory=list)
     """Warnings for the user, such as about flags that the docker CLI would silently ignore."""
     networks: list[Spec] = field(default_factory=list)
     """The networks to attach the service to, in command-line order. Each ``Target`` is still the name that the user

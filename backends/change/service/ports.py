@@ -14,6 +14,7 @@ from typing import Any
 from backends.change.cli.flag_error import BadValue, part_of_value
 from backends.change.cli.numbers import parse_uint
 from backends.change.cli.value_types import ValueType, read_record
+from backends.change.diagnostic import warning
 from backends.change.service.parts import Build, FlagTexts, FlagValues, same_members
 from backends.model.spec import Spec, assign, ensure_dict, nested
 
@@ -180,10 +181,11 @@ class PortPart:
             if _port_key(port) not in before:
                 after.append(dict(port))
             elif _removal_key(port) in removed:
-                build.warnings.append(
+                message = (
                     f"{show_port(port)} will not be published: docker service update cannot remove and add the same "
                     "port in one command. Add the port in a second update."
                 )
+                build.warnings.append(warning(message, "publish-add"))
         if not same_members(endpoint.get("Ports") or (), after):
             assign(endpoint, "Ports", sorted(after, key=_port_key))
 

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 
 from backends.change.cli.flag_error import BadCommand, BadValue, refuse
 from backends.change.cli.numbers import parse_int
+from backends.change.diagnostic import warning
 from backends.change.service.parts import Build, FlagTexts, FlagValues, last, same_members
 from backends.model.spec import Spec, assign, ensure_dict, nested
 
@@ -58,7 +59,9 @@ class ModePart:
         if "replicas-max-per-node" in flag_values:
             assign(ensure_dict(build.task, "Placement"), "MaxReplicas", flag_values["replicas-max-per-node"][-1])
         if "max-concurrent" in flag_values:
-            build.warnings.append("--max-concurrent has no effect: docker service update ignores it.")
+            build.warnings.append(
+                warning("--max-concurrent has no effect: docker service update ignores it.", "max-concurrent")
+            )
 
     def read(self, spec: Spec, networks: Mapping[str, str]) -> FlagTexts:
         mode = spec.get("Mode") or {}
@@ -85,7 +88,7 @@ class LogPart:
             build.task["LogDriver"] = {"Name": name}
             assign(build.task["LogDriver"], "Options", {k: v if eq else environ.get(k, "") for k, eq, v in options})
         elif "log-opt" in flag_values:
-            build.warnings.append("--log-opt has no effect without --log-driver.")
+            build.warnings.append(warning("--log-opt has no effect without --log-driver.", "log-opt"))
 
     update = create
 

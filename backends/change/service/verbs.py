@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from backends.change.cli.flags import Source
-from backends.change.plan_summary import UNDO_RECREATE, Undo
+from backends.change.plan_summary import UNDO_RECREATE
 from backends.change.predict.inspector import Inspector
 from backends.change.request import Request
 from backends.change.service import check, compile, plan
@@ -110,7 +110,7 @@ VERBS = (
         plan.remove,
         _SERVICE,
         check=check.remove,
-        undo=lambda *_: Undo(note=UNDO_RECREATE),
+        undo=lambda *_: UNDO_RECREATE,
         needs=_TASKS,
         done="removed",
     ),

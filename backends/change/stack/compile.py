@@ -54,6 +54,7 @@ _ORDER = ("DELETE", "networks", "secrets", "configs", "services")
 _IGNORED_LINES = ("Since --detach=false was not specified", "In a future release, --detach=false")
 #: Part of the engine's error about an update that changes the content of a secret or config.
 OTHER_CONTENT = "only updates to Labels"
+_CLI_NO_DIGEST = "could not be accessed on a registry"
 #: Number of concurrent registry lookups or validations.
 _CONCURRENCY = 8
 _NO_CLI = (
@@ -63,7 +64,7 @@ _NO_CLI = (
 
 
 class Locate(Protocol):
-    def __call__(self, message: str, key: str = "") -> FlagError:
+    def __call__(self, message: str, key: str = "", *, has_other_content: bool = False) -> FlagError:
         """Finds the Compose file line that an error message is about, and returns an error that points at that line.
 
         ``message`` comes from the docker CLI or the engine. ``key`` is the path of the offending setting within its
@@ -252,10 +253,11 @@ async def intercept(
     if result.code:
         raise BadCommand(locate(" ".join(cli_messages) or f"docker exited with code {result.code}"))
     # The CLI's warning about a failed lookup does not name the cause.
-    recorder.warnings += [redacted_text(text) for text in cli_messages if not is_digest_warning(text)]
+    recorder.warnings += [redacted_text(text) for text in cli_messages if _CLI_NO_DIGEST not in text]
     if not request.is_docker:
         _keep_digests(request, responder, recorder)
-    recorder.warnings += _digest_warnings(request, responder, recorder)
+    recorder.digest_warnings = tuple(_digest_warnings(request, responder, recorder))
+    recorder.warnings += recorder.digest_warnings
     return responder
 
 
@@ -291,11 +293,6 @@ def _digest_warnings(request: StackDeploy, responder: CliResponder, recorder: Re
             by_reason.setdefault(failure_reason(image, failure, sends_login=sends_login), []).append(image)
     for reason, images in by_reason.items():
         yield f"{listing(images, 6)} could not be accessed on a registry to record a digest: {reason}."
-
-
-def is_digest_warning(text: str) -> bool:
-    """Returns whether ``text`` is the warning that an image's digest could not be fetched from its registry."""
-    return "could not be accessed on a registry" in text
 
 
 async def record_writes(
@@ -388,7 +385,8 @@ async def record_writes(
             "To update them, run docker service update --with-registry-auth."
         )
     if all(step.reads for step in recorder.steps):
-        recorder.warnings = [text for text in recorder.warnings if not is_digest_warning(text)]
+        recorder.warnings = [text for text in recorder.warnings if text not in recorder.digest_warnings]
+        recorder.digest_warnings = ()
 
 
 async def _service_updates(
@@ -430,7 +428,7 @@ def _update_error(request: StackDeploy, kind: str, body: Spec, rejection: str, l
     name = str(body.get("Name", ""))
     if kind != "service":
         problem = " already exists with different content" if OTHER_CONTENT in rejection else f": {rejection}"
-        located = locate(f"{kind} {name}{problem}")
+        located = locate(f"{kind} {name}{problem}", has_other_content=OTHER_CONTENT in rejection)
         return replace(located, suggestion=located.suggestion or "give it a new name in the file")
     located = locate(f"service {name.removeprefix(f'{request.name}_')}: {rejection}")
     if "mode change is not allowed" not in rejection:
@@ -484,7 +482,9 @@ def _check_values(
         kind, body = call.collection.removesuffix("s"), as_object(call.body)
         name = str(body.get("Name")).removeprefix(f"{request.name}_" if kind == "service" else "")
         for each in violations(kind, body, api_version, ingress):
-            errors.append(replace(locate(f"{kind} {name}: {each.message}", each.key), suggestion=each.suggestion))
+            errors.append(
+                replace(locate(f"{kind} {name}: {each.message}", each.key), suggestion=each.suggestion, alternative="")
+            )
     if errors:
         raise BadCommand(*sorted(errors, key=lambda error: error.file.line if error.file else 0))
 
@@ -498,7 +498,7 @@ def _check_ports(request: StackDeploy, body: Spec, services: Mapping[str, Spec],
         return
     name = str(body["Name"]).removeprefix(f"{request.name}_")
     errors = [
-        replace(locate(f"service {name}: {conflict.message}", "ports"), suggestion=conflict.suggestion)
+        replace(locate(f"service {name}: {conflict.message}", "ports"), suggestion=conflict.suggestion, alternative="")
         for conflict in taken_ports(body, services)
     ]
     if errors:
@@ -574,3 +574,7 @@ async def remove(request: StackRemove, recorder: Recorder, env: CommandEnvironme
                 )
         if not count:
             raise refuse(f"Nothing found in stack: {name}", "STACK", "use the name of a stack")
+
+
+def is_digest_warning(text: str) -> bool:
+    return _CLI_NO_DIGEST in text

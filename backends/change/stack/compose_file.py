@@ -266,7 +266,7 @@ def blame_missing_variables(error: FlagError, environ: Mapping[str, str]) -> Fla
         return error
     how = "empty" if all(name in environ for name in names) else "not set"
     message = f"{listing(names)} {'is' if len(names) == 1 else 'are'} {how}"
-    return replace(error, message=message, suggestion=required[2] if required else "")
+    return replace(error, message=message, suggestion=required[2] if required else "", variables=tuple(names))
 
 
 def _clean_message(text: str) -> str:

@@ -38,7 +38,7 @@ class DeployHints:
     files: Sequence[ComposeFile]
     env: CommandEnvironment
 
-    def error(self, message: str, key: str = "") -> FlagError:
+    def error(self, message: str, key: str = "", *, has_other_content: bool = False) -> FlagError:
         """Turns an error message from the docker CLI or the engine into a more helpful error.
 
         Where possible, the result gives the line in the Compose file, the cause and a suggested fix.
@@ -47,16 +47,22 @@ class DeployHints:
         ``web``, the result then points at ``services.web.ports``.
         """
         message = " ".join(message.split())
-        error = compose_only_error(message, self.files, self._offer()) or unbuilt_image(message, self.files)
-        if error is None:
+        if error := compose_only_error(message, self.files, self._offer()):
+            error = replace(error, alternative=self._alternative())
+        elif (error := unbuilt_image(message, self.files)) is None:
             environ = self.env.environ
             error = blame_missing_variables(locate_cli_error(message, self.files, environ), environ)
             if key and (service := re.match(r"service (\S+):", message)):
                 for index, entry in nearest([file.root for file in self.files], f"services.{service[1]}.{key}")[:1]:
                     error = replace(error, file=self.files[index].position(entry.key))
-            if "already exists with different content" in message:
+            if has_other_content:
                 fix = f"to rotate it, {self._offer()}, or give it a new name in the file"
-                error = replace(error, message=f"{error.message}, which Swarm cannot change", suggestion=fix)
+                error = replace(
+                    error,
+                    message=f"{error.message}, which Swarm cannot change",
+                    suggestion=fix,
+                    alternative=self._alternative(),
+                )
             else:
                 error = invisible_cause(error, self.files) or self._with_env_file(error)
         return replace(error, message=redacted_text(error.message))
@@ -83,10 +89,11 @@ class DeployHints:
         for file in self.files:
             if error.file is not None and error.file.path == file.path:
                 line = "".join(file.text.splitlines()[error.file.line - 1 : error.file.line])
-        used = {*(use.name for use in nested_substitutions(line)), *re.findall(r"^(\w+) is not set", error.message)}
+        used = {*(use.name for use in nested_substitutions(line)), *error.variables}
         for path, names in self._unread().items():
             if relevant := [name for name in names if name in used]:
-                return replace(error, message=f"{error.message}: {_not_read(path, relevant)}", suggestion=self._offer())
+                message = f"{error.message}: {_not_read(path, relevant)}"
+                return replace(error, message=message, suggestion=self._offer(), alternative=self._alternative())
         return error
 
     def _unread(self) -> dict[str, list[str]]:
@@ -115,10 +122,10 @@ class DeployHints:
         return list(dict.fromkeys((beside if relative.startswith("..") else relative, ".env")))
 
     def _offer(self) -> str:
-        """Returns a hint that suggests running ``dnet-tui deploy`` instead of ``docker stack deploy``.
+        return f"run {self._alternative()} (:deploy in the UI)"
 
-        The hint contains the complete command, with arguments equivalent to those that the user gave.
-        """
+    def _alternative(self) -> str:
+        """Returns the ``dnet-tui deploy`` command with the same files and options."""
         options, words = self.request.options, list[str]()
         for text, file in zip(self.request.list_values("compose-file"), self.files, strict=True):
             words += ["-c", file.path if text.startswith("~") else text]
@@ -129,7 +136,7 @@ class DeployHints:
                 words += ["--env-file", path] if os.path.isfile(self.env.absolute(path)) else []
         words += [f"--{name}" for name in ("prune", "with-registry-auth") if options.flag(name)]
         words += ["--resolve-image", options.text("resolve-image")] if "resolve-image" in options else []
-        return f"run {command_line('dnet-tui deploy', *words, self.request.name)} (:deploy in the UI)"
+        return command_line("dnet-tui deploy", *words, self.request.name)
 
 
 def _not_read(path: str, names: Sequence[str]) -> str:

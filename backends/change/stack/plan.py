@@ -13,7 +13,6 @@ from backends.change.service.check import checked_service, ignored_settings
 from backends.change.service.edit import network_names
 from backends.change.service.plan import task_count
 from backends.change.service.requests import ServiceRemove, ServiceRollback
-from backends.change.stack.compile import is_digest_warning
 from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.stack_change import StackChange
 from backends.change.steps import ApiCall, Compiled, SpecChange
@@ -91,7 +90,7 @@ def summary(
         cautions=tuple(cautions),
         facts=tuple(facts),
         services=outcomes,
-        footnotes=tuple(dict.fromkeys(filter(is_digest_warning, compiled.warnings))),
+        footnotes=compiled.digest_warnings,
         file_notes=stack.notes,
         variables=stack.variables,
     )
@@ -193,7 +192,7 @@ def undo_deploy(request: StackDeploy, compiled: Compiled, snapshot: Snapshot) ->
     removes = any(step.method == "DELETE" for step in compiled.writes)
     note = "to restore removed services, deploy the previous file" if removes else ""
     if not undo_requests:
-        return Undo(note="none: the previous compose file has to be deployed again")
+        return Undo.impossible("the previous compose file has to be deployed again")
     return Undo(undo_requests[0] if len(undo_requests) == 1 else RequestSequence(parts=tuple(undo_requests)), note)
 
 

@@ -49,7 +49,7 @@ VERBS = (
         plan.remove,
         (Source.STACK,),
         check=_check_exists,
-        undo=lambda *_: Undo(note="none: the compose file has to be deployed again"),
+        undo=lambda *_: Undo.impossible("the compose file has to be deployed again"),
         needs=frozenset({Kind.SERVICE, Kind.TASK, Kind.SECRET, Kind.CONFIG}),
         done="removed",
         on_success=compile.remember_deploy,

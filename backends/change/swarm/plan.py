@@ -128,7 +128,7 @@ def undo_init(request: SwarmInit, compiled: Compiled, snapshot: Snapshot) -> Und
     For ``swarm init --force-new-cluster``, returns only a note that it cannot be undone.
     """
     if forces_new_cluster(request):
-        return Undo(note="none: the other managers have to join again")
+        return Undo.impossible("the other managers have to join again")
     return Undo(SwarmLeave(options=OptionSet.of(SwarmLeave.flags, {"force": ["true"]})))
 
 
@@ -166,4 +166,4 @@ def undo_rotation(request: Request, compiled: Compiled, snapshot: Snapshot) -> U
 
     Without ``--rotate``, the command changes nothing and there is no note.
     """
-    return Undo(note="none: the engine cannot restore the old value") if request.options.flag("rotate") else Undo()
+    return Undo.impossible("the engine cannot restore the old value") if request.options.flag("rotate") else Undo()

@@ -60,7 +60,7 @@ VERBS = (
         compile.leave,
         plan.leave,
         check=check.leave,
-        undo=lambda *_: Undo(note=UNDO_REJOIN),
+        undo=lambda *_: UNDO_REJOIN,
         needs=frozenset({Kind.TASK}),
         **_OWN,
         done="left",

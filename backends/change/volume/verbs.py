@@ -130,7 +130,7 @@ def _plan_remove(request: VolumeRemove, snapshot: Snapshot, compiled: Compiled |
 def _undo_remove(request: VolumeRemove, compiled: Compiled, snapshot: Snapshot) -> Undo:
     volume = find_volume(snapshot, request.names[0]) if len(request.names) == 1 else None
     if volume is None or (volume.driver == "local" and not volume.options):
-        return Undo(note="none: the data is deleted")
+        return Undo.impossible("the data is deleted")
     # With another driver, or with mount options such as NFS, the data may survive the removal of the volume.
     return Undo(recreate_volume_request(volume), "the data is restored only if the volume driver kept it")
 
@@ -219,7 +219,7 @@ VERBS = (
         VolumePrune,
         prunes("volumes", lambda request: {"all": "true"} if request.options.flag("all") else {}),
         _plan_prune,
-        undo=lambda *_: Undo(note="none: the data is deleted"),
+        undo=lambda *_: Undo.impossible("the data is deleted"),
         check=check_filters,
         fetch_inputs=fetch_inputs,
         steps=delete_each("volumes", lambda *now: (volume.name for volume in pruned(*now))),

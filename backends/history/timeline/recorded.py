@@ -20,6 +20,8 @@ _FIRST_SLICE = 1800.0
 #: Maximum number of killed tasks whose ``oom`` events are looked up, and the seconds searched around each kill.
 _MAX_KILLS, _OOM_WINDOW = 50, 10.0
 _MAX_LEADERLESS = 20
+#: A recording stores this condition as its message, so every released wording must stay here.
+_NO_LEADER_TEXTS = ("The swarm has no leader: too few managers are reachable for a quorum.",)
 
 _Version = tuple[float, str, object]
 
@@ -66,7 +68,7 @@ def _leaderless(
     changes = [*recording.manager_problems(since, until), (until, "")]
     for has_problem, group in groupby(pairwise(changes), lambda pair: bool(pair[0][1])):
         steps = list(group)
-        if has_problem and any(problem == NO_LEADER for (_, problem), _ in steps):
+        if has_problem and any(problem in (NO_LEADER, *_NO_LEADER_TEXTS) for (_, problem), _ in steps):
             start, end = steps[0][0][0], steps[-1][1][0]
             periods += [(max(start, first), min(end, last)) for first, last in spans if first < end and start < last]
     return [(start, end, recording.state_at(start).node_id) for start, end in periods[-_MAX_LEADERLESS:]]

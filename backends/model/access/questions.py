@@ -35,6 +35,8 @@ class Question:
     what: str
     """What the prompt is about: a key's path, or ``user@host:port``. It is part of the cache key for the user's reply.
     """
+    host: str = ""
+    """For a host key prompt: the host's name in known_hosts."""
     wanted_by: str = ""
     """The login that first triggered the prompt, e.g. ``deploy@10.20.1.21``."""
     via: str = ""

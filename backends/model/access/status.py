@@ -75,6 +75,12 @@ class SshStep(enum.StrEnum):
     OTHER = "other"
 
 
+class AccessMethod(enum.StrEnum):
+    FORWARDED = "ssh"
+    DIAL_STDIO = "ssh, dial-stdio"
+    SUDO = "ssh, with sudo"
+
+
 class SshObstacle(Struct, frozen=True):
     """A problem that the user must fix before dnet-tui can reach a node's Docker engine over SSH."""
 
@@ -96,7 +102,7 @@ class NodeAccessStatus(Struct, frozen=True):
     link: LinkReport | None = None
     """Status of the SSH connection in use, or else of the last one that was tried."""
     access_method: str = ""
-    """Access method: ``ssh``, ``ssh, dial-stdio``, ``ssh, with sudo`` or ``swarm``; empty until it has worked."""
+    """An ``AccessMethod``, or ``swarm`` for the relay service; empty until it has worked."""
     note: str = ""
     steps: tuple[LoginStep, ...] = ()
     """Connection steps in order, starting with the SSH login."""

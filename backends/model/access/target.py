@@ -85,6 +85,8 @@ class SshTarget:
     """
     connect_timeout: float = 0.0
     """Connect timeout in seconds; 0 uses the default."""
+    has_host_block: bool = field(default=False, compare=False)
+    """Whether the SSH config has a ``Host`` block for it, other than ``Host *``."""
     origin: str = field(default="", compare=False)
     """Where the target came from, for display: ``your SSH settings``, ``~/.ssh/config, Host worker-*`` or ``the node's
     address``.

@@ -46,6 +46,8 @@ class SshSettings:
     values: Mapping[str, tuple[str, ...]]
     origin: str
     """Where the settings came from, for display: ``~/.ssh/config, Host worker-*`` or ``ssh -G``."""
+    has_host_block: bool
+    """Whether a ``Host`` block other than ``Host *`` applies."""
 
     def get(self, name: str, default: str = "") -> str:
         """Returns the value of an option, or ``default`` if it is unset or ``none``."""
@@ -160,9 +162,8 @@ class SshConfig:
         stderr = errors.decode("utf-8", "replace")
         if process.returncode:
             raise self._config_error(_error_line(stderr))
-        return SshSettings(
-            _parse_output(output.decode("utf-8", "replace")), self._origin(_APPLYING.findall(stderr)) or "ssh -G"
-        )
+        block = self._origin(_APPLYING.findall(stderr))
+        return SshSettings(_parse_output(output.decode("utf-8", "replace")), block or "ssh -G", bool(block))
 
     def _origin(self, applied: Sequence[tuple[str, str]]) -> str:
         """Returns a label for where a host's SSH settings come from, such as ``~/.ssh/config, Host worker-*``.
@@ -197,7 +198,8 @@ class SshConfig:
         except (OSError, ValueError) as error:
             raise self._config_error(f"{self.abbreviate(str(file))}: {error}") from error
         general = self.abbreviate(str(file)) if os.access(file, os.R_OK) else "the SSH defaults"
-        return SshSettings(values, self._origin([(str(file), hosts) for hosts in matched]) or general)
+        block = self._origin([(str(file), hosts) for hosts in matched])
+        return SshSettings(values, block or general, bool(block))
 
 
 def _ssh_home(home: Path) -> Path:

@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 
 from backends.engine.contexts import DEFAULT_SOCKET
-from backends.model.access.status import LoginStep
+from backends.model.access.status import AccessMethod, LoginStep
 from backends.model.api import StreamUse
 from backends.nodes.ssh import obstacles
 from backends.nodes.ssh.pool import SshLink
@@ -43,8 +43,7 @@ class EngineAccess:
     remote command that serves the Engine API on its stdin and stdout.
     """
 
-    access_method: str
-    """Access method, for display: ``ssh``, ``ssh, dial-stdio`` or ``ssh, with sudo``."""
+    access_method: AccessMethod
     socket: str = ""
     command: str = ""
     note: str = ""
@@ -100,12 +99,14 @@ class EngineAccessFinder:
         self._started = asyncio.get_running_loop().time()
         # On an ssh:// host, the remote CLI's socket comes first, to reach the same engine as `docker -H ssh://`.
         if not self._use_remote_context and await self._try_forward(self._socket):
-            return EngineAccess("ssh", socket=self._socket)
+            return EngineAccess(AccessMethod.FORWARDED, socket=self._socket)
         facts = await self._facts()
         engine = self._socket if self._explicit_socket else facts.engine.removeprefix("unix://") or self._socket
         other = engine != self._socket
         if engine.startswith("/") and (self._use_remote_context or other) and await self._try_forward(engine):
-            return EngineAccess("ssh", socket=engine, note=f"The remote docker CLI uses {engine}." if other else "")
+            return EngineAccess(
+                AccessMethod.FORWARDED, socket=engine, note=f"The remote docker CLI uses {engine}." if other else ""
+            )
         option = f"--host {shlex.quote(f'unix://{self._socket}')} " if self._explicit_socket else ""
         command = f"docker {option}system dial-stdio"
         reason = await self._try_command("dial-stdio", command)
@@ -122,12 +123,12 @@ class EngineAccessFinder:
                     f", at {engine}" if "://" in engine else ""
                 )
             note = f"{why}: each connection uses docker system dial-stdio and takes 100 to 200 ms."
-            return EngineAccess("ssh, dial-stdio", command=command, note=note)
+            return EngineAccess(AccessMethod.DIAL_STDIO, command=command, note=note)
         if self._sudo:
             refused = await self._try_command("sudo", f"sudo -n {command}")
             if refused is None:
                 note = f"{facts.user or self._link.target.user} has no access to the socket; using passwordless sudo."
-                return EngineAccess("ssh, with sudo", command=f"sudo -n {command}", note=note)
+                return EngineAccess(AccessMethod.SUDO, command=f"sudo -n {command}", note=note)
             raise self._access_error(facts, reason, refused)
         raise self._access_error(facts, reason, "")
 
@@ -184,6 +185,7 @@ class EngineAccessFinder:
                 f"The login works, but {user} has no permission to use the engine on {where}.",
                 obstacle,
                 hint=f"{hint} {obstacle.fix}".strip(),
+                suggestion=obstacles.join_docker_group(user),
                 original=original,
             )
         if "command not found" in reason or "not found" in reason:

@@ -21,6 +21,8 @@ from backends.util.errors import (
     HostKeyRefused,
     HostKeyUnknown,
     PermissionRefused,
+    SuggestedAction,
+    Suggestion,
     TimedOut,
     Unreachable,
 )
@@ -69,8 +71,10 @@ class EngineRefused(PermissionRefused):
     ``obstacle`` holds the cause and how to fix it.
     """
 
-    def __init__(self, message: str, obstacle: SshObstacle, *, hint: str, original: str) -> None:
-        super().__init__(message, hint=hint, original=original)
+    def __init__(
+        self, message: str, obstacle: SshObstacle, *, hint: str, original: str, suggestion: Suggestion
+    ) -> None:
+        super().__init__(message, hint=hint, original=original, suggestion=suggestion)
         self.obstacle = obstacle
 
 
@@ -164,6 +168,10 @@ def of_login(target: SshTarget, record: LoginRecord, environment: Environment, o
     return SshObstacle(SshStep.LOGIN, reason if len(reason) <= _MAX_REASON else "login rejected", fix)
 
 
+def join_docker_group(user: str) -> Suggestion:
+    return Suggestion(SuggestedAction.JOIN_GROUP, command_line("sudo usermod -aG docker", user))
+
+
 def of_socket(user: str, sudo_error: str) -> SshObstacle:
     """Returns the cause and fix to report when ``user`` has no permission to use a node's Docker socket.
 
@@ -176,7 +184,7 @@ def of_socket(user: str, sudo_error: str) -> SshObstacle:
         reason, sudo = "sudo needs a password", "dnet-tui cannot enter a password for sudo."
     else:
         reason, sudo = "sudo failed", f"{user} cannot run docker with sudo."
-    join = command_line("sudo usermod -aG docker", user)
+    join = join_docker_group(user).command
     return SshObstacle(SshStep.ENGINE, reason, f"{sudo} To join the node's docker group (equivalent to root): {join}")
 
 

@@ -75,6 +75,7 @@ class HostKeyPrompter:
         question = Question(
             kind=QuestionKind.HOST_KEY,
             what=f"{target.key_name} {unknown.fingerprint}",
+            host=target.key_name,
             wanted_by=str(target),
             via=target.via,
             fingerprint=unknown.fingerprint,

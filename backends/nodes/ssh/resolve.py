@@ -170,7 +170,7 @@ class TargetResolver:
         ``named`` is the destination for connecting by host name, if there is one. If a ``Host`` block in the SSH config
         matches that host name, the block's user, port and keys are used for the IP address too.
         """
-        if named is not None and named.origin.rpartition(", Host ")[0] and not names.is_address(named.host):
+        if named is not None and named.has_host_block and not names.is_address(named.host):
             facts = tuple(
                 SettingSource("host", address, "the node's address") if f.field == "host" else f for f in named.facts
             )
@@ -212,7 +212,6 @@ class TargetResolver:
         keys = (expand(mapping.key),) if mapping.key else tuple(map(expand, settings.get_all("identityfile")))
         if mapping.key:
             facts.append(SettingSource("key", mapping.key, mapped_by))
-        specific = ", Host " in settings.origin
         command, timeout = settings.get("proxycommand"), settings.get("connecttimeout")
         return SshTarget(
             host=real,
@@ -237,7 +236,8 @@ class TargetResolver:
             kex_algorithms=_algorithms(settings, "KexAlgorithms", real),
             host_key_types=_algorithms(settings, "HostKeyAlgorithms", real),
             connect_timeout=float(timeout) if timeout.isdigit() else 0.0,
-            origin=settings.origin if specific else mapped_by or host_source,
+            origin=settings.origin if settings.has_host_block else mapped_by or host_source,
+            has_host_block=settings.has_host_block,
             facts=tuple(facts),
         )
 

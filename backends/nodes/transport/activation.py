@@ -13,7 +13,7 @@ import time
 from collections.abc import Awaitable, Callable
 
 from backends.model.api import Completed
-from backends.util.errors import BackendError, EngineStopped
+from backends.util.errors import START_ENGINE, BackendError, EngineStopped
 from backends.util.quoting import command_line
 
 #: Prints the state of the service that the socket ``$0`` activates, or nothing if there is none. It needs no root, and
@@ -89,5 +89,6 @@ class ActivationGate:
         if self._is_stopped:
             raise EngineStopped(
                 "The engine is stopped, and connecting would start it (docker.socket).",
-                hint="dnet-tui reconnects after systemctl start docker. A manual retry starts the engine.",
+                hint=f"dnet-tui reconnects after {START_ENGINE.command}. A manual retry starts the engine.",
+                suggestion=START_ENGINE,
             )

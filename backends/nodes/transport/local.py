@@ -31,7 +31,15 @@ from backends.nodes.local_machine import connect_local, open_local_shell, run_lo
 from backends.nodes.transport.activation import ActivationGate
 from backends.nodes.transport.private import MAX_SOCKET_PATH, PrivateDirectory
 from backends.util import own_container
-from backends.util.errors import BackendError, PermissionRefused, TimedOut, Unreachable
+from backends.util.errors import (
+    START_ENGINE,
+    BackendError,
+    PermissionRefused,
+    SuggestedAction,
+    Suggestion,
+    TimedOut,
+    Unreachable,
+)
 from backends.util.own_container import HostResource
 from backends.util.quoting import command_line
 
@@ -188,10 +196,11 @@ def explain(path: str, error: OSError) -> BackendError:
     """
     original = str(error)
     if isinstance(error, FileNotFoundError):
+        not_mounted = own_container.hint(HostResource.SOCKET)
         return Unreachable(
             f"The socket {path} does not exist.",
-            hint=own_container.hint(HostResource.SOCKET)
-            or "Is Docker installed, and its engine running? Try: systemctl start docker",
+            hint=not_mounted or f"Is Docker installed, and its engine running? Try: {START_ENGINE.command}",
+            suggestion=None if not_mounted else START_ENGINE,
             original=original,
         )
     if isinstance(error, PermissionError):
@@ -201,7 +210,8 @@ def explain(path: str, error: OSError) -> BackendError:
     if isinstance(error, ConnectionRefusedError):
         return Unreachable(
             f"Nothing is listening on {path}: the socket is left over from a stopped engine.",
-            hint="Start the engine: systemctl start docker",
+            hint=f"Start the engine: {START_ENGINE.command}",
+            suggestion=START_ENGINE,
             original=original,
         )
     if isinstance(error, NotADirectoryError):
@@ -241,10 +251,12 @@ def _denied(path: str, original: str) -> PermissionRefused:
             message, hint=f"{identity} Run dnet-tui as {owner}, or ask an administrator.", original=original
         )
     if user in _members(status.st_gid):
-        hint = f"{user} was added to group {group} after this session started: log in again, or run newgrp {group}."
+        fix = Suggestion(SuggestedAction.ACTIVATE_GROUP, command_line("newgrp", group))
+        hint = f"{user} was added to group {group} after this session started: log in again, or run {fix.command}."
     else:
-        hint = f"{identity} To join the group: {command_line('sudo usermod -aG', group, user)}, then log in again."
-    return PermissionRefused(message, hint=hint, original=original)
+        fix = Suggestion(SuggestedAction.JOIN_GROUP, command_line("sudo usermod -aG", group, user))
+        hint = f"{identity} To join the group: {fix.command}, then log in again."
+    return PermissionRefused(message, hint=hint, original=original, suggestion=fix)
 
 
 def _inaccessible_folder(path: str) -> str:

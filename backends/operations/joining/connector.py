@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from backends.model.access.status import LinkPhase, NodeAccessStatus
+from backends.model.access.status import AccessMethod, LinkPhase, NodeAccessStatus
 from backends.model.api import Capability, Completed, Engine, ExecRequest, ExecSession, NodeLink
 from backends.nodes.cluster_api import Cluster, JoinTarget, Logins, Machine
 from backends.util.errors import BackendError, Unreachable
@@ -50,7 +50,7 @@ class LinkMachine:
 
     def __init__(self, name: str, link: NodeLink, status: NodeAccessStatus | None = None) -> None:
         self.name, self._link = name, link
-        self.sudo = status is not None and status.access_method.endswith("sudo")
+        self.sudo = status is not None and status.access_method == AccessMethod.SUDO
 
     async def run(self, command: str, *, limit: float = 30.0) -> Completed:
         return await self._link.run(command, limit=limit)

@@ -298,7 +298,9 @@ class Feed:
         else:
             state = LinkState.STALE if self._has_connected else LinkState.UNREACHABLE
         link = self._make_link(state, problem=str(problem), hint=problem.hint)
-        link = replace(link, attempt=attempt, next_try=None if wait is None else now + wait)
+        link = replace(
+            link, suggestion=problem.suggestion, attempt=attempt, next_try=None if wait is None else now + wait
+        )
         inputs: list[LinkChanged | StreamMark] = [LinkChanged(link, self._node_id)]
         if self._has_connected and self._lost_at is None:
             self._lost_at = self._status.fresh or now

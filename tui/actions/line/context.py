@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from backends.model import Key, Kind, Snapshot
+from backends.util.wording import listing
 from tui.actions.keys.keymap import Keymap, availability
 from tui.actions.spec import ActionContext, ActionSpec, Ui
 from tui.views.details.objects import vanished
@@ -123,7 +124,8 @@ def kinds_of(actions: Sequence[ActionSpec]) -> tuple[Kind, ...]:
 def vanished_error(line_ctx: LineContext) -> str:
     """Returns an error message if a selected object was removed after the ``:`` prompt opened; otherwise empty."""
     gone = vanished(line_ctx.targets, line_ctx.snapshot, line_ctx.opened or line_ctx.snapshot)
-    return f"{gone} {'were' if ' and ' in gone else 'was'} removed in the meantime; nothing was sent." if gone else ""
+    verb = "were" if len(gone) > 1 else "was"
+    return f"{listing(gone)} {verb} removed in the meantime; nothing was sent." if gone else ""
 
 
 #: First words that are safe to capitalise; any other may be a name, which keeps its case.

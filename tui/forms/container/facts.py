@@ -18,7 +18,7 @@ from backends.state.relations import relations
 from backends.util.wording import listing
 from tui.forms.lines import caution, good, heading, pair, quiet, wrapped
 from tui.forms.network.connect import network_candidate
-from tui.forms.service.facts import image_on
+from tui.forms.service.facts import has_image, image_note
 from tui.forms.spec import FieldOffer, FormView
 from tui.text.ago import size
 from tui.text.span import Line
@@ -54,8 +54,8 @@ def _nodes(view: FormView) -> dict[str, str]:
     return {node.id: skip_reason(node, snapshot) for node in nodes}
 
 
-def _image(view: FormView, id: str) -> str:
-    return image_on(view, id) if view.is_valid("IMAGE") else ""
+def _image(view: FormView, id: str) -> bool | None:
+    return has_image(view, id) if view.is_valid("IMAGE") else None
 
 
 def _ports(view: FormView) -> Sequence[tuple[int, str]]:
@@ -68,7 +68,7 @@ def _ports_taken(view: FormView, id: str) -> list[int]:
     return [port for port, protocol in requested if (port, protocol) in taken]
 
 
-def node_list(view: FormView, typed: str) -> Sequence[Candidate]:
+def node_list(view: FormView, typed: str, *, only_free_ports: bool = False) -> Sequence[Candidate]:
     """Returns completions for the form's node field: the nodes that can run the container.
 
     Nodes where the requested ports are free come first. Ties go to nodes that already have the image.
@@ -79,9 +79,11 @@ def node_list(view: FormView, typed: str) -> Sequence[Candidate]:
         if why or typed.lower() not in nodes[id].name.lower():
             continue
         image, taken = _image(view, id), _ports_taken(view, id)
+        if taken and only_free_ports:
+            continue
         ports = f"port {listing(list(map(str, taken)))} in use" if taken else ""
-        text = "   ".join(filter(None, (image, ports, f"{size(nodes[id].memory)} memory")))
-        ranked.append((bool(taken), image == "pulls the image", Candidate(nodes[id].name, text)))
+        text = "   ".join(filter(None, (image_note(image), ports, f"{size(nodes[id].memory)} memory")))
+        ranked.append((bool(taken), image is False, Candidate(nodes[id].name, text)))
     return tuple(candidate for *_, candidate in sorted(ranked, key=lambda row: row[:2]))
 
 
@@ -109,7 +111,7 @@ def node_offer(view: FormView) -> FieldOffer | None:
     """Suggests another node for the new container, if a port to be published is already in use on the chosen node."""
     if not _ports_taken(view, view.snapshot.node_id):
         return None
-    return FieldOffer.first_of(candidate.text for candidate in node_list(view, "") if "in use" not in candidate.detail)
+    return FieldOffer.first_of(candidate.text for candidate in node_list(view, "", only_free_ports=True))
 
 
 def checks(view: FormView) -> Sequence[Diagnostic]:
@@ -232,8 +234,8 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
     where = node.name if node is not None else "this engine"
     rows: list[Line] = [heading("Where it runs", quiet(where), cells)]
     image = _image(view, view.snapshot.node_id)
-    if image:
-        rows.append(pair("image", good("present") if image == "has the image" else quiet("will be pulled"), cells))
+    if image is not None:
+        rows.append(pair("image", good("present") if image else quiet("will be pulled"), cells))
     rows += [(), *_peers(view, cells), (), *_addresses(view, cells)]
     if node is not None:
         text = (

@@ -82,13 +82,14 @@ def image_below(view: FormView) -> Line | None:
     return None
 
 
-def image_on(view: FormView, node_id: str) -> str:
-    """Describes whether a node already has the image entered in the form: ``has the image`` or ``pulls the image``.
-
-    Returns an empty string if the node's images are unknown.
-    """
+def has_image(view: FormView, node_id: str) -> bool | None:
+    """Returns whether a node has the image entered in the form; ``None`` if the node's images are unknown."""
     have, checked = nodes_with_image(view)
-    return "has the image" if node_id in have else "pulls the image" if node_id in checked else ""
+    return True if node_id in have else False if node_id in checked else None
+
+
+def image_note(is_present: bool | None) -> str:
+    return "" if is_present is None else "has the image" if is_present else "pulls the image"
 
 
 @cached
@@ -343,7 +344,7 @@ def side(view: FormView, cells: int) -> list[Line]:
 def _runs(view: FormView, node_id: str) -> str:
     running = sum(1 for task in relations(view.snapshot).tasks_on(node_id) if task.state == "running")
     runs = f"{running} running" if Kind.TASK in view.snapshot.listed else ""
-    return "; ".join(filter(None, (runs, image_on(view, node_id)))) or "fits"
+    return "; ".join(filter(None, (runs, image_note(has_image(view, node_id))))) or "fits"
 
 
 def _addresses(view: FormView, svc: Service, cells: int) -> list[Line]:

@@ -49,6 +49,7 @@ class ActiveChanges:
         ``joining`` names the hosts that are still joining the swarm.
         """
         from backends.change.run.shutdown import unfinished_titles
+        from backends.change.run.watch import DependencyWait
 
         half_done = unfinished_titles()
         sent, dropped = [], [f"{prompt.note()}: not sent; will be discarded." for prompt in self.planned]
@@ -56,7 +57,7 @@ class ActiveChanges:
             if change.awaiting_answer:
                 dropped.append(f"{change.title}: awaiting confirmation; nothing was sent.")
             elif change.title in half_done:
-                awaited = f" ({change.status.partition(':')[0]})" if " waits for " in change.status else ""
+                awaited = f" ({change.status.summary})" if isinstance(change.status, DependencyWait) else ""
                 sent.append(
                     f"{change.title}: partly applied{awaited}. "
                     "You can finish or undo it the next time you start dnet-tui."

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
@@ -24,7 +23,6 @@ from tui.views.render import RenderContext
 
 #: Lines of context before and after a single error. Several errors get none, so that more of them fit.
 _CONTEXT_LINES = 4
-_OFFER = re.compile(r"\brun (dnet-tui deploy .*) \(:deploy in the UI\)")
 
 
 def offered_deploy(errors: Sequence[FlagError]) -> ComposeDeploy | None:
@@ -32,7 +30,7 @@ def offered_deploy(errors: Sequence[FlagError]) -> ComposeDeploy | None:
 
     Some errors of ``docker stack deploy`` suggest this command as an alternative.
     """
-    offers = (parse_line(match[1]) for error in errors if (match := _OFFER.search(error.suggestion)))
+    offers = (parse_line(error.alternative) for error in errors if error.alternative)
     return next((offer for offer in offers if isinstance(offer, ComposeDeploy)), None)
 
 

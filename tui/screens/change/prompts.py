@@ -91,7 +91,7 @@ class _ServicePrompt(Prompt):
         snapshot = self._ui.cluster.snapshot
         gone = vanished(self.service_keys, snapshot, self._opened)
         if gone:
-            return LinePreview(f"{gone} has been removed.", True)
+            return LinePreview(f"{listing(gone)} has been removed.", True)
         previews = [preview_line(line, snapshot) for line in self.lines()]
         return next((part for part in previews if part.invalid), LinePreview(" ".join(part.text for part in previews)))
 

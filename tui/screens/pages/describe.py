@@ -68,7 +68,7 @@ class DescribePage(InspectPage):
             return (state, *content_rows(self._content), BLANK, *rest)
         node = ctx.snapshot.nodes.get(node_of(ctx.snapshot, key)) if key.kind is Kind.CONTAINER else None
         if node is not None and is_blocked(node.id, ctx):
-            _, why, hint = missing_line(node, ctx, "")
+            _, why, hint = missing_line(node, ctx)
             return (BLANK, why, BLANK, hint)
         if key.kind in _LISTED and not self._is_fully_listed(ctx, key.kind):
             return not_recorded(ctx, {key.kind}) if ctx.replay else (BLANK, connecting(ctx, self.ui.session))

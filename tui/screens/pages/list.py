@@ -244,9 +244,9 @@ class ListPage(Page):
         if self.disconnected:
             right = titles.stream_ended(ctx)
         elif rows > 1:
-            note = coverage_note(ctx, Location("events")) if ctx.snapshot.links else ""
+            note = coverage_note(ctx, Location("events"), ", ") if ctx.snapshot.links else ""
             live = "recorded" if ctx.replay else "live"
-            live += f", {note.removeprefix('on ')}" if note else ""
+            live += note
             if note and (gaps := coverage_gaps(ctx)):
                 live += f" ({gaps})"
             right = ((live, "muted"), ("   ", "line"), *right)

@@ -13,6 +13,7 @@ from backends.model.access.status import NodeAccessStatus
 from backends.model.access.target import NodeMapping
 from backends.model.api import Interest
 from backends.nodes.cluster_api import Nodes
+from backends.util.errors import SuggestedAction
 from backends.util.folders import abbreviate as short_path
 from tui.config.saving import ConfigWriteError
 from tui.forms import ssh
@@ -155,7 +156,8 @@ class SshSettingsPage(OwnKeysPage):
 
     def _apply_suggestion(self) -> None:
         tested = (self._tested or self.access_status) if self.node is not None else None
-        if tested is not None and tested.problem is not None and "sudo" in tested.problem.hint:
+        suggestion = tested.problem.suggestion if tested is not None and tested.problem is not None else None
+        if suggestion and suggestion.action is SuggestedAction.JOIN_GROUP:  # sudo gives the same access
             self.form.set("sudo", ("yes",))
         else:
             self.ui.hint("no suggestion")

@@ -236,7 +236,7 @@ class TerminalPage(TextPage):
 
     def title(self, ctx: RenderContext) -> Line:
         badge = _BADGES.get(self.ui.session.mark)
-        title = self.shell.target.title.removeprefix("the ")
+        title = self.shell.target.title
         program = self.shell.target.tools_note or self.shell.command
         return (*((badge, (" ", "")) if badge else ()), (title, ""), (f"  {program}", "muted"))
 

@@ -62,7 +62,12 @@ class ShellTarget:
     def title(self) -> str:
         """The shell's location as a title, such as ``web.1 on worker1``."""
         place = self.name if self.key.kind is Kind.NODE or not self.node else f"{self.name} on {self.node}"
-        return place if self.request.tools is None else f"the network of {place}"
+        return place if self.request.tools is None else f"network of {place}"
+
+    @property
+    def phrase(self) -> str:
+        """The title as part of a sentence."""
+        return self.title if self.request.tools is None else f"the {self.title}"
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,6 @@ from typing import Any
 from backends.model import Key, Kind, Snapshot, Task, Value
 from backends.state.projects import projects
 from backends.state.relations import relations
-from backends.util.wording import listing
 from tui.text.spelling import nearest
 from tui.views.details.container import container_name
 
@@ -62,14 +61,9 @@ def get(snapshot: Snapshot, key: Key) -> Value | None:
     return obj
 
 
-def vanished(keys: Iterable[Key], snapshot: Snapshot, before: Snapshot) -> str:
-    """Returns the names of those objects in ``keys`` that exist in ``before`` but no longer in ``snapshot``.
-
-    The names are joined into one text, which is empty if no object was removed.
-    """
-    return listing(
-        [name_of(before, key) for key in keys if get(before, key) is not None and get(snapshot, key) is None]
-    )
+def vanished(keys: Iterable[Key], snapshot: Snapshot, before: Snapshot) -> list[str]:
+    """Returns the names of those objects in ``keys`` that exist in ``before`` but no longer in ``snapshot``."""
+    return [name_of(before, key) for key in keys if get(before, key) is not None and get(snapshot, key) is None]
 
 
 def name_of(snapshot: Snapshot, key: Key) -> str:

@@ -178,7 +178,7 @@ def host_key_rows(questions: Sequence[Question], ctx: RenderContext, cells: int)
         sheet.note(f"If you trust them, the keys are added to {', '.join(files)} (also used by ssh).")
     sheet.gap()
     for question in questions:
-        name = host_label(question.what.partition(" ")[0], ctx)
+        name = host_label(question.host, ctx)
         via = f" via {question.via}" if question.via else ""
         sheet.text((name, "strong"), (f"  {question.wanted_by}{via}  {question.algorithm}", "muted"))
         sheet.verbatim(question.fingerprint, "strong bold", indent=2)

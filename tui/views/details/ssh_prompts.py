@@ -55,7 +55,7 @@ def question_title(question: Question, ctx: RenderContext) -> str:
         case "password":
             return f"Password for {question.what}"
         case "host key":
-            return f"Unknown host key for {host_label(question.what.partition(' ')[0], ctx)}"
+            return f"Unknown host key for {host_label(question.host, ctx)}"
     return f"Prompt from {question.wanted_by}"
 
 

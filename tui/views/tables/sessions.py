@@ -38,7 +38,7 @@ def _detail(shell: Shell, ctx: RenderContext, cells: int) -> Detail:
     sheet.fact("cluster", shell.target.cluster)
     sheet.fact("output", size(shell.received))
     compact = (one_row("state", ending, cells=cells), one_row("output", size(shell.received), cells=cells))
-    return sheet.detail(shell.target.title, compact, "")
+    return sheet.detail(shell.target.phrase, compact, "")
 
 
 def sessions_table(shells: Callable[[], Iterable[Shell]]) -> TableSpec[Shell]:

@@ -25,7 +25,7 @@ _MAX_ROWS_NARROW = 3
 _NARROW = 100
 
 
-def coverage_note(ctx: RenderContext, location: Location) -> str:
+def coverage_note(ctx: RenderContext, location: Location, lead: str = "on ") -> str:
     """Returns a note on how many nodes a table has live data from, such as ``on 6 of 8 nodes``.
 
     Empty if the swarm has only one node, or if the user is viewing a single node.
@@ -34,7 +34,7 @@ def coverage_note(ctx: RenderContext, location: Location) -> str:
     if len(snapshot.nodes) < 2 or (location.scope and location.scope[-1].kind is Kind.NODE):
         return ""
     live = sum(1 for i, link in snapshot.links.items() if i in snapshot.nodes and link.state is LinkState.LIVE)
-    return f"on {1 + live} of {len(snapshot.nodes)} nodes"
+    return f"{lead}{1 + live} of {len(snapshot.nodes)} nodes"
 
 
 def coverage_gaps(ctx: RenderContext) -> str:
@@ -63,7 +63,7 @@ def unconnected_rows(ctx: RenderContext, location: Location, kind: Kind, cells: 
         if link is None:
             never_connected.append(node.name)
             continue
-        rank, message, key = missing_line(node, ctx, _object_count(node.id, snapshot, kind))
+        rank, message, key = missing_line(node, ctx, _object_count(node.id, snapshot, kind), kind.value)
         rows.append((rank, node.name, (message, key)))
     rows.sort(key=lambda row: row[:2])
     limit = MAX_ROWS if cells >= _NARROW else _MAX_ROWS_NARROW
@@ -100,12 +100,10 @@ def _concerns(node_id: str, location: Location) -> bool:
     return scope is None or scope.kind is not Kind.NODE or scope.id == node_id
 
 
-def _object_count(node_id: str, snapshot: Snapshot, kind: Kind) -> str:
+def _object_count(node_id: str, snapshot: Snapshot, kind: Kind) -> int:
     if kind is Kind.CONTAINER:
-        count = len(relations(snapshot).containers_on(node_id))
-    else:
-        count = sum(item.node_id == node_id for item in all_of(snapshot, kind).values() if kind is not Kind.NETWORK)
-    return plural(count, kind.value) if count else ""
+        return len(relations(snapshot).containers_on(node_id))
+    return sum(item.node_id == node_id for item in all_of(snapshot, kind).values() if kind is not Kind.NETWORK)
 
 
 def _fitted(message: Line, key: Line, cells: int) -> Line:

@@ -339,7 +339,7 @@ def _quorum(ctx: RenderContext, wide: bool, gap: str) -> list[BarItem]:
     if not status.held or problem:
         locked = ctx.snapshot.engine is not None and ctx.snapshot.engine.swarm.state == "locked"
         label = "locked" if locked else "no quorum"
-        show_count = wide and label == "no quorum" and status.managers
+        show_count = wide and not locked and status.managers
         up = f" {status.reachable} of {status.managers} managers up" if show_count else ""
         return [BarItem(line((f"{sym('fail')} {label}", "err bold"), (up, "muted"), gap), "overview")]
     all_up = status.reachable == status.managers

@@ -119,8 +119,9 @@ def test_what_docker_misreads_is_a_warning(tmp_path, line):
 )
 def test_a_declared_object_gets_its_line_and_a_command(tmp_path, message, line, fix):
     text = f"{SERVICE}\nnetworks:\n  edge: {{external: true}}\nsecrets:\n  key: {{file: k}}\n  b: {{name: real}}"
-    error = hints(tmp_path, text).error(message)
+    error = hints(tmp_path, text).error(message, has_other_content=fix == OFFER)
     assert fix in error.suggestion
+    assert error.alternative == ("dnet-tui deploy -c s.yml shop" if fix == OFFER else "")
     assert error.file.line == line
 
 

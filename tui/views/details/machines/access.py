@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from backends.model import Link, LinkState, Node
+from backends.model.access.status import AccessMethod
 from backends.util import errors
 from tui.text.ago import age, clock, duration, plural
 from tui.text.span import Line, line, plain
@@ -35,10 +36,10 @@ _REFUSALS = (
     (errors.PermissionRefused, "access denied"),
 )
 #: Display text for each method of reaching the engine after login.
-_ENGINE_ACCESS = {
-    "ssh": "forwarded socket",
-    "ssh, dial-stdio": "docker system dial-stdio",
-    "ssh, with sudo": "sudo -n docker system dial-stdio",
+_ENGINE_ACCESS: dict[str, str] = {
+    AccessMethod.FORWARDED: "forwarded socket",
+    AccessMethod.DIAL_STDIO: "docker system dial-stdio",
+    AccessMethod.SUDO: "sudo -n docker system dial-stdio",
 }
 
 
@@ -136,10 +137,10 @@ def access_text(node: Node, ctx: RenderContext) -> str:
     target = access_status.link.target
     parts = (
         address(target) + _via(target, ctx),
-        f"from {_origin(target)}",
+        f"from {origin}" if (origin := _origin(target)) else "",
         _ENGINE_ACCESS.get(access_status.access_method, access_status.access_method),
     )
-    return f"{status}: {'; '.join(part for part in parts if part and part != 'from ')}"
+    return f"{status}: {'; '.join(part for part in parts if part)}"
 
 
 def access_problem_line(link: Link, access_status: NodeAccessStatus | None, ctx: RenderContext) -> Line:
@@ -184,8 +185,8 @@ def _is_about(question: Question, target: SshTarget) -> bool:
         case "passphrase":
             return question.what in target.keys
         case "host key":
-            return question.what.startswith(f"{target.key_name} ")
-    return question.what == str(target) or question.what.startswith(f"{target} ")
+            return question.host == target.key_name
+    return question.wanted_by == str(target)
 
 
 def logins_waiting(ctx: RenderContext) -> int:
@@ -212,8 +213,8 @@ def _connection_label(link: Link, access_status: NodeAccessStatus | None, ctx: R
     if access_status is None or access_status.link is None:
         return link.endpoint
     target = access_status.link.target
-    if "sudo" in access_status.access_method:
-        return "ssh, with sudo"
+    if access_status.access_method == AccessMethod.SUDO:
+        return AccessMethod.SUDO
     if target.jump:
         return f"ssh via {host_label(target.jump[-1].host, ctx)}"
     if target.proxy_command:
@@ -229,7 +230,7 @@ def host_label(host: str, ctx: RenderContext) -> str:
 # -- notices below a list -------------------------------------------------------------------------------
 
 
-def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line, Line]:
+def missing_line(node: Node, ctx: RenderContext, cached: int = 0, noun: str = "") -> tuple[int, Line, Line]:
     """Explains why a table has no live data from ``node``. Returns (sort order, message, keyboard hint).
 
     ``cached`` says what old data is still shown, such as ``5 containers``.
@@ -261,8 +262,8 @@ def missing_line(node: Node, ctx: RenderContext, cached: str) -> tuple[int, Line
         return 1, row("fail", "not connected: its host key is unknown."), ctx.key_hint("t", "verify")
     if link.state is LinkState.STALE:
         when = link.fresh or link.since
-        verb = "is" if cached.startswith("1 ") else "are"
-        old = f" Its {cached} {verb} shown as of {clock(when, ctx.now)}." if cached else ""
+        verb = "is" if cached == 1 else "are"
+        old = f" Its {plural(cached, noun)} {verb} shown as of {clock(when, ctx.now)}." if cached else ""
         since = duration(int(max(0.0, ctx.now - when)))
         return 2, row("unknown", f"no response for {since}.{old}"), () if ctx.replay else ctx.key_hint("t", "retry now")
     why = _as_clause(str(problem or link.problem) or "no response")

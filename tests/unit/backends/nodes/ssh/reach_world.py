@@ -55,6 +55,7 @@ PASSWORD = Question(kind=QuestionKind.PASSWORD, what="deploy@10.0.0.6", wanted_b
 HOST_KEY = Question(
     kind=QuestionKind.HOST_KEY,
     what=f"10.0.0.6 {NEW}",
+    host="10.0.0.6",
     wanted_by="deploy@10.0.0.6",
     fingerprint=NEW,
     algorithm="ssh-ed25519",

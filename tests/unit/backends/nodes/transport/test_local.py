@@ -111,6 +111,7 @@ def test_permission_denied_names_group_mode_and_fix(listener: Path, monkeypatch:
     assert "group docker, with mode 0660" in str(error)
     assert "groups alice, sudo" in error.hint
     assert "usermod -aG docker alice" in error.hint
+    assert error.suggestion == ("join-group", "sudo usermod -aG docker alice")
 
 
 def test_permission_denied_after_joining_the_group_suggests_new_login(
