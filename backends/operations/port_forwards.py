@@ -31,7 +31,7 @@ from backends.on_node.tables import parse_endpoint
 from backends.state.relations import relations
 from backends.util import own_container
 from backends.util.errors import BackendError, NotFound, TimedOut, Unreachable
-from backends.util.wording import listing
+from backends.util.wording import bracketed, listing
 
 #: The network through which swarm containers reach the outside; their inspect output omits it.
 _GATEWAY = "docker_gwbridge"
@@ -278,7 +278,7 @@ def _relay_command(tool: str, address: str, port: int) -> tuple[str, ...]:
         return ("bash", "-c", _BASH, address, str(port))
     if tool == "nc":
         return ("nc", address, str(port))
-    return ("socat", "-t30", "-", f"TCP:{f'[{address}]' if ':' in address else address}:{port}")
+    return ("socat", "-t30", "-", f"TCP:{bracketed(address)}:{port}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -314,7 +314,7 @@ class Forward:
     @property
     def listen_address(self) -> str:
         """Local address and port, e.g. ``127.0.0.1:8080``."""
-        return f"[{self.address}]:{self.local}" if ":" in self.address else f"{self.address}:{self.local}"
+        return f"{bracketed(self.address)}:{self.local}"
 
     @property
     def access(self) -> str:

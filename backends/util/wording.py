@@ -109,3 +109,13 @@ def duration(seconds: float) -> str:
         if whole >= size:
             return f"{whole // size} {unit}"
     return f"{whole} s"
+
+
+def bracketed(host: str) -> str:
+    """Puts an IPv6 address in brackets, so that a port can follow."""
+    return f"[{host}]" if ":" in host else host
+
+
+def with_port(host: str, port: int | str) -> str:
+    """Returns ``web:80`` or ``[::1]:80``; without a port, ``host`` as it is."""
+    return f"{bracketed(host)}:{port}" if port else host

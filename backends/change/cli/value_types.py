@@ -14,6 +14,7 @@ from backends.change.cli.numbers import quoted
 from backends.change.cli.words import command_words
 from backends.model.spec import Spec
 from backends.util import csv_record
+from backends.util.wording import bracketed
 
 _DOMAIN = re.compile(
     r"(:?(?::?[a-zA-Z0-9]|(?::?[a-zA-Z0-9][a-zA-Z0-9\-]*[a-zA-Z0-9]))"
@@ -198,7 +199,7 @@ def listen_address(value: str) -> str:
     if match is None:
         raise BadValue(f"invalid bind address format: {value}")
     host, port = match["host"] or "0.0.0.0", match["port"] or "2377"
-    return f"[{host}]:{port}{slash}{path}" if ":" in host else f"{host}:{port}{slash}{path}"
+    return f"{bracketed(host)}:{port}{slash}{path}"
 
 
 def _ulimit(value: str) -> Spec:

@@ -16,6 +16,7 @@ from backends.change.service.mounts import show_mount
 from backends.change.service.references import show_attachment
 from backends.model.container import TASK_LABEL
 from backends.model.spec import Spec, as_object, nested
+from backends.util.wording import bracketed
 
 #: Labels set by Compose and Swarm, which would mistake the new container for one of theirs.
 _OWNED_LABELS = ("com.docker.compose.", "com.docker.swarm.", "com.docker.stack.")
@@ -201,7 +202,7 @@ def _format_values(flag: Flag, value: Any) -> list[str]:
 
 def _port(port: str, binding: Spec) -> str:
     address = str(binding.get("HostIp") or "")
-    address = f"[{address}]" if ":" in address else address
+    address = bracketed(address)
     return f"{address}:{binding.get('HostPort') or ''}:{port.removesuffix('/tcp')}".lstrip(":")
 
 

@@ -12,6 +12,8 @@ import re
 
 from msgspec import Struct
 
+from backends.util.wording import with_port
+
 _HOST = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.:-]{0,254}\Z")
 _ZONED = re.compile(r"[0-9A-Fa-f:.]{2,45}%[A-Za-z0-9_.-]{1,30}\Z")
 _USER = re.compile(r"""[^\s\x00-\x1f\x7f'"`;&<>|(){}$\\:/-][^\s\x00-\x1f\x7f'"`;&<>|(){}$:/]{0,127}\Z""")
@@ -97,5 +99,5 @@ def parse_hops(text: str) -> tuple[LoginAddress, ...]:
 
 def format_address(host: str, port: int = 22, user: str = "") -> str:
     """Formats ``user@host:port``. Port 22 is omitted; with a port, an IPv6 address is in brackets."""
-    name = f"[{host}]:{port}" if port != 22 and ":" in host else f"{host}:{port}" if port != 22 else host
+    name = with_port(host, port) if port != 22 else host
     return f"{user}@{name}" if user else name

@@ -14,6 +14,7 @@ from backends.operations.joining.checks import PreflightResults
 from backends.operations.joining.machine import Facts, fetch_facts
 from backends.operations.joining.ports import PortEnd, check_ports
 from backends.util.errors import BackendError
+from backends.util.wording import bracketed
 
 #: Maximum number of nodes whose ports are tested, managers first: a whole large swarm would take minutes.
 MAX_NODES = 12
@@ -105,7 +106,7 @@ def join_address(snapshot: Snapshot) -> str:
     """Returns the ``host:port`` to pass to ``docker swarm join``; empty if unknown."""
     node = snapshot.nodes.get(snapshot.node_id)
     host = manager_host(snapshot)
-    shown = f"[{host}]" if ":" in host else host
+    shown = bracketed(host)
     return f"{shown}:{manager_port(node)}" if host else ""
 
 

@@ -13,7 +13,7 @@ from backends.change.diagnostic import Diagnostic, warning
 from backends.change.network import subnets
 from backends.operations.joining.interfaces import Address
 from backends.operations.joining.machine import MODULES, Facts
-from backends.util.wording import listing
+from backends.util.wording import listing, with_port
 from tui.forms.lines import and_more, bad, caution, good, heading, quiet, wrapped
 from tui.forms.spec import FieldOffer, FormView, cached
 from tui.text.ago import number
@@ -83,15 +83,11 @@ def listen_list(view: FormView, typed: str) -> Sequence[Candidate]:
     """
     options = [Candidate("0.0.0.0:2377", "all addresses, the default")]
     options += [
-        Candidate(f"{_shown(address.text)}:2377", address.interface)
+        Candidate(with_port(address.text, 2377), address.interface)
         for address in machine(view).addresses
         if not address.local_only
     ]
     return tuple(option for option in options if option.text.startswith(typed))
-
-
-def _shown(address: str) -> str:
-    return f"[{address}]" if ":" in address else address
 
 
 def advertise_hint(view: FormView) -> Line | None:

@@ -16,7 +16,7 @@ from backends.model.api import Interest
 from backends.state.relations import relations
 from backends.util.errors import BackendError
 from backends.util.folders import expand
-from backends.util.wording import listing
+from backends.util.wording import bracketed, listing
 from tui.screens.helper_consent import prepare_node_access
 from tui.screens.pages.list import ListPage
 from tui.screens.saving import new_path
@@ -270,7 +270,7 @@ class CapturePage(ListPage):
             self.ui.hint("cannot trace: the client is not a captured container")
         else:
             udp = "/udp" if head.protocol == "udp" else ""
-            self.ui.go(Location("trace", (source.key,), argument=f"{to}:{port}{udp}"))
+            self.ui.go(Location("trace", (source.key,), argument=f"{bracketed(to)}:{port}{udp}"))
 
     def _show_plain(self) -> None:
         self._plain = not self._plain

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from backends.model import Link, LinkState, Node
 from backends.model.access.status import AccessMethod
 from backends.util import errors
+from backends.util.wording import with_port
 from tui.text.ago import age, clock, duration, plural
 from tui.text.span import Line, line, plain
 from tui.text.symbols import bullet, state, sym
@@ -414,8 +415,7 @@ def _via(target: SshTarget, ctx: RenderContext) -> str:
 
 def address(target: SshTarget) -> str:
     """Formats an SSH target as ``deploy@10.20.1.21:22``. The port is always shown, so that users can check it."""
-    host = f"[{target.host}]" if ":" in target.host else target.host
-    return f"{target.user}@{host}:{target.port}"
+    return f"{target.user}@{with_port(target.host, target.port)}"
 
 
 def _origin(target: SshTarget) -> str:
