@@ -19,7 +19,7 @@ from backends.state.waiting import wait_until
 from backends.util import own_container
 from backends.util.errors import BackendError, Unreachable
 from backends.util.quoting import command_line
-from backends.util.wording import listing, plural
+from backends.util.wording import bracketed, listing, plural
 from tui.config.relay_service import journal_problem
 from tui.screens.reaching import HostKeyList, MissingKey, ReachDialog, WaitingForNodes
 from tui.screens.yes_no import YesNo
@@ -56,7 +56,7 @@ def own_machine_command(snapshot: Snapshot, *, local: bool) -> str:
             user = os.environ.get("SUDO_USER") or getpass.getuser()
         if len(connection := os.environ.get("SSH_CONNECTION", "").split()) == 4:
             address, port = connection[2:]
-            host = (f"[{address}]" if ":" in address else address) + ("" if port == "22" else f":{port}")
+            host = bracketed(address) + ("" if port == "22" else f":{port}")
     return command_line("dnet-tui -H", f"ssh://{user}@{host}")
 
 

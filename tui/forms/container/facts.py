@@ -15,7 +15,7 @@ from backends.change.service.check import next_free_port
 from backends.model import Network, Node
 from backends.state.health import skip_reason
 from backends.state.relations import relations
-from backends.util.wording import listing
+from backends.util.wording import bracketed, listing
 from tui.forms.lines import caution, good, heading, pair, quiet, wrapped
 from tui.forms.network.connect import network_candidate
 from tui.forms.service.facts import has_image, image_note
@@ -265,7 +265,7 @@ def _addresses(view: FormView, cells: int) -> Iterator[Line]:
     address = node.address if node is not None and node.address not in ("", "0.0.0.0") else ""
     address = address or (node.name if node is not None else "localhost")
     for port, protocol in ports:
-        yield ((f"{address}:{port}" if protocol == "tcp" else f"{address}:{port}/{protocol}", ""),)
+        yield ((f"{bracketed(address)}:{port}" + ("" if protocol == "tcp" else f"/{protocol}"), ""),)
     if ports:
         name = view.snapshot.node_name(view.snapshot.node_id) if node is not None else "this machine"
         yield caution(f"by anyone who can reach {name}")
