@@ -15,7 +15,7 @@ from backends.diagnosis.trace.evidence import Evidence
 from backends.diagnosis.trace.pair import HopOutcome, Pair, failed, pairs_of
 from backends.diagnosis.trace.report import HopResult, TracedPath, TraceHop, TraceReport, TraceVerdict
 from backends.state.relations import relations
-from backends.util.wording import listing, plural
+from backends.util.wording import bracketed, listing, plural
 
 #: Checks for the hops to a container, in path order.
 _CONTAINER_CHECKS: tuple[Callable[[Pair], HopOutcome], ...] = (
@@ -53,7 +53,7 @@ def report(evidence: Evidence) -> TraceReport:
     order = {TraceVerdict.BLOCKED: 0, TraceVerdict.UNKNOWN: 1, TraceVerdict.REACHED: 2}
     paths.sort(key=lambda one: (order[one.verdict], -causes[one.fault.cause] if one.fault is not None else 0))
     port = f":{listing([str(port) for port in evidence.ports])}" if evidence.ports else ""
-    host = f"[{evidence.target.name}]" if port and ":" in evidence.target.name else evidence.target.name
+    host = bracketed(evidence.target.name) if port else evidence.target.name
     name = f"{host}{port}{'/udp' if evidence.protocol == 'udp' else ''}"
     draft = TraceReport(evidence.source.name, name, "", tuple(paths), nodes=tuple(evidence.view.reported_access()))
     untested = f"{plural(total - len(pairs), 'other UDP path')} not tested" if total > len(pairs) else ""

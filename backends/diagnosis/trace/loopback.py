@@ -21,7 +21,7 @@ from backends.model import RUNNING
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.probe import responses
 from backends.state.relations import relations
-from backends.util.wording import listing
+from backends.util.wording import listing, with_port
 
 
 async def check(
@@ -40,7 +40,9 @@ async def check(
     )
     calls = response.connected if response is not None else ()
     if call := next((one for one in calls if one.result == "open"), None):
-        return passed(PORT, f"{protocol.upper()} {call.host}:{port} responds, in {client.name} itself", ms=call.ms)
+        return passed(
+            PORT, f"{protocol.upper()} {with_port(call.host, port)} responds, in {client.name} itself", ms=call.ms
+        )
     if not calls or state is None:
         return unknown(PORT, "the test could not be run from the source")
     results = listing([f"{one.host}: {one.result}" for one in calls])

@@ -22,6 +22,7 @@ from backends.diagnosis.trace.evidence import MAX_REPLICAS, SMALL, Evidence, vir
 from backends.diagnosis.trace.report import HopResult, TraceHop
 from backends.model import Network, Snapshot
 from backends.nodes.probe import responses
+from backends.util.wording import with_port
 
 #: Result of one step (hop) of a connectivity test, and the problem that it found if it failed.
 HopOutcome = tuple[TraceHop, NetworkFault | None]
@@ -59,7 +60,7 @@ class Pair:
     def to(self) -> str:
         """The destination of the tested connection as ``name:port``, or as ``name`` if the test has no port."""
         name = self.b.name if self.b is not None else self.target.name
-        return f"{name}:{self.port}" if self.port else name
+        return with_port(name, self.port)
 
     @cached_property
     def networks(self) -> tuple[Network, ...]:

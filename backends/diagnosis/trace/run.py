@@ -16,7 +16,7 @@ from backends.diagnosis.trace.report import TracedPath, TraceReport, TraceVerdic
 from backends.diagnosis.trace.tester import Tester
 from backends.model import Key
 from backends.nodes.cluster_api import Cluster
-from backends.util.wording import listing
+from backends.util.wording import listing, with_port
 
 _WORST_FIRST = (TraceVerdict.BLOCKED, TraceVerdict.UNKNOWN, TraceVerdict.REACHED)
 
@@ -73,7 +73,7 @@ async def trace(
     else:
         groups = [(client, Destination(end_for(cluster, target, port, protocol)))]
     await need(client, *(one.end for _, one in groups))
-    name = f"{target}{f':{port}' if port else ''}{'/udp' if protocol == 'udp' else ''}"
+    name = f"{with_port(str(target), port)}{'/udp' if protocol == 'udp' else ''}"
     reports = await asyncio.gather(*(_test(cluster, *group, name, port, protocol) for group in groups))
     merged = _merged(reports)
     reached = {(one.target, to.end and to.end.address) for one, (_, to) in zip(reports, groups, strict=True)}

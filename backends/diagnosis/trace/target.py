@@ -23,7 +23,7 @@ from backends.state.placement import why_pending
 from backends.state.relations import relations
 from backends.state.traffic.flow import is_loopback
 from backends.util.quoting import command_line
-from backends.util.wording import count_of, listing
+from backends.util.wording import count_of, listing, with_port
 
 TASK, LISTENER = "task", "listener"
 #: Seconds for which a task may be starting before its health check counts as the cause.
@@ -155,7 +155,7 @@ def check_port(pair: Pair) -> HopOutcome:
     To explain a failure, it uses packet captures that show how far a test packet got.
     """
     call, fate = pair.connection, pair.fate
-    where, protocol = _format_address(pair.address, pair.port), pair.evidence.protocol.upper()
+    where, protocol = with_port(pair.address, pair.port), pair.evidence.protocol.upper()
     fault, seen = pair.lost(fate), fate.seen if fate is not None else ()
     if not pair.port:
         ping = pair.evidence.ping(pair.a, pair.address)
@@ -351,7 +351,7 @@ def refused_fault(pair: Pair, address: str) -> NetworkFault:
         hint = "it must listen on 0.0.0.0 to be reachable on all its networks"
         return pair.fault(FaultCause.LISTENS_ON_LOOPBACK, message, hint, fix=Fix(node=node), node=node)
     message = (
-        f"{address}:{pair.port} refuses connections although {program} listens there: it has just started, "
+        f"{with_port(address, pair.port)} refuses connections although {program} listens there: it has just started, "
         "or a rule rejects them."
     )
     return pair.fault(FaultCause.NO_ANSWER, message, fix=Fix(node=node), node=node)
@@ -374,8 +374,4 @@ def _republish(pair: Pair, port: int) -> Fix:
 
 
 def _format_socket(listener: responses.Socket) -> str:
-    return _format_address(listener.local, listener.port)
-
-
-def _format_address(address: str, port: int) -> str:
-    return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
+    return with_port(listener.local, listener.port)

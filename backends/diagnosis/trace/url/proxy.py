@@ -26,7 +26,7 @@ from backends.diagnosis.trace.url.scheme import scheme_fault
 from backends.nodes.probe.web import WebResponse
 from backends.state.relations import relations
 from backends.util.quoting import command_line
-from backends.util.wording import listing, plural
+from backends.util.wording import bracketed, listing, plural
 
 ROUTE, NETWORK, BACKEND_PORT, BACKEND, RESPONSE = "route", "proxy network", "backend port", "backend", "response"
 #: Steps of the proxy-to-backend connectivity test that are hidden: this module checks them, or they do not apply.
@@ -147,7 +147,7 @@ def _check_route(evidence: UrlEvidence, response: WebResponse) -> Step:
     if dialled is None:
         why = f"no service's routing labels are known to match this URL; {evidence.front_name} may have other routes"
         return unknown(ROUTE, why)
-    text = f"{evidence.backend.name if evidence.backend is not None else dialled.host}:{dialled.port}"
+    text = f"{evidence.backend.name if evidence.backend is not None else bracketed(dialled.host)}:{dialled.port}"
     if evidence.backend is None and dialled.result != "open" and _is_gateway_error(evidence, response):
         return _unowned(evidence, text)
     action = "forwarded the request" if dialled.result == "open" else "tried to connect"
