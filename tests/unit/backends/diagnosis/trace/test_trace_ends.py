@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from backends.util.wording import with_port
 from tests.tui.stage import live
 from tui.actions.line.history import is_safe_to_store
 from tui.actions.network.trace_endpoints import parse_endpoint, problem_with, require_published, shown
@@ -53,3 +54,9 @@ def test_port_without_a_name_must_be_published() -> None:
 def test_secret_in_a_destination_is_neither_shown_nor_stored(text: str) -> None:
     assert "hunter2" not in problem_with(text) + shown(text)
     assert problem_with(text) or not is_safe_to_store(f"trace {text}")
+
+
+@pytest.mark.parametrize("host", ["db", "10.0.0.1", "fd00::1"])
+@pytest.mark.parametrize("port", [0, 80])
+def test_with_port_is_read_back(host: str, port: int) -> None:
+    assert parse_endpoint(with_port(host, port)) == (host, port, "tcp")
