@@ -210,6 +210,7 @@ def lookup_fault(pair: Pair, name: str, answer: responses.LookupResult) -> Netwo
         hint = "gossip needs port 7946, TCP and UDP, in both directions; without UDP, new names spread slowly"
         fault = pair.blocked(pair.a.node_id, pair.b.node_id, (GOSSIP_TCP, GOSSIP_UDP), message, hint)
         return replace(fault, item=name)
-    message = f"{name} does not resolve in {pair.a.name}, although it is running on a shared network."
+    although = ", although it is running on a shared network" if pair.networks else ""
+    message = f"{name} does not resolve in {pair.a.name}{although}."
     fault, service = pair.fault(FaultCause.NAME_NOT_FOUND, message), pair.target.service
     return with_missing_record_fix(pair.view, fault, service, pair.a.node_id) if service is not None else fault

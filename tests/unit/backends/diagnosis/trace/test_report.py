@@ -287,3 +287,11 @@ def test_stale_entry_of_rejoined_node_is_ignored() -> None:
     snapshot = replace(evidence.view.snapshot, nodes={"old": old, **evidence.view.snapshot.nodes})
     trace = report(replace(evidence, view=replace(evidence.view, snapshot=snapshot)))
     assert (trace.verdict, cause(trace)) == (TraceVerdict.REACHED, None)
+
+
+@pytest.mark.parametrize(("target", "shares"), [("old", False), ("db", True)])
+def test_failed_lookup_claims_no_shared_network(target: str, shares: bool) -> None:
+    lookups = {("web", target): responses.LookupResult(name=target, result="no such name")}
+    hops = repr(report(replace(evidence_for("web", target), lookups=lookups)).paths[0].hops)
+    assert "does not resolve" in hops
+    assert ("on a shared network" in hops) is shares
