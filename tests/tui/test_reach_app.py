@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator, Iterable, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace as changed
@@ -31,6 +32,7 @@ from tests.unit.tui.actions.support import by_id, swarm
 from tui.actions.exec_targets import tasks_unlisted
 from tui.app import reaching
 from tui.app.app import DnetApp
+from tui.app.shell_targets import _following_tasks
 from tui.screens.copies import Copy
 from tui.screens.helper_consent import prepare_node_access
 from tui.text.span import plain
@@ -521,7 +523,7 @@ async def test_shell_waits_for_the_replicas_and_asks_only_if_there_are_several(s
         await pilot.press("enter")
         # THEN only a real choice is offered
         await until(pilot, app, "6 replicas running" if asks else "the shell was requested")
-        assert (app.workspace.dialog.content is not None, app.workspace.subscriptions.located) == (asks, frozenset())
+        assert (app.workspace.dialog.content is not None, app.workspace.subscriptions.located) == (asks, [])
 
 
 async def test_events_strip_says_why_nodes_are_missing() -> None:
@@ -529,3 +531,11 @@ async def test_events_strip_says_why_nodes_are_missing() -> None:
     app = make_app(cluster=cluster, view="overview", demo=True)
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, app, "6 of 8 nodes (1 down, 1 without SSH)", "all events")
+
+
+def test_waits_for_replicas_may_overlap() -> None:
+    workspace = Mock(subscriptions=Mock(located=[]))
+    with _following_tasks(workspace, Key(Kind.SERVICE, "web")):
+        with _following_tasks(workspace, Key(Kind.SERVICE, "db")):
+            assert workspace.subscriptions.located == ["web", "db"]
+        assert workspace.subscriptions.located == ["web"]

@@ -46,12 +46,12 @@ def shell_target(workspace: Workspace, key: Key, request: ExecRequest) -> ShellT
 
 @contextlib.contextmanager
 def _following_tasks(workspace: Workspace, service: Key) -> Iterator[None]:
-    workspace.subscriptions.located = frozenset({service.id})
+    workspace.subscriptions.located.append(service.id)
     workspace.subscriptions.watch_soon()
     try:
         yield
     finally:
-        workspace.subscriptions.located = frozenset()
+        workspace.subscriptions.located.remove(service.id)
         workspace.subscriptions.watch_soon()
 
 

@@ -33,7 +33,7 @@ class Subscriptions:
         self._workspace = workspace
         self.recorded = Interest()
         """The data that the recording needs."""
-        self.located: frozenset[str] = frozenset()
+        self.located: list[str] = []
         """IDs of the services whose tasks must be loaded because the user is opening a shell in one of them."""
         self.searched: frozenset[Kind] = frozenset()
         """Object types to list on all nodes while a name typed in a ``:`` command is being looked up."""
@@ -71,7 +71,7 @@ class Subscriptions:
             interest = parts.dock.with_needs(interest)
         # Port forwards need the container list, to switch to a container's replacement.
         kinds = self.searched | self.compared | ({Kind.CONTAINER} if parts.forward_count else set())
-        interest = interest.merged(Interest(kinds, self.located)).merged(self.recorded)
+        interest = interest.merged(Interest(kinds, frozenset(self.located))).merged(self.recorded)
         if parts.existing_alarms:
             interest = parts.alarms.with_needs(interest)
         if workspace.active_changes.sent:
