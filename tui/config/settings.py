@@ -397,7 +397,7 @@ class _SettingsReader:
             try:
                 parse_host(at[-1], "the entry")
             except BadAddress as error:
-                raise ValueError(f"{error} {error.hint}".strip()) from error
+                raise ValueError(error.with_hint) from error
         return ContextSettings(**self._read(table, at, CONTEXT_SETTINGS))
 
     def _swarm(self, table: Mapping[str, Any], at: _SettingPath) -> ContextSettings:

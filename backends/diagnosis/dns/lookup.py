@@ -150,7 +150,7 @@ async def _resolve(
             )
             results |= {one.name: one for one in response.named}
     except BackendError as error:
-        return f"{error} {error.hint}".strip()
+        return error.with_hint
     return results
 
 
