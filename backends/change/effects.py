@@ -80,6 +80,24 @@ class Action(StrEnum):
     """The effect could not be determined; ``note`` gives the reason."""
 
 
+EFFECT_FIELDS = {
+    "action": "See [below](#actions-of-effects)",
+    "kind": (
+        "`service`, `task` (with its container), `container`, `volume`, `bind`, `image`, `network`, `secret`, "
+        "`config`, `node`, `swarm`, `quorum`, `build cache` or `previous spec` (what a rollback would restore; "
+        "updating a paused update removes it)"
+    ),
+    "name id node": "Empty if not known in advance. An exposed port is `8080/tcp`, or `0:80/tcp` if it is random",
+    "owner path": "A task's service; what mounts a volume, and where",
+    "fields": "The changed fields, such as `TaskTemplate.ContainerSpec.Image`, without values",
+    "count": "The number of tasks started, otherwise 1",
+    "certain": "`false` if it may not happen. A replaced task can have a second, uncertain effect: staying pending",
+    "delayed": "`true` if a container or anonymous volume is deleted only when its task leaves Swarm's history",
+    "note": "An explanation",
+    "risk": "`none`, `stops` or `loses`: see [Confirmations](../changes.md#confirmations)",
+}
+
+
 @dataclass(frozen=True, slots=True)
 class PredictedEffect:
     """One predicted consequence of an API call, such as a task that stops or a volume that is deleted."""

@@ -58,6 +58,16 @@ class ParsedPath:
     params: Mapping[str, str]
 
 
+CALL_FIELDS = {
+    "method path body": "As the docker CLI would send them, with `***` for secrets",
+    "effects": "Only if it changes something",
+    "waits_for": (
+        "Only in a stack: the services that must be ready first. A stack's last requests store and prune revisions; "
+        "those that lock it are not shown"
+    ),
+}
+
+
 @dataclass(frozen=True, slots=True)
 class ApiCall:
     """One Engine API request. ``path`` includes the query string, with parameters sorted as the docker CLI does."""

@@ -29,6 +29,7 @@ from backends.model.spec import nested
 from backends.util.errors import ReadOnly
 from tests.contract.test_changer_contract import ChangerHarness, harness
 from tests.unit.tui.headless.given import given
+from tests.unit.tui.headless.test_json_fields import assert_declared
 from tui.config.options import UsageError
 from tui.headless import do, plain, recover
 from tui.headless.settle import ConnectedCluster
@@ -249,6 +250,18 @@ async def test_records_of_other_clusters_and_formats_are_ignored(
 def test_record_of_a_standalone_engine_belongs_to_that_engine(recorded: str, connected: str, same: bool) -> None:
     record = ChangeRecord(id="x", title="", engine=recorded, folder="", steps=())
     assert record.belongs_to(Snapshot(engine=EngineInfo(id=connected))) is same
+
+
+async def test_recover_prints_its_declared_json_fields(
+    services: ChangerHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    prepared = await services.prepare("service rm one two")
+    await Interruption(services, monkeypatch, 2, arrives=False).kill(services.changer.submit(prepared))
+    records: list[object] = []
+    monkeypatch.setattr(do, "journal_of", lambda *_: services.changer.journal)
+    monkeypatch.setattr(plain, "record", records.append)
+    assert await recover.run(ConnectedCluster(services.cluster), given("recover", json=True)) == 1
+    assert_declared(records, *recover.JSON.values())
 
 
 async def test_recovery_obeys_the_safeguards(services: ChangerHarness, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -78,6 +78,17 @@ async def run(connection: ConnectedCluster, args: CaptureCommand) -> int:
     return 3 if any(inaccessible) or capture.problems or broken else 0
 
 
+_FIELDS = {
+    "time protocol from from_address from_port to to_address to_port bytes": "",
+    "what": "Such as `connect`, `data`, `close`, `reset` or `ping`",
+    "text": "A summary of the payload",
+    "arrived": (
+        "`yes`, `lost`, `missed` (unknown: the destination's capture dropped packets) or empty (no capture ran there)"
+    ),
+}
+JSON = {"": _FIELDS}
+
+
 class _PacketPrinter:
     """Prints captured packets in order.
 

@@ -61,6 +61,19 @@ def unknown(why: str, as_json: bool) -> int:
     return _write("UNKNOWN", why, as_json)
 
 
+_FIELDS = {
+    "status code": "`ok`, `warning`, `critical` or `unknown`, and the exit code",
+    "text": "A summary, such as `shop_worker 1/4`",
+    "checks": "The checks that ran",
+    "problems[check status]": "Such as `disk`, and `warning` or `critical`",
+    "problems[kind id name state]": "The affected object, such as a `service` that is `failing`",
+    "problems[text error since]": "",
+    "skipped": "The names of the unchecked nodes, as strings",
+    "unasked": "Older name of `skipped`",
+}
+JSON = {"One object; after a failure only `status`, `code` and `text`": _FIELDS}
+
+
 async def run(connection: ConnectedCluster, args: CheckCommand) -> int:
     """Runs ``dnet-tui check``: prints the results of the cluster health checks and returns the exit code.
 

@@ -199,6 +199,21 @@ def _note_cancelled(batch: Batch) -> None:
         plain.print_message(str(error))
 
 
+_FIELDS = {
+    "seconds": "",
+    "outcome": (
+        "Exit code 0: `done` (converged) or `taken` (accepted, with `-d`). 1: `refused` (by the engine), `conflict` "
+        "(someone else changed it first) or `failing` (applied, but not converged; Swarm may keep retrying). 3: "
+        "`unknown` (no response). `error` if nothing was sent: 1 after a failed validation or journal write, 2 if "
+        "invalid or not confirmed"
+    ),
+    "text": "The outcome or error as a sentence",
+    "ids": "Of the created objects",
+    "revision": "The stack revision that was recorded, or `null`",
+}
+JSON = {"One object, unless interrupted. With `--plan`, see `plan`": _FIELDS}
+
+
 def _show_result(result: ChangeResult, args: ChangeCommand, revision: int | None) -> None:
     if args.json:
         plain.record(

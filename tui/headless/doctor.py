@@ -9,6 +9,7 @@ from backends.diagnosis.doctor.examine import examine
 from backends.diagnosis.doctor.history import save_run
 from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.faults.fault import NetworkFault
+from backends.diagnosis.trace.report import FAULT_FIELDS
 from backends.model import Kind
 from backends.model.api import Interest, Json
 from backends.util import folders
@@ -48,6 +49,9 @@ async def run(connection: ConnectedCluster, args: DoctorCommand) -> int:
     if not report.faults and not missing and not args.json:
         plain.write(f"healthy: {len(report.passed)} checks in {report.seconds:.1f} s\n")
     return 1 if report.faults else 3 if missing else 0
+
+
+JSON = {"One object per fault": {"evidence": "", **FAULT_FIELDS}}
 
 
 def record(fault: NetworkFault) -> dict[str, Json]:

@@ -21,7 +21,7 @@ from tui.text.fit import fit
 from tui.text.span import line
 from tui.views.details.events import event_object, mark_text
 from tui.views.render import RenderContext
-from tui.views.tables.events import EventRow, events_table
+from tui.views.tables.events import EVENTS, EventRow, events_table
 from tui.views.tables.spec import Record
 
 #: Networks are loaded because the creation time of ``bridge`` shows when an engine last started.
@@ -32,6 +32,7 @@ _NEED = RequiredData(_KINDS, frozenset({Kind.CONTAINER}), everywhere=True)
 _REPLAY_IDLE, _REPLAY_TIMEOUT = 0.5, 3.0
 #: Seconds over which events are batched, so that they print in time order across engines.
 _BATCH_WINDOW = 0.2
+JSON = {"": EVENTS.fields}
 
 
 class Printer:

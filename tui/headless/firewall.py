@@ -21,6 +21,14 @@ from tui.headless.settle import ConnectedCluster, RequiredData, settle
 _KINDS = frozenset({Kind.NODE, Kind.SERVICE, Kind.TASK, Kind.NETWORK})
 
 
+_FIELDS = {
+    "node node_id format commands": "",
+    "detected": "The firewall that the node runs, if any",
+    "read": "`true` if all its rules could be read",
+}
+JSON = {"": _FIELDS}
+
+
 async def run(connection: ConnectedCluster, args: FirewallCommand) -> int:
     """Prints the commands that open the swarm's ports in each node's firewall. Returns the exit code.
 

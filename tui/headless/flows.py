@@ -29,6 +29,21 @@ _DNS_TIMEOUT = 2.0
 _NAME_KINDS = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE, Kind.NODE)
 
 
+_FIELDS = {
+    "protocol connections network": "",
+    "from to": (
+        "`outside` if the routing mesh hides the client. An external address becomes a host name if reverse DNS on "
+        "this machine finds one"
+    ),
+    "port": "Inside the container",
+    "via": (
+        "What the client addressed: `task` (its own IP), `vip` (virtual IP), `mesh` (routing mesh), `host` (a port "
+        "published on the host) or `bridge`"
+    ),
+}
+JSON = {"": _FIELDS}
+
+
 async def run(connection: ConnectedCluster, args: FlowsCommand) -> int:
     """Prints the traffic flows between clients and servers, busiest first, and returns the exit code.
 

@@ -34,6 +34,7 @@ _NEED = RequiredData(
 )
 #: Minimum seconds between two updates with ``--follow``.
 _PAUSE = 1.0
+JSON = {"": TOP.fields}
 
 
 async def run_top(connection: ConnectedCluster, args: TopCommand) -> int:

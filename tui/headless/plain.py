@@ -169,6 +169,12 @@ def print_error(error: BackendError) -> None:
     print_message(error.with_hint)
 
 
+SKIPPED_FIELDS = {
+    "skipped[node node_id reason]": "On a worker or without a leader: one entry, whose `node` is empty",
+    "unasked": "Older name of `skipped`",
+}
+
+
 def print_skipped(nodes: Sequence[SkippedNode], as_json: bool, cluster: Cluster) -> None:
     """Prints to stderr which nodes could not be queried, why, and how else they can be reached.
 

@@ -15,6 +15,7 @@ from dataclasses import replace
 from backends.change.cli.environment import MAX_INPUT_BYTES, CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.diagnostic import Severity, format_diagnostic, with_suggestion
+from backends.change.effects import EFFECT_FIELDS
 from backends.change.line import locate_in_words, parse_words
 from backends.change.plan import Plan
 from backends.change.predict.summary import lost_volumes, mounted_at, when_deleted
@@ -22,7 +23,7 @@ from backends.change.request import Request
 from backends.change.run.bound import Prepared, named_objects
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
-from backends.change.steps import ApiCall
+from backends.change.steps import CALL_FIELDS, ApiCall
 from backends.change.usage import help_target, usage_lines
 from backends.change.verbs import verb_of
 from backends.model import Kind
@@ -48,6 +49,7 @@ from tui.views.details.needed_nodes import node_of_container
 
 #: Exit code for an invalid or unconfirmed command.
 USAGE_ERROR = 2
+JSON = {"One indented array of API requests; nothing after a failure": CALL_FIELDS, "Each effect": EFFECT_FIELDS}
 
 
 async def run(connection: ConnectedCluster, args: PlannedCommand) -> int:

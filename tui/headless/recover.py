@@ -84,6 +84,17 @@ async def _planned(changer: Changer, change: Unfinished, *, undo: bool) -> Recov
     return planned if isinstance(planned, RecoveryPlan) else format_diagnostic(planned[0])
 
 
+_FIELDS = {
+    "id title time": "The change's ID, description and start",
+    "steps[step]": "Such as `update service web`",
+    "steps[state]": "`done`, `pending`, `sent` (interrupted while applying) or `undoing` (interrupted while undoing)",
+    "finish[commands] undo[commands]": "The docker commands that it would run",
+    "finish[impossible] undo[impossible]": "Such steps prevent finishing; an undo skips them",
+    "finish[problem] undo[problem]": "The error that it would print, or empty",
+}
+JSON = {"One object per interrupted change. For `finish` and `undo`, see `do`": _FIELDS}
+
+
 async def _show(changer: Changer, change: Unfinished, as_json: bool) -> None:
     record = change.record
     rows = [f"{record.id}  {record.title}, started {stamp(record.time)}: {change.summary}"]

@@ -142,6 +142,21 @@ def _show_changes(heading: str, changes: _Changes) -> None:
     plain.write("".join(f"{clean(row)}\n" for row in rows))
 
 
+_CHANGE_FIELDS = {
+    "service values[setting before after]": "",
+    "action": "`created`, `changed` or `removed`",
+}
+
+
+_FIELDS = {
+    "revision current status created user action command": "",
+    "changes": "From the previous revision, as below; `null` if either is unreadable or deleted",
+    "drift": "The manual changes since the current revision, as below; `null` for older ones",
+    "problem": "Why it cannot be read",
+}
+JSON = {"One object per revision": _FIELDS, "With N, one object per service": _CHANGE_FIELDS}
+
+
 def _record(state: StackState, revision: Revision, changes: _Changes | None) -> dict[str, Json]:
     def records(service_changes: _Changes | None) -> Json:
         return None if service_changes is None else [_change_record(change) for change in service_changes]

@@ -9,7 +9,7 @@ from dataclasses import replace
 from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.trace.ends import TraceEndpoint
 from backends.diagnosis.trace.owners import named, owner_of
-from backends.diagnosis.trace.report import HopResult, TraceReport, TraceVerdict
+from backends.diagnosis.trace.report import TRACE_FIELDS, HopResult, TraceReport, TraceVerdict
 from backends.model import Kind
 from backends.model.access.names import is_address
 from backends.model.api import Interest
@@ -32,6 +32,7 @@ _SWARM_WIDE = (Kind.SERVICE, Kind.TASK, Kind.NODE)
 #: Seconds to wait for the containers of other nodes, if the trace can do without them.
 _OPTIONAL_WAIT = 4.0
 _USAGE = "trace takes a source and a destination, or a URL: dnet-tui trace web db:5432"
+JSON = {"One object": TRACE_FIELDS}
 _SYMBOLS = {"pass": "ok", "fail": "FAILS", "unknown": "?"}
 
 

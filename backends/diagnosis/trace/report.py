@@ -74,6 +74,25 @@ class TracedPath:
         return TraceVerdict.REACHED if reached else TraceVerdict.UNKNOWN
 
 
+FAULT_FIELDS = {
+    "cause message": "One of the [causes](causes.md), and a sentence",
+    "where[node from to]": "Names: the fault is on `node`, or between `from` and `to`",
+    "fix fix_on": "A command, and the node to run it on; empty means a manager",
+    "sentence": "Older name of `message`",
+    "mend": "Older name of `fix`",
+    "mend_on": "Older name of `fix_on`",
+}
+TRACE_FIELDS = {
+    "seconds": "",
+    "verdict": "`reached`, `blocked` or `unknown`",
+    "also": "A sentence on everything that the fault affects",
+    "hops[name result]": "The result is `pass`, `fail` or `unknown`",
+    "hops[evidence details]": "What the test found, and further observations",
+    "remarks[cause message fix fix_on]": "Other problems, which do not affect `verdict`",
+    **FAULT_FIELDS,
+}
+
+
 @dataclass(frozen=True, slots=True)
 class TraceReport:
     """Result of a connectivity trace: whether the source reaches the target, and each tested path's hops."""

@@ -59,8 +59,8 @@ class RecoverCommand(ChangeCommand):
     confirm = Repeated("ACTION", "finish or undo again, for a risky plan in production")
     exit_codes = ChangeCommand.exit_codes | {0: "none found, or done", 1: "some found, or failed"}
     notes = (
-        "discard only deletes the record. ID is required if there are several. Until then, commands other than exec, "
-        "run, check and record warn on stderr."
+        "discard only deletes the record. ID is required if there are several. While a change is unfinished, commands "
+        "other than exec, run, check and record warn on stderr."
     )
 
     @property

@@ -54,19 +54,22 @@ class ExecCommand(ProcessCommand, WithYes, WithHelper, WithJson):
     summary = "run a command in a container, all replicas or all nodes"
     usage = ("SERVICE|TASK|CONTAINER [-- COMMAND ...]", "--nodes -- COMMAND ...")
     runner = "execute.exec"
+    json_module = "execute.exec_all"
     watched = "container"
     privileged = Switch("with all capabilities")
     tools = Switch("use the programs of the node or of tools_image, in the container's network; needs root")
-    all = Switch("in all replicas, 16 at a time, ignoring nodes that are down; keeps 1 MiB per stream")
+    all = Switch("in all replicas, 16 at a time, ignoring nodes that are down; output is cut after 1 MiB each")
     nodes = Switch(
-        "on the nodes (or one --node), as the SSH user, who needs no Docker access; keeps 256 KiB per stream"
+        "on the nodes (or one --node), as the SSH user, even without Docker access; output is cut after 256 KiB each"
     )
     notes = (
         "Exits with COMMAND's code. Without COMMAND, opens bash, ash or sh. A service means its healthiest replica; "
-        "ID prefixes work too. Without -t, COMMAND may outlive ctrl-c.\n"
-        "--all and --nodes allow --json, but no stdin. Identical output appears once, the most common first; ! marks "
-        "differing lines, 2> stderr. The highest exit code counts, or else 3 if targets were unreachable. --nodes "
-        "runs a single argument in a shell, and refuses if SSH reaches the wrong node."
+        "ID prefixes work too. With -t, ctrl-c goes to COMMAND; without, it ends only dnet-tui, and COMMAND may keep "
+        "running.\n"
+        "--all and --nodes allow --json, but no stdin or terminal. Identical output appears once, the most common "
+        "first; the others are marked 'differs', their differing lines '!', and stderr '2>'. The highest exit code "
+        "counts, or else 3 if targets were unreachable. --nodes runs a single argument in a shell, and refuses if SSH "
+        "reaches the wrong node."
     )
 
     @property
@@ -114,8 +117,10 @@ class RunCommand(ProcessCommand, WithConfirmation):
     node = TextOption("NODE", "must meet the constraints; by default, one where the service has run")
     confirm = Repeated("NAME", "the service; required in production if the copy can write to its mounts")
     notes = (
-        "Exits with COMMAND's code. Without COMMAND, opens a shell. The copy has no ports, aliases, labels, health "
-        "check or entrypoint. It is always removed, which stops COMMAND; a failed removal only prints what to run."
+        "Exits with COMMAND's code. Without COMMAND, opens a shell. The copy gets no traffic: it has the service's "
+        "image, environment, secrets, configs, networks and mounts, but no ports, aliases, labels, health check or "
+        "entrypoint. It is removed afterwards, even after a signal, which stops COMMAND; a failed removal prints the "
+        "command to run, and leaves the exit code alone."
     )
 
     def finish(self) -> None:
@@ -166,12 +171,15 @@ class ForwardCommand(WithNode, WithYes):
     runner = "forward"
     watched = "container"
     port = _SinglePort("PORT", "the container's port")
-    local = _SinglePort("PORT", "by default PORT, plus 8000 if below 1024, or any free port if that is taken")
+    local = _SinglePort(
+        "PORT", "the port here: by default PORT, plus 8000 if below 1024, or any free one if that is taken"
+    )
     all_users = Switch("admit all local users, as always on macOS; otherwise only you (and sudo's caller)")
     address = TextOption("ADDRESS", "listen here, not on 127.0.0.1; admits anyone who can reach it")
     exit_codes = {1: "the port is unreachable", 130: "ctrl-c"}
     notes = (
         "The container's port comes first, unlike in docker and kubectl: 80:8080 is --port 80 --local 8080.\n"
         "A program that does not listen on 0.0.0.0 needs socat, nc or bash in the image, or a root login. Clients are "
-        "disconnected while the container is stopped, until it or its replacement runs."
+        "disconnected while the container is stopped, until it or its replacement runs. stderr shows the local port, "
+        "stops and rejected users."
     )

@@ -68,4 +68,7 @@ class FirewallCommand(WithHelper, WithJson):
     format = TextOption("ufw|firewalld|nft|iptables", "by default each node's firewall, or else iptables")
     node = TextOption("NODE", "only this node's rules")
     exit_codes = SwarmCommand.exit_codes | {3: "a node's address or, without --format, its firewall is unknown"}
-    notes = "Run them as root. They open Swarm's ports to the other nodes, and published ports to everyone."
+    notes = (
+        "Changes nothing: run the printed commands as root. They open Swarm's ports to the other nodes, and published "
+        "ports to everyone."
+    )

@@ -23,9 +23,10 @@ class TimelineCommand(PeriodCommand, WithJson):
     usage = ("[NODE|SERVICE|STACK|CONTAINER]",)
     changes = False
     runner = "timeline.command"
+    json_module = "timeline.output"
     watched = "node service container network"
     needs_logins = True
-    since = TextOption("TIME", "such as 2d, 03:00 or 'yesterday 22:00'; by default 12h before --until")
+    since = TextOption("TIME", "start, such as 2d, 03:00 or 'yesterday 22:00'; by default 12h before --until")
     evidence = Switch("add each incident's log lines, events and task states")
     notes = (
         "Needs no recording. Incidents and gaps do not affect the exit code; an unknown name gives 2. A service's "
@@ -52,7 +53,7 @@ class SnapshotCommand(PeriodCommand):
     changes = False
     runner = "recording.snapshot"
     uses_files = True
-    since = TextOption("TIME", "such as 10m or 03:00; 1h by default")
+    since = TextOption("TIME", "start, such as 10m or 03:00; 1h by default")
     force = Switch("replace FILE")
     exit_codes = SwarmCommand.exit_codes | {1: "failed", 2: "usage, or FILE exists"}
     notes = (

@@ -25,9 +25,9 @@ class CheckCommand(WithJson):
     exit_codes = {0: "OK", 1: "WARNING", 2: "CRITICAL", 3: "UNKNOWN: any failure, even a usage error"}
     notes = (
         "By default, all checks run: replicas (missing; critical if none runs), updates (paused), nodes (down), "
-        "quorum (unreachable managers), certificate (root CA expires within 30 days), networks (few free addresses), "
-        "ports (conflicts), health (unhealthy, restarting or dead containers), disk (under 10 % free), load (at CPU "
-        "or memory limit, OOM kills).\n"
+        "quorum (lost, or unreachable managers), certificate (root CA expires within 30 days), networks (few free "
+        "addresses), ports (conflicts), health (unhealthy, restarting or dead containers), disk (under 10 % free), "
+        "load (at CPU or memory limit, OOM kills).\n"
         "Unreachable nodes follow 'not checked:'. They turn OK into UNKNOWN only if you name health, disk or load."
     )
 
@@ -38,7 +38,9 @@ class EventsCommand(WithFollow, WithFilter, WithJson):
     changes = False
     runner = "events"
     watched = "container network"
-    since = TextOption("TIME", "such as 10m or 2026-01-31T14:32:07Z; by default 1h (the maximum), or now with --follow")
+    since = TextOption(
+        "TIME", "start, such as 10m or 2026-01-31T14:32:07Z; by default 1h (the maximum), or now with --follow"
+    )
     notes = (
         "An engine keeps only 256 events. Gaps are marked, on stderr if --filter hides them. Of the relay service, "
         "only the start and end appear."

@@ -126,6 +126,10 @@ class SwarmCommand(EngineCommand):
 
 class WithJson(SwarmCommand):
     json = Switch("print JSON; docs/reference/json.md has the fields")
+    json_module = ""
+    """The module that prints the JSON, if not the runner's. Its ``JSON`` maps a caption to the fields of each kind of
+    object, written like ``TableSpec.fields``. A list needs only its table's.
+    """
 
 
 class WithTable(WithJson):
@@ -133,7 +137,9 @@ class WithTable(WithJson):
 
 
 class WithFilter(SwarmCommand):
-    filter = Words("EXPR", "as / in the UI: web, !web, node=worker-1, label=tier=web; all must match", "-f")
+    filter = Words(
+        "EXPR", "as / in the UI: web, !web, web.*1$, node!=worker-1, label=tier=web; if repeated, all must match", "-f"
+    )
 
 
 class WithFollow(SwarmCommand):
@@ -172,8 +178,8 @@ class ChangeCommand(WithConfirmation, WithJson):
     exit_codes = {
         0: "converged",
         1: "refused or failing",
-        2: "invalid or not confirmed; nothing was sent",
-        3: "sent, outcome unknown; not retried",
+        2: "invalid or not confirmed, so nothing was sent",
+        3: "sent with an unknown outcome, and not retried",
     }
 
 

@@ -30,6 +30,7 @@ class _VerbFlag(Option):
 class StackCommand(ChangeCommand, PlannedCommand):
     usage = ("STACK",)
     runner = "stack"
+    json_module = "do"
     names_targets = True
     errors_as_json = True
     stack_flags: tuple[str, ...] = ()
@@ -78,8 +79,9 @@ class DeployCommand(StackCommand):
     usage = ("[STACK]",)
     notes = (
         "Finds files and variables as docker compose does. STACK defaults to the project's name. stderr lists "
-        "warnings, translated and ignored keys, and each variable's origin; --plan adds the values. A failed check "
-        "exits with 2, also with --plan. Before the word deploy, -c names a context."
+        "warnings, translated and ignored keys, and each variable's origin; --plan and the confirmation add the "
+        "values, with secrets masked. A failed check exits with 2, also with --plan. Before the word deploy, -c names "
+        "a context."
     )
 
     def finish(self) -> None:
@@ -99,8 +101,9 @@ class RevisionsCommand(WithTable):
         3: "a listed revision is damaged or too new",
     }
     notes = (
-        "Lists oldest first, then any drift. Compares N's service specs with the running ones, or with M's. Stops and "
-        "restarts are no difference; secrets are masked."
+        "Lists oldest first, then any drift: manual changes since the newest. With N, compares that revision's "
+        "service specs with the running ones; with M too, with revision M's. Stops and restarts are no difference; "
+        "secrets are masked."
     )
 
 
@@ -108,7 +111,10 @@ class RollbackCommand(StackCommand):
     name = "rollback"
     summary = "roll a whole stack back to an earlier revision"
     usage = ("STACK [REVISION]",)
-    notes = "By default, to the last good one that differs from the running services. Records a new revision."
+    notes = (
+        "Without REVISION, restores the last good revision that differs from the running services. Records a new "
+        "revision."
+    )
 
 
 class StopCommand(StackCommand):

@@ -103,6 +103,16 @@ def report(
     return worst(results, bool(skipped))
 
 
+_FIELDS = {
+    "name node node_id container_id exit_code stdout stderr": "",
+    "differs": "`true` if the output or exit code is not the most common one",
+    "encoding": "Of `stdout` and `stderr`: `utf-8`, or `base64` for binary output",
+    "skipped_bytes": "How much output was cut",
+    "problem": "Why the command did not start or finish, such as `killed by a signal`",
+}
+JSON = {"With `--all` or `--nodes`, one object per target": _FIELDS}
+
+
 def _record(result: ExecResult, differs: bool) -> dict[str, Json]:
     texts: list[str] = []
     encoding = "utf-8"

@@ -14,6 +14,27 @@ from backends.util.wording import listing
 from tui.headless import plain
 from tui.views.details.timeline.incidents import possible_oom_nodes
 
+_GAP_FIELDS = {
+    "start end reason": "",
+    "type": "`gap`",
+    "object[kind id name]": "`null` for the whole cluster",
+    "source total": "The missing [source](../timeline.md#sources); `total` is `true` if all are missing",
+    "hint": "How to avoid such gaps",
+}
+
+
+_FIELDS = {
+    "id evidence[time source node text]": "",
+    "type kind": "`incident`, and one of [these kinds](../timeline.md#incidents)",
+    "severity": "`error`, `warning` or `change`",
+    "start end started_earlier": "`end` is `null` if ongoing; `started_earlier` if it may have begun before `start`",
+    "title cause effects summary": "`cause` is `null` if unknown; `summary` has all three in one line",
+    "count": "The number of failures or pending tasks, otherwise 1",
+    "concurrent": "Other incidents at the same time",
+    "objects[kind id name]": "The main object is first",
+}
+JSON = {"Incidents, oldest first": _FIELDS, "Then gaps": _GAP_FIELDS}
+
 
 def print_json(timeline: Timeline, names: Mapping[Key, str]) -> None:
     for incident in timeline.incidents:

@@ -162,6 +162,14 @@ def _fault(row: ContainerRow, ctx: RenderContext) -> bool:
     return severity(_status(row, ctx)) in ("err", "warn")
 
 
+_FIELDS = {
+    "id node node_id health exit_code status image command created since service task_id stack project labels": "",
+    "ports[host_ip host_port container_port protocol] addresses[network ipv4 ipv6]": "",
+    "name": "As in the UI: `web.2`, or `agent.worker-1` for a global service",
+    "full_name state": "As Docker reports them",
+}
+
+
 def _record(row: ContainerRow, ctx: RenderContext) -> Record:
     """Returns a container as a JSON object.
 
@@ -248,6 +256,7 @@ CONTAINERS: TableSpec[ContainerRow] = TableSpec(
     ),
     fault=_fault,
     record=_record,
+    fields=_FIELDS,
     cli_current=lambda row: row.container.state in RUNNING,
     cli_columns="id name node state health since image addresses ports exit+ service+ stack+ command+",
     detail=lambda r, ctx, cells: container_pane(r.container, ctx, cells),

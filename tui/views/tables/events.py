@@ -252,6 +252,23 @@ def _what(row: EventRow, ctx: RenderContext) -> Line:
     return line((mark_text(row.event, ctx.snapshot), "warn"), (f" {sym('gap') * 12}", "warn"))
 
 
+_FIELDS = {
+    "node node_id scope type id name attributes": "",
+    "time time_nano": "On this machine's clock, and on the node's",
+    "clock_ahead": "Seconds by which the node's clock is ahead",
+    "source": (
+        "`engine` (Docker's own), `derived` (a task changed), `stream` (a connection was lost or restored) or `gap` "
+        "(events may be missing)"
+    ),
+    "action": (
+        "For a gap: `overflow` (over 256 events before connecting), `restarted` (the engine, in the hour before "
+        "connecting) or `gap` (connection lost)"
+    ),
+    "severity": "`ok`, `chg` (a change), `warn`, `err`, or empty if routine",
+    "text": "A short description, such as `out of memory`",
+}
+
+
 def _record(row: EventRow, ctx: RenderContext) -> Record:
     """Returns an event as a JSON object. ``time`` is corrected for clock skew, but ``time_nano`` is not."""
     event, snapshot = redacted_in(row.event, ctx.snapshot), ctx.snapshot
@@ -315,6 +332,7 @@ def events_table(log: EventLog) -> TableSpec[EventRow]:
         ),
         fault=lambda r, ctx: r.event.severity in ("err", "warn") or r.is_mark,
         record=_record,
+        fields=_FIELDS,
         detail=rows.detail,
         footer=rows.footer,
         empty=("No events since dnet-tui started.", ":timeline shows earlier incidents."),

@@ -95,6 +95,25 @@ def _platform(node: Node) -> str:
     return f"{node.os}/{node.architecture}".strip("/")
 
 
+_FIELDS = {
+    "id name role leader availability message address engine os architecture cpus memory labels": "",
+    "state": "The STATUS of `docker node ls`",
+    "status": (
+        "`ready`, `drained`, `paused`, `down`, `unknown` (no heartbeat) or `degraded` (a manager that the others "
+        "cannot reach)"
+    ),
+    "reached": (
+        "dnet-tui's connection: `self` (the selected engine), `live`, `connecting`, `denied` (no permission), "
+        "`stale` (stopped responding), `unreachable` (never responded) or `no` (not tried)"
+    ),
+    "reached_by": "The engine's URL, such as `ssh://worker-1`",
+    "reached_how": "The connection in words: SSH user and host, source of the settings and engine access, or the error",
+    "reached_via": "If `live`: `ssh`, or `swarm` for the relay service",
+    "route": "The relay service's network: `host network` or `overlay`",
+    "problem hint": "Why the connection failed, and what to try",
+}
+
+
 def _record(n: Node, ctx: RenderContext) -> Record:
     """Returns a node's fields as a dict for JSON output."""
     own = n.id == ctx.snapshot.node_id
@@ -181,6 +200,7 @@ NODES: TableSpec[Node] = TableSpec(
     },
     fault=lambda r, ctx: node_health(r).severity in ("err", "warn"),
     record=_record,
+    fields=_FIELDS,
     cli_columns="id name role state availability engine address cpus+ os+ labels+ reached by",
     detail=node_detail,
     footer=lambda ctx, p, cells: link_notes(ctx, linked=True),

@@ -136,6 +136,18 @@ def _haystack(row: ServiceRow, ctx: RenderContext) -> str:
     return f"{s.name}\n{s.image}\n{s.mode.value}\n{health(s, ctx).state}\n{s.id[:12]}"
 
 
+_FIELDS = {
+    "id name mode image ports[published target protocol mode] networks stack created updated labels": "",
+    "running wanted": "Numbers of replicas",
+    "state": (
+        "`healthy`, `starting`, `updating`, `degraded`, `pending`, `failing`, `stopped`, `running` (a job) or "
+        "`complete`"
+    ),
+    "reason error": "Why it is in that state, and the latest task error",
+    "update": "The state of the last rolling update",
+}
+
+
 def _record(row: ServiceRow, ctx: RenderContext) -> Record:
     """Returns a service as a JSON record. Its ``state`` is the word shown in the list, such as ``failing``."""
     s = row.service
@@ -201,6 +213,7 @@ SERVICES: TableSpec[ServiceRow] = TableSpec(
     haystack=_haystack,
     fault=_fault,
     record=_record,
+    fields=_FIELDS,
     cli_columns="id name mode replicas state updated+ image networks+ ports reason+",
     detail=lambda r, ctx, cells: service_detail(r.service, ctx, cells),
     empty=("No services in this swarm yet.", "Press n to create one, like docker service create."),

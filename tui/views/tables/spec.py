@@ -135,10 +135,9 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
     fault: Callable[[R, RenderContext], bool] = lambda _, __: False
     """Returns whether a row has a problem. The ``F2`` key hides all other rows."""
     record: Callable[[R, RenderContext], Record] | None = None
-    """Returns a row as JSON for scripts.
-
-    The fields are documented in ``docs/headless.md``; their names, order and types are stable.
-    """
+    """Returns a row as JSON for scripts. The names, order and types of the fields are stable."""
+    fields: Mapping[str, str] = msgspec.field(default_factory=dict)
+    """The fields of ``record``, for the reference: ``{"id ports[target mode]": "", "since": "Its meaning"}``."""
     cli_columns: str = ""
     """Names of the columns that the command-line interface prints for this table, as in ``"id name labels+"``.
 

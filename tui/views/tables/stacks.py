@@ -64,6 +64,17 @@ def _deployed_by(stack: Stack, ctx: RenderContext) -> str:
     return next((tool for label, tool in _DEPLOY_TOOLS if label in labels), "")
 
 
+_FIELDS = {
+    "name running wanted services networks configs secrets created": "",
+    "state": "That of its worst service",
+    "deployed_by": "`docker stack deploy`, `docker compose` or empty",
+    "revision revision_status": "Of the newest revision, or `null`",
+    "drifted": (
+        "The services changed by hand since then. `null` if no revision is readable, or during a stack command"
+    ),
+}
+
+
 def _record(stack: Stack, ctx: RenderContext) -> Record:
     snapshot = ctx.snapshot
     running, desired = stack_tasks(stack, ctx)
@@ -128,6 +139,7 @@ STACKS: TableSpec[Stack] = TableSpec(
     },
     fault=lambda r, ctx: any(severity(state) in ("err", "warn") for state in stack_state_counts(r, ctx)),
     record=_record,
+    fields=_FIELDS,
     cli_columns="name state replicas services age networks configs+ secrets+",
     detail=stack_detail,
     empty=("No stacks in this swarm yet.", "Press n to deploy one from a Compose file."),

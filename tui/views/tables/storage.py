@@ -50,6 +50,11 @@ def _used(item: _Any, ctx: RenderContext) -> str:
     return " ".join(user_names(item.key, ctx.snapshot))
 
 
+_USER_FIELDS = {
+    "services containers": "The names of its users, without the services' own containers",
+}
+
+
 def _users(item: _Any, ctx: RenderContext) -> Record:
     """Returns the names of the services and containers that use a volume, image, config or secret.
 
@@ -60,6 +65,9 @@ def _users(item: _Any, ctx: RenderContext) -> Record:
     names = user_names(item.key, ctx.snapshot)
     count = len(users.services)
     return {"services": list(names[:count]), "containers": list(names[count:])}
+
+
+_VOLUME_FIELDS = {"name node node_id driver scope mountpoint created options labels": "", **_USER_FIELDS}
 
 
 def _volume_record(v: Volume, ctx: RenderContext) -> Record:
@@ -75,6 +83,9 @@ def _volume_record(v: Volume, ctx: RenderContext) -> Record:
         "options": dict(v.options),
         "labels": dict(v.labels),
     }
+
+
+_IMAGE_FIELDS = {"id name node node_id tags digests size created labels": "", **_USER_FIELDS}
 
 
 def _image_record(i: Image, ctx: RenderContext) -> Record:
@@ -147,6 +158,7 @@ def _per_node_table(
     filters: dict[str, Callable[[_N, RenderContext], str]],
     detail: Callable[[_N, RenderContext, int], Detail],
     record: Callable[[_N, RenderContext], Record],
+    fields: dict[str, str],
     column_spec: str,
     empty_hint: str,
 ) -> TableSpec[_N]:
@@ -160,6 +172,7 @@ def _per_node_table(
             "label": lambda r, ctx: labels_text(r.labels),
         },
         record=record,
+        fields=fields,
         cli_columns=column_spec,
         detail=detail,
         style=lambda r, ctx: "faint" if is_stale(r.node_id, ctx) else "",
@@ -184,6 +197,7 @@ VOLUMES: TableSpec[Volume] = _per_node_table(
     {"name": lambda r, ctx: r.name, "driver": lambda r, ctx: r.driver},
     volume_detail,
     _volume_record,
+    _VOLUME_FIELDS,
     "name node driver age used mountpoint+ labels+",
     "Create one with docker volume create; services create them automatically.",
 )
@@ -211,6 +225,7 @@ IMAGES: TableSpec[Image] = _per_node_table(
     },
     image_detail,
     _image_record,
+    _IMAGE_FIELDS,
     "id node size age name used labels+",
     "Pull one with docker pull; services pull them automatically.",
 )
@@ -238,6 +253,11 @@ def _swarm_table(kind: Kind) -> TableSpec[Any]:
             "id": lambda r, ctx: r.id,
         },
         record=_swarm_record,
+        fields={
+            "id name templating stack created updated labels": "",
+            "size" if kind is Kind.CONFIG else "driver": "",
+            "services": "The names of its users",
+        },
         cli_columns="id name stack age used labels+",
         detail=data_detail,
         empty=(f"No {kind.value}s in this swarm yet.", f"docker {kind.value} create NAME FILE creates one."),

@@ -242,6 +242,16 @@ def _stack(row: TaskRow, ctx: RenderContext) -> str:
     return service.stack if service else ""
 
 
+_FIELDS = {
+    "id service service_id slot node node_id desired_state message error exit_code container_id image": "",
+    "addresses[network address] created updated": "",
+    "name": "As in `ps`",
+    "state since": "Docker's state, and when the task entered it",
+    "past": "`true` for an old task in Swarm's history",
+    "last_error": "Its error, or else that of the task it replaced",
+}
+
+
 def _record(row: TaskRow, ctx: RenderContext) -> Record:
     """Returns a task's fields for JSON output.
 
@@ -323,6 +333,7 @@ TASKS: TableSpec[TaskRow] = TableSpec(
     ),
     fault=_fault,
     record=_record,
+    fields=_FIELDS,
     cli_current=lambda row: not row.past,
     cli_columns="id name node state desired since container+ image+ error",
     detail=lambda r, ctx, cells: task_detail(r.task, ctx, cells),

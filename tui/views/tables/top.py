@@ -80,6 +80,14 @@ def _memory_gauge(row: ContainerRow, ctx: RenderContext) -> Line:
     return gauge(load.memory, load.memory_limit, _GRAPH, "warn" if load.memory_pressure else "")
 
 
+_FIELDS = {
+    "name node service memory memory_limit pids": "",
+    "cpu": "Percent of one core",
+    "rx tx": "Network bytes received and sent per second; `null` if unavailable",
+    "read write": "Disk bytes per second",
+}
+
+
 def _record(row: ContainerRow, ctx: RenderContext) -> Record:
     """Returns a container's resource usage for JSON output.
 
@@ -168,6 +176,7 @@ TOP = replace(
     order=("cpu", "name"),
     style=None,
     record=_record,
+    fields=_FIELDS,
     detail=_detail,
     note=_note,
     footer=_nodes,

@@ -134,6 +134,12 @@ def _note(ctx: RenderContext, location: Location) -> str:
     return f"{swarm} swarm, {len(ctx.snapshot.networks) - swarm} local"
 
 
+_FIELDS = {
+    "id name driver scope node node_id subnets[subnet gateway] internal attachable ingress encrypted ipv6": "",
+    "config_only services stack created labels": "",
+}
+
+
 def _record(n: Network, ctx: RenderContext) -> Record:
     """Returns a network's fields for JSON output. The ``node`` field is empty for swarm-scoped networks."""
     local = n.node_id or not ctx.snapshot.in_swarm
@@ -205,6 +211,7 @@ NETWORKS: TableSpec[Network] = TableSpec(
     haystack=lambda r, ctx: f"{r.name}\n{r.driver}\n{_subnet(r, ctx)}\n{flags(r)}\n{r.id[:12]}",
     fault=lambda r, ctx: bool(address_use(r, ctx.snapshot)[1]),
     record=_record,
+    fields=_FIELDS,
     cli_columns="id name driver scope node subnets services flags labels+",
     detail=network_detail,
     note=_note,

@@ -114,6 +114,12 @@ def _state_cell(row: RouteRow, ctx: RenderContext) -> Line:
     return state(row.state, row.reason or "valid, port not tested")
 
 
+_FIELDS = {
+    "host path url service target_port proxy router state reason": "",
+    "cause message fix": "Of the route's first problem, as in `doctor`",
+}
+
+
 def _record(row: RouteRow, ctx: RenderContext) -> Record:
     fault = row.route.problems[0].fault if row.route.problems else None
     return {
@@ -193,6 +199,7 @@ def routes_table(files: Callable[[], StaticFiles]) -> TableSpec[RouteRow]:
         },
         fault=lambda r, ctx: r.state in ("failing", "degraded"),
         record=_record,
+        fields=_FIELDS,
         cli_columns="host path service target_port url+ proxy+ router+ state reason",
         detail=_detail,
         empty=(

@@ -1,0 +1,58 @@
+"""The declarations of the subcommands, and what derives from them."""
+
+from __future__ import annotations
+
+from typing import get_type_hints
+
+import pytest
+
+from backends.util.errors import ReadOnly
+from tests.unit.tui.headless.test_arguments import parse
+from tui.app.cli import main
+from tui.headless import program
+from tui.headless.commands import COMMANDS
+from tui.headless.commands.spec import SwarmCommand, WithYes, declared_in
+from tui.headless.help import main_help
+
+CHANGES = {
+    "exec": "web -- id",
+    "run": "web -- id",
+    "cp": "-- -file web:/",
+    "forward": "web 80",
+    "do": "-- docker service rm web",
+    "recover": "undo",
+    **dict.fromkeys(("deploy", "rollback", "stop", "start", "restart", "update-images"), "shop"),
+}
+
+
+def test_a_command_must_say_whether_it_changes_anything() -> None:
+    class Drain(SwarmCommand):
+        name = summary = runner = "drain"
+
+    with pytest.raises(TypeError, match="drain must declare changes"):
+        declared_in({"Drain": Drain})
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_the_runner_takes_the_declared_arguments(name: str) -> None:
+    args = COMMANDS[name]()
+    *_, accepted, _ = get_type_hints(args.load_runner()).values()
+    assert isinstance(args, accepted)
+
+
+@pytest.mark.parametrize("name", sorted({*CHANGES, *(name for name, command in COMMANDS.items() if command.changes)}))
+def test_read_only_mode_refuses_a_change_before_connecting(name: str, capfd, monkeypatch) -> None:
+    monkeypatch.delattr(program, "_demo")
+    assert main(["--demo", "--readonly", name, *CHANGES[name].split()]) == 1
+    assert str(ReadOnly(True)) in capfd.readouterr().err
+    assert issubclass(COMMANDS[name], WithYes)  # the question about missing safeguards suggests --yes
+
+
+@pytest.mark.parametrize("line", ["stop --plan shop", "cp web:/etc .", "recover", "plan -- service rm web"])
+def test_looking_is_no_change(line: str) -> None:
+    assert not parse(*line.split())[1].is_change
+
+
+def test_help_says_which_commands_act_on_a_whole_stack() -> None:
+    (group,) = (text for text in main_help().split("\n\n") if "\n  restart " in text)
+    assert "whole stack" in group.splitlines()[0]
