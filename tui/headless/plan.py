@@ -14,7 +14,7 @@ from dataclasses import replace
 
 from backends.change.cli.environment import MAX_INPUT_BYTES, CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError
-from backends.change.diagnostic import Severity, format_diagnostic, with_suggestion
+from backends.change.diagnostic import format_diagnostic, with_suggestion
 from backends.change.effects import EFFECT_FIELDS
 from backends.change.line import locate_in_words, parse_words
 from backends.change.plan import Plan
@@ -35,6 +35,7 @@ from backends.util.redaction import redacted
 from tui.headless import plain
 from tui.headless.commands.spec import PlannedCommand, WithNode
 from tui.headless.failure import record_error
+from tui.headless.service_changes import service_rows
 from tui.headless.settle import (
     ConnectedCluster,
     RequiredData,
@@ -230,11 +231,7 @@ def file_report(plan: Plan) -> list[str]:
     each variable was set. A command such as ``deploy`` prints these lines when it shows no full preview.
     """
     origins = ", ".join(f"{variable.name} ({variable.origin})" for variable in plan.variables)
-    return [*_notes(plan), *(note.text for note in plan.file_notes), *([f"variables: {origins}"] if origins else [])]
-
-
-def _notes(plan: Plan) -> list[str]:
-    return [format_diagnostic(finding) for finding in plan.findings if finding.severity is Severity.NOTE]
+    return [*plan.notes, *(note.text for note in plan.file_notes), *([f"variables: {origins}"] if origins else [])]
 
 
 def plan_rows(plan: Plan) -> list[str]:
@@ -242,16 +239,13 @@ def plan_rows(plan: Plan) -> list[str]:
     rows = list(plan.main) or [f"{plan.title}."]
     rows += [f"  error      {format_diagnostic(finding)}" for finding in plan.errors]
     rows += [f"  warning    {text}" for text in plan.all_warnings]
-    rows += [f"  note       {text}" for text in _notes(plan)]
+    rows += [f"  note       {text}" for text in plan.notes]
     rows += [f"  {'translated' if note.translated else 'no effect':<10} {note.text}" for note in plan.file_notes]
     rows += [f"  variable   {each.name}={each.value}  ({each.origin})" for each in plan.variables]
     for volume in lost_volumes(plan.effects):
         rows.append(f"  volume     {volume.name or 'name unknown'}  ({mounted_at(volume)}; {when_deleted(volume)})")
     rows += [f"  changes    {value.message.rstrip('.')}  ({value.effect.value})" for value in plan.values]
-    for service in plan.services:
-        rows.append(f"  {service.action:<10} {service.name}  ({service.tasks})")
-        lost = ("", "; modified since the last deploy")
-        rows += [f"    {value.message.rstrip('.')}{lost[value.manually_changed]}" for value in service.values]
+    rows += service_rows(plan.services)
     for moved in plan.drain.moved if plan.drain is not None else ():
         where = ", ".join(moved.destinations) or "no other node"
         to = "stops" if moved.stop_only else f"{where}; downtime: {moved.downtime}"

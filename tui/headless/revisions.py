@@ -20,6 +20,7 @@ from backends.util.wording import listing
 from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.commands.stacks import RevisionsCommand
+from tui.headless.service_changes import service_rows
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
 from tui.text.ago import age, stamp
 from tui.text.clean import clean
@@ -128,18 +129,14 @@ def _summary(stack: str, revision: Revision, changes: _Changes | None) -> str:
         return action
     groups: dict[DeployAction, list[str]] = {}
     for change in changes:
-        labels = listing([*dict.fromkeys(value.label for value in change.values)], 3)
-        groups.setdefault(change.action, []).append(change.name.removeprefix(f"{stack}_") + (labels and f" ({labels})"))
+        groups.setdefault(change.action, []).append(change.summary(stack))
     return (
         f"{action}: {'; '.join(f'{what} {listing(names)}' for what, names in groups.items()) or 'no service changed'}"
     )
 
 
 def _show_changes(heading: str, changes: _Changes) -> None:
-    rows = [heading]
-    for change in changes:
-        rows += [f"  {change.action:<10} {change.name}", *(f"    {each.message.rstrip('.')}" for each in change.values)]
-    plain.write("".join(f"{clean(row)}\n" for row in rows))
+    plain.write("".join(f"{clean(row)}\n" for row in (heading, *service_rows(changes))))
 
 
 _CHANGE_FIELDS = {
