@@ -108,7 +108,7 @@ def _is_nft(program: str) -> bool:
     return "nft" in os.path.basename(os.path.realpath(_which(program) or "/"))
 
 
-def _legacy_ebtables(unread: "list[str]") -> "dict[str, str]":
+def _legacy_ebtables(unread: "list[dict[str, str]]") -> "dict[str, str]":
     """Returns ``{command name: rules}`` for ebtables-legacy, with the rules in the format of ``ebtables-save``.
 
     Error messages are appended to ``unread``. ``ebtables-legacy-save`` cannot be used: on Debian it runs ``ebtables``,
@@ -123,15 +123,15 @@ def _legacy_ebtables(unread: "list[str]") -> "dict[str, str]":
         saved += "*%s\n" % table + "".join(":%s %s\n" % chain[:2] for chain in chains)
         saved += "".join("-A %s %s\n" % (name, rule.strip()) for name, _, text in chains for rule in text.splitlines())
     if len(saved) > _MAX_TEXT:
-        unread.append("the rules of %s: there are too many" % command)
+        unread.append({"text": "the rules of %s: there are too many" % command, "family": "bridge"})
         return {}
     if len(listings) < len(tables):
         why = "failed" if _which(command) else "is not installed"
-        unread.append("the legacy tables of ebtables: %s %s" % (command, why))
+        unread.append({"text": "the legacy tables of ebtables: %s %s" % (command, why), "family": "bridge"})
     return {command: saved} if saved else {}
 
 
-def _save_programs(families: "set[str]", unread: "list[str]") -> "dict[str, str]":
+def _save_programs(families: "set[str]", unread: "list[dict[str, str]]") -> "dict[str, str]":
     """Returns the programs to run to list the iptables rules of the current network namespace.
 
     The keys are iptables variants, as in ``{"iptables-legacy": "iptables-legacy-save"}``. Variants without tables are
@@ -151,7 +151,9 @@ def _save_programs(families: "set[str]", unread: "list[str]") -> "dict[str, str]
             if _which(command + "-save"):
                 programs[command] = command + "-save"
             else:
-                unread.append("the legacy tables of %s: %s-save is not installed" % (name, command))
+                unread.append(
+                    {"text": "the legacy tables of %s: %s-save is not installed" % (name, command), "family": family}
+                )
     return programs
 
 
@@ -160,7 +162,7 @@ def _tables(saved: str) -> "dict[str, str]":
     return {part[1:].partition("\n")[0]: part for part in re.findall(r"(?m)^\*.*\n(?:[^*\n].*\n|\n)*", saved)}
 
 
-def _native(tables: "set[tuple[str, str]]", unread: "list[str]") -> str:
+def _native(tables: "set[tuple[str, str]]", unread: "list[dict[str, str]]") -> str:
     """Returns the given nftables tables as ``nft -a list ruleset`` prints them.
 
     The elements of a large set are replaced by ``?``. For a table that cannot be read, a message is appended to
@@ -180,7 +182,13 @@ def _native(tables: "set[tuple[str, str]]", unread: "list[str]") -> str:
             kept += texts[table]
         else:
             why = "it is too large" if table in texts else "nft failed" if _which("nft") else "nft is not installed"
-            unread.append("the nftables table %s %s: %s" % (table[0], table[1], why))
+            unread.append(
+                {
+                    "text": "the nftables table %s %s: %s" % (table[0], table[1], why),
+                    "family": table[0],
+                    "table": table[1],
+                }
+            )
     return kept
 
 
@@ -202,13 +210,13 @@ def _container_subnets() -> "list[str]":
 
 def rules() -> "dict[str, Any]":
     """Returns the firewall rules of the current network namespace, with the fields of ``responses.Rules``."""
-    unread = []  # type: list[str]
+    unread = []  # type: list[dict[str, str]]
     try:
         chains = _nft_chains()
     except OSError as error:
         chains = {}
         if error.errno not in (errno.EPROTONOSUPPORT, errno.EINVAL, errno.EOPNOTSUPP):  # a kernel without nftables
-            unread.append("nftables: %s" % (error.strerror or error))
+            unread.append({"text": "nftables: %s" % (error.strerror or error)})
     programs = _save_programs({family for family, _ in chains}, unread)
     outputs = _run({command: [program, "-c"] for command, program in programs.items()})
     iptables, native = _legacy_ebtables(unread), set(chains)
@@ -224,9 +232,9 @@ def rules() -> "dict[str, Any]":
                 del tables[name]
         text = re.sub(r"(?m)^#.*\n", "", "".join(tables.values()))
         if len(text) > _MAX_TEXT:
-            unread.append("the rules of %s: there are too many" % command)
+            unread.append({"text": "the rules of %s: there are too many" % command, "family": family})
         elif command not in outputs and not is_nft:
-            unread.append("the rules of %s: %s failed" % (command, program))
+            unread.append({"text": "the rules of %s: %s failed" % (command, program), "family": family})
         elif text:
             iptables[command] = text
     saved = "".join(iptables.values())

@@ -69,8 +69,8 @@ async def run(connection: ConnectedCluster, args: FirewallCommand) -> int:
             title = re.sub(r"[^\w.:-]", "_", name(id), flags=re.ASCII)
             heading = f"# on {title}, {snapshot.nodes[id].role}: {firewall_text}"
             plain.write("\n" * (id != chosen[0]) + "".join(f"{line}\n" for line in (heading, *lines)))
-        for text in node.firewall.unread:
-            plain.print_message(f"{name(id)}: not read: {text}")
+        for rules in node.firewall.unread:
+            plain.print_message(f"{name(id)}: not read: {rules.text}")
     unplaced = [name(id) for id, own in addresses.items() if not own]
     for text in unplaced:
         plain.print_message(f"{text}: its address is unknown, so the rules do not allow its traffic")

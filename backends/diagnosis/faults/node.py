@@ -156,7 +156,7 @@ def _missing_rules(view: NetworkState, node_id: str, chains: Sequence[Chain]) ->
     engine = snapshot.engines.get(node_id) or (snapshot.engine if node_id in ("", snapshot.node_id) else None)
     backend = engine.firewall if engine is not None else ""
     # Docker's rules may be in a table that could not be read, unless that is firewalld's own table or ebtables.
-    is_partial = any("table inet " not in text and "ebtables" not in text for text in node.firewall.unread)
+    is_partial = any(one.family != "inet" and not one.is_ebtables for one in node.firewall.unread)
     if is_partial or node.firewall.iptables_off or any(chain.table == _DOCKER_TABLE for chain in chains):
         return []
     if backend.startswith("nftables"):

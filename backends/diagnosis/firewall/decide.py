@@ -104,7 +104,7 @@ def decide_all(
     doubtful = [hit for walk in walks for hit in walk.drops]
     # ebtables rules apply only to packets that cross a bridge.
     is_bridged = any(one.traversal is Traversal.BRIDGE or one.in_port or one.out_port for one in packets)
-    unread = [text for text in rules.unread if is_bridged or "ebtables" not in text]
+    unread = [one.text for one in rules.unread if is_bridged or not one.is_ebtables]
     unread += ["the remaining rules (too many to evaluate)"] * any(not walk.is_complete for walk in walks)
     if blocked:
         hits = [hit for walk in blocked for hit in _obstacles(chains, walk)]

@@ -81,7 +81,9 @@ class NodeFirewall:
         programs = {
             chain.program for traversal in (Traversal.INPUT, Traversal.OUTPUT) for chain in self._closed(traversal)
         }
-        is_firewalld = any("table inet firewalld" in text for text in self._node.firewall.unread)
+        is_firewalld = any(
+            one.family == "inet" and one.table.startswith("firewalld") for one in self._node.firewall.unread
+        )
         manager = FIREWALLD if is_firewalld else manager_of(self._chains)
         return manager or ("nft" if "nft" in programs else "iptables" if programs else "")
 

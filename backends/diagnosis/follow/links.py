@@ -62,10 +62,10 @@ def broken(journey: Journey, segment: list[PathLink], size: int) -> Iterator[Net
         mode, space = apart[0].details.mode, apart[0].namespace
         message = f"{apart[0]} is a macvlan interface in {mode} mode: containers on the same parent cannot reach it."
         commands = (
-            one.namespace.enter(
-                Fix.of(FixEffect.INTERFACE, "ip link set", one.details.name, "type", "macvlan", "mode", "bridge")
+            link.namespace.enter(
+                Fix.of(FixEffect.INTERFACE, "ip link set", link.details.name, "type", "macvlan", "mode", "bridge")
             )
-            for one in apart
+            for link in apart
         )
         hint = "to keep this, create the network with -o macvlan_mode=bridge"
         yield fault_in(space.host, FaultCause.BRIDGE_PORT, message, hint, fix=Fix.chain(*commands))

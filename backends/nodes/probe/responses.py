@@ -99,6 +99,18 @@ class InitProcess(Value, frozen=True, kw_only=True):
     pid: int
 
 
+class UnreadRules(Value, frozen=True, kw_only=True, dict=True, gc=True):
+    text: str
+    """Which rules could not be read, and why."""
+    family: str = ""
+    table: str = ""
+    """Set only for a native nftables table."""
+
+    @property
+    def is_ebtables(self) -> bool:
+        return self.family == "bridge" and not self.table
+
+
 class Rules(Value, frozen=True, kw_only=True, dict=True, gc=True):
     """The firewall rules of one network namespace, as text. ``backends.diagnosis.firewall`` parses and evaluates them.
 
@@ -117,8 +129,7 @@ class Rules(Value, frozen=True, kw_only=True, dict=True, gc=True):
     """The subnets of Docker's bridge networks. A container in one of them may get a new address when it is replaced."""
     iptables_off: bool = False
     """True if the engine is configured with ``iptables=false``."""
-    unread: tuple[str, ...] = ()
-    """A message for each set of rules that could not be read, with the reason."""
+    unread: tuple[UnreadRules, ...] = ()
 
 
 class DockerdLayout(Value, frozen=True, kw_only=True):

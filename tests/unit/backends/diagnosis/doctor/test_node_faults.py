@@ -164,7 +164,7 @@ def test_nodes_with_the_same_firewall_share_a_fix_that_admits_only_nodes() -> No
     [
         (responses.Rules(), True),
         (responses.Rules(nftables="table ip docker-bridges {\nchain filter-FORWARD {\n}\n}\n"), False),
-        (responses.Rules(unread=("the nftables table ip docker-bridges: nft is not installed",)), False),
+        (responses.Rules(unread=(responses.UnreadRules(text="no nft", family="ip", table="docker-bridges"),)), False),
     ],
 )
 def test_loss_of_the_nftables_backends_table(firewall: responses.Rules, is_lost: bool) -> None:

@@ -13,7 +13,7 @@ from backends.diagnosis.firewall.decide import FirewallOutcome, decide
 from backends.diagnosis.firewall.packet import FirewallPacket, Traversal
 from backends.diagnosis.firewall.peers import decide_port
 from backends.diagnosis.firewall.walk import parse
-from backends.nodes.probe.responses import NodeNetState, Rules
+from backends.nodes.probe.responses import NodeNetState, Rules, UnreadRules
 from backends.on_node import firewall as reading
 
 FIREWALLD = (Path(__file__).parent / "data/firewalld-2.5.nft").read_text()
@@ -119,7 +119,10 @@ def test_an_unknown_match_is_never_certain(rules: Rules) -> None:
 
 
 def test_unread_rules_do_not_count_as_open() -> None:
-    decision = decide(Rules(unread=("the nftables table inet t: nft is not installed",)), VXLAN)
+    decision = decide(
+        Rules(unread=(UnreadRules(text="the nftables table inet t: nft is not installed", family="inet", table="t"),)),
+        VXLAN,
+    )
     assert decision.outcome is FirewallOutcome.UNKNOWN
     assert "nft is not installed" in decision.note
 
