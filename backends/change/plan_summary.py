@@ -44,6 +44,10 @@ class ChangedValue:
     """True if the value was changed after the stack's last deploy; deploying overwrites that change."""
     removed: bool = False
     """True if the setting is removed, rather than set to an empty value."""
+    path: tuple[str, ...] = ()
+    """The field's path in the spec."""
+    phrase: str = ""
+    """The change without its label: ``debug → info``, ``added: info``."""
 
     @property
     def sides(self) -> tuple[str, str]:
@@ -53,18 +57,13 @@ class ChangedValue:
     @property
     def transition(self) -> str:
         """``old → new``."""
-        is_image = self.label == "image" and self.before and self.after
+        is_image = self.path[1:] == ("ContainerSpec", "Image") and self.before and self.after
         return image_change(*self.sides) if is_image else " → ".join(self.sides)
 
     @property
     def is_member(self) -> bool:
         """Whether the label already ends with the added or removed value, as that of a constraint does."""
         return bool(self.before) != bool(self.after) and self.label.endswith(f" {self.before or self.after}")
-
-    path: tuple[str, ...] = ()
-    """The field's path in the spec."""
-    phrase: str = ""
-    """The change without its label: ``debug → info``, ``added: info``."""
 
 
 class DeployAction(StrEnum):

@@ -58,6 +58,7 @@ def container(id: str, terms: "list[str]") -> "dict[str, Any]":
     return {
         "interfaces": netlink.links(),
         "servers": resolver.servers,
+        "resolver_unread": resolver.unread,
         "upstream": resolver.upstream or configured or ResolverConfig("/proc/1/root", []).servers,
         "denied_user": denied_user(pids, "/etc/resolv.conf"),
         "domains": resolver.domains,

@@ -106,6 +106,7 @@ class ResolverConfig:
         self.hosts = {name.lower(): [] for name in names}  # type: dict[str, list[str]]
         settings, settings_warning = read_in_container(root, "/etc/resolv.conf", MAX_RESOLV_CONF)
         hosts, hosts_warning = read_in_container(root, "/etc/hosts", MAX_HOSTS)
+        self.unread = bool(settings_warning)
         self._warnings = {settings_warning, hosts_warning}
         self._parse_settings(settings)
         # Docker 26+ lists its upstream servers in a comment, such as "# ExtServers: [host(127.0.0.53) 192.0.2.1]".
@@ -166,7 +167,7 @@ def resolve(name: str, resolver: ResolverConfig, limit: float) -> "dict[str, Any
     if name.count(".") < dots and not name.endswith("."):
         order = order[1:] + order[:1]
     if not servers:
-        response["result"] = "file not read" if "resolv.conf" in resolver.warning else "no server"
+        response["result"] = "file not read" if resolver.unread else "no server"
     for full in order:
         for server in servers[:3]:
             code, addresses = query_dns(server, full, limit)

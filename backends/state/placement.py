@@ -35,10 +35,18 @@ class Test(Struct, frozen=True):
     node`` and ``volumes``, or the text of a constraint, or the name of a generic resource such as ``gpu``.
     """
     passed: bool | None
-    text: str = ""
+    detail: str = ""
     """Why the check failed, such as ``down`` or ``1.1 GiB free``. If the result is unknown, the requirement that
     dnet-tui could not check.
     """
+    verb: str = ""
+    """``is`` or ``has``, if ``detail`` is unclear without it."""
+    free: str = ""
+    """For a resource that is short, the free amount without its unit."""
+
+    @property
+    def text(self) -> str:
+        return f"{self.verb} {self.detail}" if self.verb and self.detail else self.detail
 
 
 class NodeVerdict(Struct, frozen=True):
@@ -152,10 +160,11 @@ def _tests(
     ]
     for c in constraints:
         passed = satisfies(node, c)
-        tests.append(Test(c.text, passed, "" if passed else f"{'no' if c.equal else 'has'} {c.subject}"))
+        verb, detail = ("", f"no {c.subject}") if c.equal else ("has", c.subject)
+        tests.append(Test(c.text, passed, "" if passed else detail, verb))
     if service.platforms:
         passed = platform_fits(node, service.platforms)
-        tests.append(Test("platform", passed, "" if passed else f"is {node.os}/{node.architecture}"))
+        tests.append(Test("platform", passed, "" if passed else f"{node.os}/{node.architecture}", "is"))
     tests += _resources(service, node, index)
     tests += _ports(service, node, index)
     tests += addresses
@@ -164,7 +173,9 @@ def _tests(
         replicas = sum(1 for t in index.tasks_of(service.id) if t.node_id == node.id and is_replica(t))
         passed = replicas < service.max_per_node
         tests.append(
-            Test("per node", passed, "" if passed else f"has {plural(replicas, 'task')} (max {service.max_per_node})")
+            Test(
+                "per node", passed, "" if passed else f"{plural(replicas, 'task')} (max {service.max_per_node})", "has"
+            )
         )
     return tests
 
@@ -211,22 +222,22 @@ def _availability(node: Node) -> str:
 
 
 def _resources(service: Service, node: Node, index: Relations) -> list[Test]:
-    def test(name: str, required: int, free: int, message: str) -> Test:
+    def test(name: str, required: int, free: int, amount: str, unit: str) -> Test:
         if node.state == "ready" and free < required:
-            return Test(name, False, message)
+            return Test(name, False, f"{amount} {unit} free" if amount else f"no {unit}", free=amount)
         return Test(name, True if node.state == "ready" and Kind.TASK in index.snapshot.listed else None)
 
     tests, resources = [], service.resources
     if resources.reserve_cpu:
         free = node.nano_cpus - reserved(node, index, attrgetter("reserve_cpu"))
-        tests.append(test("cpu", resources.reserve_cpu, free, f"{free / 1e9:.3g} cpu free"))
+        tests.append(test("cpu", resources.reserve_cpu, free, f"{free / 1e9:.3g}", "cpu"))
     if resources.reserve_memory:
         free = node.memory - reserved(node, index, attrgetter("reserve_memory"))
-        tests.append(test("memory", resources.reserve_memory, free, f"{free / 2**30:.3g} GiB free"))
+        tests.append(test("memory", resources.reserve_memory, free, f"{free / 2**30:.3g}", "GiB"))
     for kind, required in resources.reserve_generic:
         size = dict(node.generic).get(kind, 0)
         free = size - reserved(node, index, generic_of(kind))
-        tests.append(test(kind, required, free, f"{max(0, free)} {kind} free" if size else f"no {kind}"))
+        tests.append(test(kind, required, free, str(max(0, free)) if size else "", kind))
     return tests
 
 
@@ -319,8 +330,7 @@ def _summary(verdicts: Sequence[NodeVerdict], constraints: Sequence[Constraint])
 def _reason(test: Test) -> str:
     """Turns a failed placement check into text that follows a node's name, such as ``is down``."""
     verb = "is" if test.name in ("up", "availability") else "has"
-    text = test.text.removeprefix("has ")
-    return f"{verb} {text}"
+    return f"{test.verb or verb} {test.detail}"
 
 
 def _unmet(tests: Sequence[Test], singular: bool, constraints: Sequence[Constraint]) -> str:
@@ -329,7 +339,7 @@ def _unmet(tests: Sequence[Test], singular: bool, constraints: Sequence[Constrai
     for t in tests:
         c = by_text.get(t.name)
         if c is None:
-            phrases.append(("is" if singular else "are") + f" unsuitable: {t.text.removeprefix('is ')}")
+            phrases.append(("is" if singular else "are") + f" unsuitable: {t.detail}")
         elif c.equal:
             phrases.append(f"{'lacks' if singular else 'lack'} {c.subject}")
         else:

@@ -609,11 +609,11 @@ async def test_journal_entry_is_copied_undone_and_repeated(tmp_path: Path) -> No
         await s.until(lambda: s.replicas("webapp1") == 5, "the repeat")
 
 
-@pytest.mark.parametrize("prefix", ["Relay service: ", "Swarm link: "], ids=["current", "released in 0.16.0"])
+@pytest.mark.parametrize("prefix", ["Relay service: ", "Swarm link: "], ids=["0.16.1", "0.16.0"])
 async def test_journal_entry_of_the_relay_service_is_shown_but_never_run(tmp_path: Path, prefix: str) -> None:
     path = tmp_path / "journal.jsonl"
     LinkJournal(Journal(path), "lab").add(RelayRecord("start", ("w1", "w2")), EMPTY, time.time())
-    path.write_text(path.read_text().replace("Relay service: ", prefix))
+    path.write_text(path.read_text().replace("Relay service: ", prefix).replace(',"kind":"relay"', ""))
     async with stage(journal=path) as s:
         await s.line("journal")
         for text in (f"{prefix}start", "w1 and w2", "requested"):

@@ -190,11 +190,10 @@ def _is_critical(finding: Finding, snapshot: Snapshot, now: float) -> bool:
 
 def _brief(finding: Finding, snapshot: Snapshot, now: float) -> str:
     """Summarises a cluster problem, such as ``shop_worker 1/4`` or ``worker-5 down (heartbeat failure)``."""
-    first, _, rest = finding.message.partition("; ")
     if finding.check in ("replicas", "updates"):
         health = services_health(snapshot, now)[finding.key.id]
-        # If all replicas are running, the rest of the message names the problem.
-        return f"{finding.name} {health.replicas}" + (f" ({rest})" if rest and health.running >= health.desired else "")
+        return f"{finding.name} {health.replicas}" + (f" ({finding.brief})" if finding.brief else "")
     container = snapshot.containers.get(finding.key.id)
     node = snapshot.nodes.get(container.node_id) if container is not None else None
-    return f"{finding.name}{f' on {node.name}' if node is not None else ''} {finding.state} ({first})"
+    where = f" on {node.name}" if node is not None else ""
+    return f"{finding.name}{where} {finding.state} ({finding.brief or finding.message})"

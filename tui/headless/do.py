@@ -13,7 +13,6 @@ from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome
 from backends.change.run.report import ChangeResult
 from backends.change.run.watch import Goal, interest_for
-from backends.change.stack.compile import is_digest_warning
 from backends.change.verbs import verb_of
 from backends.model.api import Json
 from tui.config.options import UsageError
@@ -76,7 +75,11 @@ async def confirm_and_send(batch: Batch, args: ChangeCommand, production: bool) 
     shows_plan = for_stack and prepared.changes and not plan.errors and _prompts(plan, args, production)
     if for_stack and not shows_plan:
         # Warn that an image has no digest only if the command will actually change something.
-        warnings = (text for text in plan.all_warnings if prepared.compiled.writes or not is_digest_warning(text))
+        warnings = (
+            text
+            for text in plan.all_warnings
+            if prepared.compiled.writes or text not in prepared.compiled.digest_warnings
+        )
         for text in (*file_report(plan), *warnings):
             plain.print_message(text)
     if prepared.changes:

@@ -43,7 +43,7 @@ from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import OverwriteCheck
 from backends.change.run.progress import pull
 from backends.change.run.recording import WriteRecorder, record_of
-from backends.change.run.report import ChangeResult, build_result, target_label
+from backends.change.run.report import ChangeResult, build_result, target_noun
 from backends.change.run.send import recheck, send, with_outcome
 from backends.change.run.stack_run import (
     StackRun,
@@ -353,7 +353,8 @@ class Changer:
         on_node = f" on {snapshot.node_name(self.node_id)}" if self.node_engine is not None else ""
         entry = replace(
             new_entry(planned.request, self.context, self.now(), snapshot),
-            what=target_label(planned.request) + on_node,
+            noun=target_noun(planned.request),
+            name=f"{listing(planned.request.subjects)}{on_node}".strip(),
             told=tuple(redacted_text(text) for text in planned.lines),
             warnings=tuple(redacted_text(text) for text in planned.all_warnings),
             sent=tuple(f"{step.method} {step.path}" for step in compiled.steps),

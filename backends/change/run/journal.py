@@ -20,6 +20,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import asdict, dataclass, replace
 from enum import StrEnum
 from pathlib import Path
+from typing import Any
 from uuid import uuid4
 
 import msgspec
@@ -30,13 +31,8 @@ from backends.util import folders
 from backends.util.redaction import redacted_text
 
 #: Format version, stored in each line. Lines of version 1 have neither this field nor the swarm ID.
-FORMAT = 2
-#: Prefix of ``JournalEntry.line`` in entries about the relay service. It is followed by an action, such as ``start``.
-RELAY = "Relay service: "
-#: The same prefix in journals written by 0.16.0 and earlier.
-_OLD_RELAY = "Swarm link: "
-#: Prefix of ``JournalEntry.line`` for a shell command that ran on a node. It is followed by ``NODE: COMMAND``.
-NODE_COMMAND = "Shell on "
+#: Lines of version 2 lack ``kind``, ``noun`` and ``name``.
+FORMAT = 3
 #: Number of bytes that are read from the end of the journal to get the latest entries.
 _TAIL = 1 << 20
 #: Size in bytes at which the file is rotated.
@@ -49,6 +45,14 @@ _KINDS = frozenset(map(str, Kind))
 
 UnwritableHandler = Callable[[OSError], Awaitable[bool]]
 """Callback that asks the user whether to send a change that cannot be written to the journal."""
+
+
+class EntryKind(StrEnum):
+    COMMAND = "command"
+    """A docker command, which the user can run again."""
+    RELAY = "relay"
+    SHELL = "shell"
+    """A shell command that ran on a node."""
 
 
 class ChangeStatus(StrEnum):
@@ -94,8 +98,10 @@ class JournalEntry:
     """The message that describes how the change ended."""
     id: str = ""
     """ID of the change. A change is logged several times with the same ID, and only its last entry is displayed."""
-    what: str = ""
-    """Kind and name of the target object: ``service web``."""
+    noun: str = ""
+    """The kind of the target, such as ``service``."""
+    name: str = ""
+    """The names of the targets, for display."""
     seconds: float = 0.0
     """Seconds until the change converged."""
     told: tuple[str, ...] = ()
@@ -127,20 +133,20 @@ class JournalEntry:
     commands (see ``is_command``).
     """
     nodes: tuple[str, ...] = ()
+    kind: str = EntryKind.COMMAND
+    """An ``EntryKind`` value, or any other string if a later version wrote the entry."""
 
     @property
     def is_command(self) -> bool:
-        """Whether this log entry holds a docker command, which the user can run again.
-
-        Other entries record a shell command on a node, or an action of the relay service. The relay service is
-        dnet-tui's way of reaching nodes without SSH.
-        """
-        return not self.is_relay and not self.line.startswith(NODE_COMMAND)
+        return self.kind == EntryKind.COMMAND
 
     @property
     def is_relay(self) -> bool:
-        """Whether this log entry is about the relay service, dnet-tui's way of reaching nodes without SSH."""
-        return self.line.startswith((RELAY, _OLD_RELAY))
+        return self.kind == EntryKind.RELAY
+
+    @property
+    def what(self) -> str:
+        return f"{self.noun} {self.name}".strip()
 
     @property
     def keys(self) -> tuple[Key, ...]:
@@ -209,6 +215,7 @@ class Journal:
             self._entries.append(entry)
             return
         fields = {name: value for name, value in asdict(entry).items() if value or name not in ("user", "nodes")}
+        fields["what"] = entry.what  # for earlier releases that share the file
         self._write(json.dumps({"format": FORMAT, **fields}, ensure_ascii=True, separators=(",", ":")).encode() + b"\n")
 
     def require_writable(self) -> None:
@@ -378,8 +385,19 @@ def _last_lines(path: Path, limit: int) -> list[bytes]:
     return lines[1:] if size > limit else lines
 
 
+def _migrated(stored: Any) -> Any:
+    """Adds the fields that versions 1 and 2 stored only as part of a text."""
+    if not isinstance(stored, dict) or "kind" in stored:
+        return stored
+    prefixes = {"Relay service: ": EntryKind.RELAY, "Swarm link: ": EntryKind.RELAY, "Shell on ": EntryKind.SHELL}
+    line, what = (str(stored.get(key, "")) for key in ("line", "what"))
+    kind = next((kind for prefix, kind in prefixes.items() if line.startswith(prefix)), EntryKind.COMMAND)
+    noun, _, name = what.partition(" ")
+    return {**stored, "kind": kind.value, "noun": noun, "name": name}
+
+
 def _entry(line: bytes) -> JournalEntry | None:
     try:
-        return msgspec.convert(json.loads(line), JournalEntry, strict=False)
+        return msgspec.convert(_migrated(json.loads(line)), JournalEntry, strict=False)
     except (ValueError, msgspec.ValidationError):
         return None

@@ -11,7 +11,7 @@ import os
 from dataclasses import replace
 from uuid import uuid4
 
-from backends.change.run.journal import RELAY, ChangeStatus, Journal, JournalEntry, cluster_ids
+from backends.change.run.journal import ChangeStatus, EntryKind, Journal, JournalEntry, cluster_ids
 from backends.model import Snapshot
 from backends.model.access.relay_service import RelayRecord
 from backends.nodes.socket_owner import user_name
@@ -52,8 +52,9 @@ class LinkJournal:
             self._settle_starts(has_ended=True)
         swarm, engine = cluster_ids(snapshot)
         entry = JournalEntry(
-            *(now, self._context, RELAY + record.action, ChangeStatus.REQUESTED.value, _START),
+            *(now, self._context, f"Relay service: {record.action}", ChangeStatus.REQUESTED.value, _START),
             id=uuid4().hex[:12],
+            kind=EntryKind.RELAY,
             swarm=swarm,
             engine=engine,
             user=user_name(os.getuid()),
@@ -63,10 +64,10 @@ class LinkJournal:
             entry, names = self._start, (*self._start.nodes, *names)
         names = tuple(sorted(set(names)))
         if record.action == "sweep":
-            entry = replace(entry, what=f"leftovers {plural(len(names), 'object')}")
+            entry = replace(entry, noun="leftovers", name=plural(len(names), "object"))
             removed = f"Removed objects left behind by an earlier dnet-tui session: {', '.join(names)}."
         else:
-            entry = replace(entry, what=f"{'node' if len(names) == 1 else 'nodes'} {listing(names)}", nodes=names)
+            entry = replace(entry, noun="node" if len(names) == 1 else "nodes", name=listing(names), nodes=names)
             removed = "The relay service was stopped and removed."
         if record.action == "start":
             self._pending[entry.id] = entry

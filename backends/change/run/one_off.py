@@ -207,7 +207,7 @@ class OneOff:
             return
         path = f"/services/{segment(name)}"
         entry = new_entry(ServiceRemove(names=(name,)), changer.context, changer.now(), changer.cluster.snapshot)
-        entry = replace(entry, what=name, told=(f"Removes the {self.name}.",), sent=(f"DELETE {path}",))
+        entry = replace(entry, noun="service", name=name, told=(f"Removes the {self.name}.",), sent=(f"DELETE {path}",))
         self._record(entry)
         try:
             with contextlib.suppress(NotFound):

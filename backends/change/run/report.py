@@ -120,9 +120,13 @@ def _restarts(target: SpecChange) -> bool:
     return bool(before != after)
 
 
+def target_noun(request: Request) -> str:
+    return verb_of(request).words[0] if request.is_docker else "stack"
+
+
 def target_label(request: Request) -> str:
     """Returns the kind and names of the objects that a docker command changes, such as ``service web``."""
-    return f"{verb_of(request).words[0] if request.is_docker else 'stack'} {listing(request.subjects)}".strip()
+    return f"{target_noun(request)} {listing(request.subjects)}".strip()
 
 
 def _seconds(seconds: float) -> str:

@@ -574,7 +574,3 @@ async def remove(request: StackRemove, recorder: Recorder, env: CommandEnvironme
                 )
         if not count:
             raise refuse(f"Nothing found in stack: {name}", "STACK", "use the name of a stack")
-
-
-def is_digest_warning(text: str) -> bool:
-    return _CLI_NO_DIGEST in text

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from uuid import uuid4
 
 from backends.change.run.changer import Changer
-from backends.change.run.journal import NODE_COMMAND, ChangeStatus, JournalEntry, cluster_ids
+from backends.change.run.journal import ChangeStatus, EntryKind, JournalEntry, cluster_ids
 from backends.diagnosis.faults.fix_plan import ShellFix
 from backends.model import Kind
 from backends.nodes.cluster_api import Cluster
@@ -56,7 +56,7 @@ def entry_for(changer: Changer, fix: ShellFix) -> JournalEntry:
     return JournalEntry(
         changer.now(),
         changer.context,
-        f"{NODE_COMMAND}{fix.node}: {redacted_text(fix.command)}",
+        f"Shell on {fix.node}: {redacted_text(fix.command)}",
         ChangeStatus.SENT.value,
         id=uuid4().hex[:12],
         told=(*fix.effects, *fix.warnings),
@@ -64,6 +64,7 @@ def entry_for(changer: Changer, fix: ShellFix) -> JournalEntry:
         engine=engine,
         node=fix.node_id,
         user=user,
+        kind=EntryKind.SHELL,
         nodes=(fix.node,),
     )
 

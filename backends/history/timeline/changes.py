@@ -129,7 +129,7 @@ def with_journal(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
                 requested[target].append(index)
     for entry in _applied(past):
         seen = Observation(at=entry.time, source="journal", text=f"{entry.line} ({entry.detail or entry.outcome})")
-        targets = (*entry.keys, Key(Kind.STACK, entry.what.removeprefix("stack ")))
+        targets = (*entry.keys, Key(Kind.STACK, entry.name)) if entry.noun == Kind.STACK else entry.keys
         indexes = {index for target in targets for index in requested.get(target, ())}
         caused = [
             i for i in indexes if entry.time - TOLERANCE <= result[i].start <= entry.time + entry.seconds + TOLERANCE

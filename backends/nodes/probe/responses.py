@@ -77,6 +77,8 @@ class ContainerNetState(Value, frozen=True, kw_only=True):
     domains: tuple[str, ...] = ()
     warning: str = ""
     """Warning about files that were truncated or could not be read."""
+    resolver_unread: bool = False
+    """True if one of those files is ``/etc/resolv.conf``."""
     environment: dict[str, str] = field(default_factory=dict)
     """The container's proxy environment variables, and those whose value contains a term given in the request."""
     sockets: tuple[Socket, ...] = ()

@@ -48,7 +48,8 @@ async def journaled(changer: Changer, container: Container, line: str, work: Cor
     entry = JournalEntry(
         *(started, changer.context, line, ChangeStatus.SENT.value),
         id=uuid4().hex[:12],
-        what=f"container {container.name or container.id[:12]}",
+        noun="container",
+        name=container.name or container.id[:12],
         lost="The previous contents are not kept.",
         swarm=swarm,
         engine=engine,

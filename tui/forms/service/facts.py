@@ -318,7 +318,9 @@ def side(view: FormView, cells: int) -> list[Line]:
             if verdict.fits:
                 text: Line = ((f"{sym('check')} ", "ok"), (_runs(view, verdict.node.id), "muted"))
             else:
-                symbol = {"down": "fail", "drained": "drained", "paused": "paused"}.get(verdict.reasons[0], "ended")
+                node = verdict.node
+                state = node.availability if node.state == "ready" else node.state
+                symbol = {"down": "fail", "drain": "drained", "pause": "paused"}.get(state, "ended")
                 text = ((f"{sym(symbol)} ", "muted"), (listing(verdict.reasons), "muted"))
             rows.append(pair(verdict.node.name, text, cells))
         rows += and_more(len(verdicts), 10)

@@ -27,7 +27,7 @@ from backends.change.run.changer import Changer
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.recovery import Recovery, prepare_recovery
-from backends.change.run.report import ChangeResult
+from backends.change.run.report import ChangeResult, target_noun
 from backends.change.run.watch import Goal, interest_for, is_watched
 from backends.change.stack.requests import StackDeploy
 from backends.change.steps import Compiled
@@ -394,7 +394,7 @@ class ChangeFlow:
             nonlocal on_done
             sent.goals, sent.accepted = goals, True
             waiting.cancel()
-            if plan.command.startswith("docker swarm "):
+            if target_noun(plan.request) == "swarm":
                 ui.cluster.refresh()  # no event reports a change in the engine's own swarm membership
             ui.subscriptions.watch_soon()
             warn(outcome)
@@ -413,7 +413,7 @@ class ChangeFlow:
         def on_status(text: str) -> None:
             sent.status = text
             # Do not suggest :rollouts if the user is already on a rollout page.
-            rollout = plan.command.startswith("docker service ") and not ui.nav.location.view.startswith("rollout")
+            rollout = target_noun(plan.request) == "service" and not ui.nav.location.view.startswith("rollout")
             name = "" if several else listing(plan.request.subjects)
             ui.hint(status_row(text, plan.title, name, ui.size.width, rollout=rollout and bool(sent.goals)))
 

@@ -97,7 +97,7 @@ def detail(row: NameComparison, names: DnsReport, ctx: RenderContext, cells: int
     inside = names.inside
     if inside is not None:
         sheet.head("Resolver")
-        if inside.servers or "resolv.conf" not in inside.warning:
+        if inside.servers or not inside.resolver_unread:
             sheet.fact("servers", listing(inside.servers) or "none", _resolver_note(inside.servers))
             sheet.fact("search", listing(inside.domains) or "none")
         sheet.verbatim(inside.warning, "warn")

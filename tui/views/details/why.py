@@ -143,8 +143,7 @@ def _mark(test: Test, size: int) -> Line:
         return ((sym("check"), "ok"),)
     if test.name == "availability":
         return ((sym("drained"), "off"), (f" {test.text}" if size >= len(test.text) + 2 else "", "muted"))
-    short = test.text.split()[0] if test.text[:1].isdigit() else ""
-    return ((sym("fail"), "err"), (f" {short}" if short else "", "muted"))
+    return ((sym("fail"), "err"), (f" {test.free}" if test.free else "", "muted"))
 
 
 def _plain_table(placement: Placement, names: int, cells: int) -> list[Line]:

@@ -117,7 +117,7 @@ def journal_table(entries: Callable[[], Iterable[JournalEntry]], where: str) -> 
         columns=(
             time_column("time", "TIME", lambda e, ctx: muted(clock(e.time, ctx.now)), lambda e, ctx: e.time),
             text_column("context", "CONTEXT", 10, lambda e, ctx: e.context, "muted", truncate="m", drop_order=2),
-            name_column("name", "NAME", 20, lambda e, ctx: e.what.partition(" ")[2], narrow=14),
+            name_column("name", "NAME", 20, lambda e, ctx: e.name, narrow=14),
             Column("change", "CHANGE", 0, _change, lambda e, ctx: e.line, keep=True, narrow=21),
             Column(
                 "outcome",

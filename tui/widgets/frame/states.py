@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from backends.model import Kind, LinkState, Node, Snapshot
+from backends.util.errors import SuggestedAction, Suggestion
 from backends.util.quoting import command_line
 from backends.util.wording import listing, times
 from tui.text import hints
@@ -67,7 +68,7 @@ def _error_page(title: str, ctx: RenderContext, session: Session, width: int) ->
         # Otherwise it is the name of an unknown context, not an address.
         lines += [line("  ", (text, "muted")) for text in wrap(f"Endpoint: {endpoint}.", room)]
     lines.append(BLANK)
-    commands = _suggestions(link.hint)
+    commands = _suggestions(link.suggestion)
     label = max((len(text) for text, _ in commands), default=0) + 2
     for number, (text, command) in enumerate(commands, 1):
         head = line("  ", (str(number), "strong bold"), "  ", (text + ":").ljust(label))
@@ -83,24 +84,21 @@ def _error_page(title: str, ctx: RenderContext, session: Session, width: int) ->
     elif link.state is LinkState.UNREACHABLE and link.attempt:
         again = f"{ctx.hint('ctrl+r')} to retry"
         lines.append(line("  ", (f"No automatic retry; {again}.", "muted")))
-    if link.state is LinkState.DENIED and "docker" in link.problem + link.hint:
+    if link.suggestion and link.suggestion.action in (SuggestedAction.JOIN_GROUP, SuggestedAction.ACTIVATE_GROUP):
         lines.append(line("  ", ("The docker group grants root privileges on this machine.", "muted")))
     return FullPageError(title, tuple(lines), tuple(command for _, command in commands))
 
 
-def _suggestions(hint: str) -> list[tuple[str, str]]:
-    """Returns suggested fixes for a failed connection to the engine, as (label, command) pairs.
+_ACTION_LABELS = {
+    SuggestedAction.START_ENGINE: "Start the engine",
+    SuggestedAction.JOIN_GROUP: "Join the group, then log in again",
+    SuggestedAction.ACTIVATE_GROUP: "Activate the group in this shell",
+}
 
-    If the error's ``hint`` contains a known command, such as ``sudo usermod …``, that command comes first.
-    """
-    suggestions: list[tuple[str, str]] = []
-    for start in ("sudo usermod", "sudo systemctl", "systemctl start", "newgrp"):
-        at = hint.find(start)
-        if at >= 0:
-            command = hint[at:].split(",")[0].rstrip(". ")
-            label = "Join the group, then log in again" if "usermod" in command else "Start the engine"
-            suggestions.append((label if start != "newgrp" else "Activate the group in this shell", command))
-            break
+
+def _suggestions(first: Suggestion | None) -> list[tuple[str, str]]:
+    """Returns (label, command) pairs."""
+    suggestions = [(_ACTION_LABELS[first.action], first.command)] if first else []
     suggestions.append(("Connect to another machine over SSH", "dnet-tui -H ssh://USER@MANAGER"))
     suggestions.append(("Try the demo without an engine", "dnet-tui --demo"))
     return suggestions

@@ -120,7 +120,7 @@ def test_format_1_journal_can_be_read_and_appended(tmp_path: Path) -> None:
     assert (old.outcome, old.seconds, old.undo) == ("done", 5.2, "docker service scale web=3")
     assert old.told == ("Starts 2 more tasks of web, 3 → 5.",)
     assert path.read_bytes().startswith(FORMAT_1)
-    assert json.loads(path.read_bytes().splitlines()[-1])["format"] == 2
+    assert json.loads(path.read_bytes().splitlines()[-1])["format"] == 3
     # and only the new one records its swarm
     here, there = _snapshot("s1", "e1"), _snapshot("s2", "e1")
     assert [entry.belongs_to(here) for entry in (old, new)] == [None, True]

@@ -38,7 +38,8 @@ class DoctorRow(Struct, frozen=True):
     The row shows either one problem or a summary, such as "12 checks passed".
     """
 
-    label: str
+    topic: str
+    """The ID of a fault's cause, or of a summary row."""
     text: str
     symbol: str
     fault: NetworkFault | None = None
@@ -91,7 +92,7 @@ class DoctorResult(Value, frozen=True, kw_only=True):
 
 def _cause(row: DoctorRow, _: RenderContext) -> Line:
     symbol, style = bullet(row.symbol)
-    return ((symbol + row.label, style),)
+    return ((symbol + row.topic, style),)
 
 
 def _since(fault: NetworkFault, result: DoctorResult, ctx: RenderContext) -> Line:
@@ -128,14 +129,14 @@ def _detail(row: DoctorRow, result: DoctorResult, ctx: RenderContext, cells: int
             *([one_row("fix", fix, cells=cells)] if fault.fix else ()),
         )
         return Detail(fault.location_text, sheet.lines, compact, str(fault.fix))
-    if row.label == "ports":
+    if row.topic == "ports":
         sheet.rows += matrix(result.report, cells)
-    elif row.label == "passed":
+    elif row.topic == "passed":
         for text in result.report.passed:
             sheet.text(bullet("check"), text, hang=2)
-    elif row.label == "fallback":
+    elif row.topic == "fallback":
         sheet.text(row.text)
-    elif row.label == "partial":
+    elif row.topic == "partial":
         sheet.text(result.report.manager_problem)
         for name, reason in result.unprobed.items():
             sheet.fact(name, reason)
@@ -144,7 +145,7 @@ def _detail(row: DoctorRow, result: DoctorResult, ctx: RenderContext, cells: int
             sheet.fact(clock(run.at, ctx.now), plural(len(run.findings), "finding"))
             for text in run.findings:
                 sheet.note(text, indent=2, hang=2)
-    return Detail(row.label, sheet.lines)
+    return Detail(row.topic, sheet.lines)
 
 
 def matrix(report: DoctorReport, cells: int) -> list[Line]:
@@ -204,7 +205,7 @@ def doctor_table(get_result: Callable[[], DoctorResult | None]) -> TableSpec[Doc
         ),
         order=("cause",),
         extra_lines=lambda *_: (),
-        haystack=lambda r, ctx: f"{r.label}\n{r.text}",
+        haystack=lambda r, ctx: f"{r.topic}\n{r.text}",
         fault=lambda r, ctx: r.fault is not None,
         detail=detail,
         empty=("No checks run yet.", "Press r to check the networks of all nodes."),

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from backends.change.run.journal import JournalEntry
+from backends.change.run.journal import EntryKind, JournalEntry
 from backends.history.timeline.folding import fold_timeline
 from backends.history.timeline.host_logs import HostLine, HostLog, HostReport
 from backends.history.timeline.incident import Timeline
@@ -320,8 +320,8 @@ def test_each_update_in_the_events_is_one_incident() -> None:
 
 
 def test_the_journal_counts_only_what_was_applied_to_this_swarm() -> None:
-    def entry(line: str, outcome: str = "done", swarm: str = "swarm") -> JournalEntry:
-        return JournalEntry(2000, "default", line, outcome, id=line, swarm=swarm)
+    def entry(line: str, outcome: str = "done", swarm: str = "swarm", kind: str = EntryKind.COMMAND) -> JournalEntry:
+        return JournalEntry(2000, "default", line, outcome, id=line, swarm=swarm, kind=kind)
 
     journal = (
         entry("docker volume rm a"),
@@ -329,7 +329,7 @@ def test_the_journal_counts_only_what_was_applied_to_this_swarm() -> None:
         entry("docker volume rm c", swarm="other"),
     )
 
-    assert summaries(fold(journal=(*journal, entry("Relay service: start"), entry("Swarm link: start")))) == [
+    assert summaries(fold(journal=(*journal, entry("Relay service: start", kind=EntryKind.RELAY)))) == [
         (2000, "docker volume rm a")
     ]
 

@@ -348,7 +348,7 @@ def test_journal_detail_wraps_the_command_and_copies_it_whole() -> None:
     command = "docker service update --image registry.example/team/shop/api:2.8.1 --env-add LOG_LEVEL=debug"
     command += " --constraint-add node.labels.disk==ssd --label-add owner=team shop_api"
     sent = f"POST /services/{'c5r1' * 6}/update?registryAuthFrom=spec&version=48102"
-    entry = JournalEntry(0.0, "prod", command, "done", "shop_api updated", "1", "service shop_api", sent=(sent,))
+    entry = JournalEntry(0.0, "prod", command, "done", "shop_api updated", "1", "service", "shop_api", sent=(sent,))
     assert JOURNAL.detail is not None
     # WHEN it is described, beside the list or below it
     detail = JOURNAL.detail(entry, render_context(), 38)
@@ -375,7 +375,7 @@ def test_the_journal_names_what_was_changed_in_80_columns(line: str) -> None:
     from tui.views.tables.journal import JOURNAL
 
     # GIVEN a command that is longer than its column, with the name at any position
-    entry = JournalEntry(0.0, "prod", line, "done", what="service shop_web")
+    entry = JournalEntry(0.0, "prod", line, "done", noun="service", name="shop_web")
     # WHEN the row is drawn in 80 columns THEN the name is in it
     block = render(JOURNAL, entry, render_context(), place_columns(JOURNAL, 80, wide=False), 80)
     assert "shop_web" in "".join(text for cell in block.cells for text, _ in cell)
