@@ -7,6 +7,7 @@ satisfies a constraint with an unknown key.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from ipaddress import ip_address, ip_network
 
 from msgspec import Struct
@@ -64,6 +65,12 @@ def satisfies(node: Node, constraint: Constraint) -> bool:
     if lower not in _NODE_FIELDS:
         return False
     return (getattr(node, _NODE_FIELDS[lower][0]).casefold() == constraint.value.casefold()) is constraint.equal
+
+
+def matching_nodes(nodes: Iterable[Node], constraints: Iterable[str]) -> list[Node]:
+    """Returns the nodes that satisfy every constraint. Malformed constraints are ignored."""
+    parsed = list(filter(None, map(parse_constraint, constraints)))
+    return [node for node in nodes if all(satisfies(node, constraint) for constraint in parsed)]
 
 
 def _matches_address(address: str, expected: str) -> bool:

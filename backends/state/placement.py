@@ -14,7 +14,7 @@ from msgspec import Struct
 
 from backends.model import Kind, Mode, Node, Resources, Service, Snapshot, Task
 from backends.model.task import ENDED
-from backends.state.constraints import Constraint, parse_constraint, platform_fits, satisfies
+from backends.state.constraints import Constraint, matching_nodes, parse_constraint, platform_fits, satisfies
 from backends.state.relations import Relations, relations
 from backends.util.quoting import command_line
 from backends.util.wording import listing, plural
@@ -182,8 +182,7 @@ def _tests(
 
 def matches(service: Service, node: Node | None) -> bool:
     """Returns whether a node meets a service's placement constraints."""
-    constraints = filter(None, map(parse_constraint, service.constraints))
-    return node is not None and all(satisfies(node, constraint) for constraint in constraints)
+    return node is not None and bool(matching_nodes([node], service.constraints))
 
 
 def is_replica(task: Task) -> bool:

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from backends.model import STOPPED_LABEL, Mode, Node, Service, Task
 from backends.model.service import ONE_OFF_LABEL
-from backends.state.constraints import parse_constraint, satisfies
+from backends.state.constraints import matching_nodes
 from backends.state.severity import Severity, severity
 from backends.util.wording import count_of, duration, listing, plural, short_image, times
 
@@ -379,8 +379,7 @@ def desired_tasks(service: Service, nodes: Mapping[str, Node], tasks: Sequence[T
         return len(used) or service.desired + service.completed
     task_nodes = {t.node_id for t in tasks or () if _is_desired(t)}
     if service.mode is Mode.GLOBAL and nodes:
-        constraints = [c for c in map(parse_constraint, service.constraints) if c is not None]
-        fitting = [n for n in nodes.values() if n.state != "down" and all(satisfies(n, c) for c in constraints)]
+        fitting = [n for n in matching_nodes(nodes.values(), service.constraints) if n.state != "down"]
         # A paused node keeps its task.
         count = sum(
             1 for n in fitting if n.availability == "active" or (n.availability == "pause" and n.id in task_nodes)

@@ -15,7 +15,7 @@ from backends.change.service.ports import parse_ports, show_port
 from backends.change.service.references import CONFIG, SECRET
 from backends.change.service.requests import ServiceCreate
 from backends.model import Kind, Network, Service
-from backends.state.constraints import parse_constraint, satisfies
+from backends.state.constraints import matching_nodes
 from backends.state.placement import Placement, placement
 from backends.state.relations import relations
 from backends.util.wording import listing, plural
@@ -256,11 +256,8 @@ def constraint_below(view: FormView) -> Line | None:
 
 
 def _matching(view: FormView) -> tuple[list[str], int]:
-    constraints = [
-        constraint for constraint in map(parse_constraint, view.list("constraint")) if constraint is not None
-    ]
-    nodes = list(view.snapshot.nodes.values())
-    return sorted(n.name for n in nodes if all(satisfies(n, constraint) for constraint in constraints)), len(nodes)
+    nodes = view.snapshot.nodes.values()
+    return sorted(node.name for node in matching_nodes(nodes, view.list("constraint"))), len(nodes)
 
 
 def memory_hint(name: str) -> Callable[[FormView], Line | None]:

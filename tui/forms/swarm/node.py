@@ -19,7 +19,7 @@ from backends.change.request import Request
 from backends.change.verbs import verb_for
 from backends.model import Key, Node, Snapshot
 from backends.nodes.cluster_api import Cluster
-from backends.state.constraints import parse_constraint, satisfies
+from backends.state.constraints import matching_nodes, parse_constraint
 from backends.util.wording import listing, plural
 from tui.forms.lines import caution, good, heading, quiet, wrapped
 from tui.forms.spec import EditCallbacks, ExtraFields, FieldSpec, FormData, FormSpec, FormView, Original, Values
@@ -112,18 +112,12 @@ def fits(view: FormView) -> tuple[list[str], list[str]]:
         constraints = service.constraints
         if not any("node.labels" in text for text in constraints):
             continue
-        was, now = (_fits(constraints, node, own) for own in (before, after))
+        was, now = (matching_nodes([replace(node, labels=own)], constraints) for own in (before, after))
         if now and not was:
             admitted.append(service.name)
         elif was and not now:
             excluded.append(service.name)
     return sorted(admitted), sorted(excluded)
-
-
-def _fits(constraints: Sequence[str], node: Node, node_labels: dict[str, str]) -> bool:
-    labelled = replace(node, labels=node_labels)
-    parsed = [parse_constraint(text) for text in constraints]
-    return all(constraint is None or satisfies(labelled, constraint) for constraint in parsed)
 
 
 def side(view: FormView, cells: int) -> Sequence[Line]:
