@@ -12,6 +12,7 @@ from backends.diagnosis.capture.pcap import PcapFile
 from backends.model import Kind
 from backends.model.api import Interest
 from backends.util.errors import BackendError
+from backends.util.wording import with_port
 from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.commands.diagnosis import CaptureCommand
@@ -20,7 +21,7 @@ from tui.headless.probes import start_probes
 from tui.headless.settle import ConnectedCluster, RequiredData, settle
 from tui.text.ago import stamp
 from tui.text.span import line
-from tui.views.tables.network.capture import format_endpoint, time_of
+from tui.views.tables.network.capture import time_of
 
 _KINDS = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE, Kind.NETWORK)
 _NEED = RequiredData(frozenset({Kind.NODE, *_KINDS}), frozenset({Kind.CONTAINER}), everywhere=True)
@@ -127,9 +128,7 @@ class _PacketPrinter:
                 }
             )
             return
-        endpoints = (
-            f"{format_endpoint(packet.source, head.source_port)} > {format_endpoint(packet.target, head.target_port)}"
-        )
+        endpoints = f"{with_port(packet.source, head.source_port)} > {with_port(packet.target, head.target_port)}"
         color = "err" if packet.arrived is DeliveryStatus.LOST else "muted"
         parts = (
             (f"{packet.what:<9} ", "bold"),

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from backends.model import Key, Kind, Snapshot
 from backends.util.folders import abbreviate
 from backends.util.quoting import command_line
+from backends.util.wording import with_port
 from tui.text.ago import clock, number, size
 from tui.text.clean import clean
 from tui.text.fit import cut_text
@@ -49,18 +50,11 @@ def _delivery(packet: Packet) -> Span:
     return _DELIVERY_LABELS.get(packet.arrived, ("", ""))
 
 
-def format_endpoint(address: str, port: int) -> str:
-    """Formats an address or name with its port, such as ``web.1:80`` or ``[::1]:80``."""
-    if not port:
-        return address
-    return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
-
-
 def _detail(packet: Packet, ctx: RenderContext, cells: int, capture: Capture) -> Detail:
     head, connections = packet.head, capture.packet_log
     sheet = Sheet(ctx, cells)
     description = line(packet.what, f"  {packet.text}" if packet.text else "")
-    source, target = format_endpoint(head.source, head.source_port), format_endpoint(head.target, head.target_port)
+    source, target = with_port(head.source, head.source_port), with_port(head.target, head.target_port)
     sheet.fact("type", description)
     sheet.fact("from", packet.source, (f"  {source}", "muted"))
     if packet.data:
