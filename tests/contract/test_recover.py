@@ -22,7 +22,7 @@ from backends.change.run.batch import Batch, prepare_all
 from backends.change.run.journal import ChangeStatus
 from backends.change.run.recovery import RecoveryPlan, Unfinished, find_unfinished, prepare_recovery
 from backends.change.run.report import ChangeResult
-from backends.change.run.unfinished import ChangeRecord
+from backends.change.run.unfinished import ChangeRecord, abandoned
 from backends.model import EngineInfo, Kind, Snapshot
 from backends.model.api import Interest
 from backends.model.spec import nested
@@ -283,3 +283,14 @@ async def test_recovery_obeys_the_safeguards(services: ChangerHarness, monkeypat
     assert list(await _specs(services)) == ["two"]
     assert await recover.run(production, given("recover", positionals=("finish",), confirm=("finish",))) == 0
     assert not await _specs(services)
+
+
+def test_a_record_of_0_17_2_is_read(tmp_path: Path) -> None:
+    stored = """{"format":1, "id":"0123456789ab", "title":"Roll back s", "time":0.0, "swarm":"", "engine":"",
+        "folder":"/", "steps":[{"part":0, "what":"update service s_a", "line":"dnet-tui rollback s 1",
+        "group":0, "undo":"", "node":"", "action":"", "collection":"", "name":"", "id":"",
+        "identity":"", "before":"", "planned":"", "after":"", "reverted":"", "time":0.0,
+        "foreign":false, "parallel":false, "state":"sent"}]}"""
+    (tmp_path / "0123456789ab.json").write_text(stored)
+    [record], unreadable = abandoned(tmp_path)
+    assert (record.steps[0].line, record.stopped, unreadable) == ("dnet-tui rollback s 1", (), [])
