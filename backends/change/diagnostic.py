@@ -8,7 +8,7 @@ from enum import IntEnum
 from backends.change.cli.flag_error import FlagError, Miss
 
 
-class Severity(IntEnum):
+class DiagnosticLevel(IntEnum):
     NOTE = 1
     """Informational; nothing is wrong."""
     WARNING = 2
@@ -24,7 +24,7 @@ class Diagnostic:
     message: str
     flag: str = ""
     """Flag name without dashes, or argument name in capitals; empty for the whole command."""
-    severity: Severity = Severity.ERROR
+    severity: DiagnosticLevel = DiagnosticLevel.ERROR
     suggestion: str = ""
     """The suggested fix, as a sentence fragment."""
     key: str = ""
@@ -36,15 +36,15 @@ class Diagnostic:
 
 
 def error(message: str, flag: str = "", suggestion: str = "", key: str = "") -> Diagnostic:
-    return Diagnostic(message, flag, Severity.ERROR, suggestion, key)
+    return Diagnostic(message, flag, DiagnosticLevel.ERROR, suggestion, key)
 
 
 def warning(message: str, flag: str = "", suggestion: str = "", key: str = "") -> Diagnostic:
-    return Diagnostic(message, flag, Severity.WARNING, suggestion, key)
+    return Diagnostic(message, flag, DiagnosticLevel.WARNING, suggestion, key)
 
 
 def note(message: str, flag: str = "", suggestion: str = "") -> Diagnostic:
-    return Diagnostic(message, flag, Severity.NOTE, suggestion)
+    return Diagnostic(message, flag, DiagnosticLevel.NOTE, suggestion)
 
 
 def choose_from(listed: str) -> str:
@@ -74,4 +74,6 @@ def format_diagnostic(problem: Diagnostic | FlagError) -> str:
 
 
 def as_diagnostic(flag_error: FlagError) -> Diagnostic:
-    return Diagnostic(flag_error.message, flag_error.flag, Severity.ERROR, flag_error.suggestion, miss=flag_error.miss)
+    return Diagnostic(
+        flag_error.message, flag_error.flag, DiagnosticLevel.ERROR, flag_error.suggestion, miss=flag_error.miss
+    )

@@ -13,7 +13,7 @@ from backends.change.check_values import check_values
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.secrets import has_redacted_secret
-from backends.change.diagnostic import Diagnostic, Severity, format_diagnostic
+from backends.change.diagnostic import Diagnostic, DiagnosticLevel, format_diagnostic
 from backends.change.effects import Action, PredictedEffect, RiskLevel, danger_of
 from backends.change.kept_volumes import with_kept_volumes
 from backends.change.plan_summary import PlanSummary, Undo
@@ -83,7 +83,7 @@ class Plan(PlanSummary):
     @property
     def all_warnings(self) -> tuple[str, ...]:
         """All warnings to show for the planned command, without duplicates. Includes those the docker CLI prints."""
-        findings = [finding for finding in self.findings if finding.severity is Severity.WARNING]
+        findings = [finding for finding in self.findings if finding.severity is DiagnosticLevel.WARNING]
         return tuple(
             dict.fromkeys((*self.cautions, *(format_diagnostic(finding) for finding in findings), *self.warnings))
         )
@@ -114,11 +114,11 @@ class Plan(PlanSummary):
     @property
     def errors(self) -> tuple[Diagnostic, ...]:
         """The errors that prevent the docker command from being run."""
-        return tuple(f for f in self.findings if f.severity is Severity.ERROR)
+        return tuple(f for f in self.findings if f.severity is DiagnosticLevel.ERROR)
 
     @property
     def notes(self) -> tuple[str, ...]:
-        return tuple(format_diagnostic(f) for f in self.findings if f.severity is Severity.NOTE)
+        return tuple(format_diagnostic(f) for f in self.findings if f.severity is DiagnosticLevel.NOTE)
 
     @property
     def effects(self) -> tuple[PredictedEffect, ...]:
@@ -335,6 +335,8 @@ def _redacted_secrets(request: Request) -> Iterator[Diagnostic]:
     values = [(name, value, request.flags[name]) for name, texts in request.options.items for value in texts]
     for name, value, flag in (*values, ("args", " ".join(request.arguments), None)):
         if has_redacted_secret(value, flag, request.options.text("entrypoint")):
-            yield Diagnostic("Sensitive values are not saved: replace *** with the value.", name, Severity.ERROR)
+            yield Diagnostic("Sensitive values are not saved: replace *** with the value.", name, DiagnosticLevel.ERROR)
         elif HIDDEN in value and f"{HIDDEN}*" not in value and (flag is None or flag.name != "text"):
-            yield Diagnostic("*** is sent as it is. If it hides a secret, enter the value.", name, Severity.WARNING)
+            yield Diagnostic(
+                "*** is sent as it is. If it hides a secret, enter the value.", name, DiagnosticLevel.WARNING
+            )

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from itertools import takewhile
 
 from backends.change.candidates import Candidate
-from backends.change.diagnostic import Diagnostic, Severity
+from backends.change.diagnostic import Diagnostic, DiagnosticLevel
 from backends.change.request import OWN_PROGRAM
 from backends.util.redaction import redacted_text
 from backends.util.wording import listing, plural
@@ -36,7 +36,11 @@ _QUOTED_VALUE = 16
 _DOTS = 12
 #: Visible lines of a multi-line field, normally and on a tall screen.
 _LINES, _ROOMY_LINES = 8, 18
-_SEVERITY_STYLES = {Severity.ERROR: ("fail", "err"), Severity.WARNING: ("look", "warn"), Severity.NOTE: ("", "muted")}
+_SEVERITY_STYLES = {
+    DiagnosticLevel.ERROR: ("fail", "err"),
+    DiagnosticLevel.WARNING: ("look", "warn"),
+    DiagnosticLevel.NOTE: ("", "muted"),
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -242,7 +246,7 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
     if field.input_type is not InputType.LIST or not form.by_rows:
         in_rows = set()
     findings = [f for f in form.findings if f.flag == field.name and id(f) not in in_rows]
-    findings = [f for f in findings if f.severity is not Severity.NOTE or active]
+    findings = [f for f in findings if f.severity is not DiagnosticLevel.NOTE or active]
     if active and form.suggestions is not None and form.suggestions.chosen is not None:
         findings = []  # a partly typed name is not an error yet
     rows: list[Line] = []
@@ -371,10 +375,10 @@ def section_rows(form: Form, cells: int) -> list[Line]:
 def _count(form: Form, group: FieldGroup) -> Line:
     """Formats the badge beside a form section's title: ``1 error``, ``◆ 2`` (changed fields) or ``5 set``."""
     names = {field.name for field in group.fields}
-    errors = sum(1 for f in form.findings if f.flag in names and f.severity is Severity.ERROR)
+    errors = sum(1 for f in form.findings if f.flag in names and f.severity is DiagnosticLevel.ERROR)
     if errors:
         return ((plural(errors, "error"), "err"),)
-    if any(f.flag in names and f.severity is Severity.WARNING for f in form.findings):
+    if any(f.flag in names and f.severity is DiagnosticLevel.WARNING for f in form.findings):
         return ((sym("look"), "warn"),)
     changed = sum(1 for name in names if form.changed(name))
     if changed:
@@ -421,7 +425,7 @@ def _state(form: Form) -> Line:
         if form.fetched.problem:
             return bad(form.fetched.problem)
         return line((f"{sym('changing')} ", "chg"), "loading")
-    errors = [f for f in form.findings if f.severity is Severity.ERROR]
+    errors = [f for f in form.findings if f.severity is DiagnosticLevel.ERROR]
     if errors:
         if not errors[0].flag:
             return bad(errors[0].message)
@@ -437,7 +441,7 @@ def _state(form: Form) -> Line:
     impact = form.spec.edit.impact(form.view) if form.spec.edit is not None else None
     if impact is not None:
         return impact
-    warnings = [f for f in form.findings if f.severity is Severity.WARNING]
+    warnings = [f for f in form.findings if f.severity is DiagnosticLevel.WARNING]
     if warnings:
         text = f"{sym('look')} {plural(len(warnings), 'warning')}"
         return line((text, "warn"), (f"; you can {form.spec.button.lower()} anyway", "muted"))

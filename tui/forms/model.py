@@ -15,7 +15,7 @@ from backends.change.candidates import Candidate, CompletionContext, candidates
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flags import Source
 from backends.change.completion import value_candidates
-from backends.change.diagnostic import Diagnostic, Severity
+from backends.change.diagnostic import Diagnostic, DiagnosticLevel
 from backends.change.request import Request
 from backends.model.api import Engine
 from tui.actions.keys.form_keys import FORM_KEYS
@@ -264,7 +264,7 @@ class Form:
         ``flag`` is the docker flag that the error is about.
         """
         name = field_name(flag, all_fields(self.spec))
-        self.refused = Diagnostic(message, name, Severity.ERROR, suggestion)
+        self.refused = Diagnostic(message, name, DiagnosticLevel.ERROR, suggestion)
         if name:
             self.go(name)
 
@@ -275,7 +275,7 @@ class Form:
     def next_error(self) -> bool:
         """Focuses the next field with an error. Returns ``False`` if there is none."""
         order = list(all_fields(self.spec))
-        bad = {f.flag for f in self.findings if f.flag and f.severity is Severity.ERROR}
+        bad = {f.flag for f in self.findings if f.flag and f.severity is DiagnosticLevel.ERROR}
         current = order.index(self.field.name) if self.field is not None else -1
         return bool(bad) and self.go(min(bad, key=lambda name: (order.index(name) - current - 1) % len(order)))
 

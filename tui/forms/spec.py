@@ -11,7 +11,7 @@ from backends.change.candidates import Candidate, CompletionContext
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import FlagError
 from backends.change.cli.flags import Flag, Section
-from backends.change.diagnostic import Diagnostic, Severity
+from backends.change.diagnostic import Diagnostic, DiagnosticLevel
 from backends.change.network.users import seen_from
 from backends.change.request import Request
 from backends.change.verbs import AnyVerb
@@ -126,7 +126,7 @@ class FormView:
 
     def is_valid(self, name: str) -> bool:
         """Returns whether a field is filled in and has no errors."""
-        return bool(self.list(name)) and not any(f.severity is Severity.ERROR for f in self.errors(name))
+        return bool(self.list(name)) and not any(f.severity is DiagnosticLevel.ERROR for f in self.errors(name))
 
 
 def cached(compute: Callable[[FormView], _T]) -> Callable[[FormView], _T]:

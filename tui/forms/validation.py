@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from backends.change.cli.environment import requires_newer_api
 from backends.change.cli.flag_error import BadCommand, BadValue, FlagError
 from backends.change.cli.pflags import value_error
-from backends.change.diagnostic import Diagnostic, Severity, as_diagnostic
+from backends.change.diagnostic import Diagnostic, DiagnosticLevel, as_diagnostic
 from backends.change.plan import check
 from backends.change.request import Request, RequestSequence, render
 from backends.util.redaction import HIDDEN
@@ -38,7 +38,7 @@ class Validation:
     @property
     def errors(self) -> tuple[Diagnostic, ...]:
         """The validation errors that block submitting the form. Warnings are excluded."""
-        return tuple(f for f in self.view.findings if f.severity is Severity.ERROR)
+        return tuple(f for f in self.view.findings if f.severity is DiagnosticLevel.ERROR)
 
 
 def validate(view: FormView) -> Validation:
@@ -101,13 +101,13 @@ def _bad_values(view: FormView, fields: Mapping[str, Field]) -> Iterator[tuple[s
             continue
         if requires_newer_api(flag.since, version):
             message = f'"--{name}" requires API version {flag.since}, but the Docker daemon API version is {version}'
-            yield name, -1, Diagnostic(message, name, Severity.ERROR, "remove it, or use a newer engine")
+            yield name, -1, Diagnostic(message, name, DiagnosticLevel.ERROR, "remove it, or use a newer engine")
             continue
         for number, text in enumerate(texts):
             problem = value_error(flag, text) or _not_a_choice(field, text)
             if problem is not None:
                 message = _short(problem)
-                yield name, number, Diagnostic(message, name, Severity.ERROR, problem.suggestion)
+                yield name, number, Diagnostic(message, name, DiagnosticLevel.ERROR, problem.suggestion)
 
 
 def _short(problem: FlagError) -> str:

@@ -13,7 +13,7 @@ from itertools import chain
 
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.deploy.probes import has_bind_source
-from backends.change.diagnostic import Diagnostic, Severity, error, format_diagnostic, warning
+from backends.change.diagnostic import Diagnostic, DiagnosticLevel, error, format_diagnostic, warning
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.node_queries import not_checked, query_nodes
 from backends.change.service.check import checked_service
@@ -114,7 +114,7 @@ async def preflight(compiled: Compiled, inspector: Inspector) -> Compiled:
         short = name.removeprefix(f"{compiled.request.subjects[0]}_")
         position = compiled.stack.locate(name, *keys) if compiled.stack is not None else None
         located = FlagError(f"service {short}: {problem.message}", suggestion=problem.suggestion, file=position)
-        if problem.severity is Severity.ERROR:
+        if problem.severity is DiagnosticLevel.ERROR:
             errors.append(replace(located, suggestion=f"{located.suggestion}; --skip-checks deploys anyway"))
         else:
             warnings.append(format_diagnostic(located))

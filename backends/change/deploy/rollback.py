@@ -10,7 +10,7 @@ from dataclasses import replace
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.deploy.requests import StackRollback
-from backends.change.diagnostic import Severity
+from backends.change.diagnostic import DiagnosticLevel
 from backends.change.predict.inspector import Inspector
 from backends.change.request import render
 from backends.change.service.images import check_images, warned
@@ -121,7 +121,7 @@ async def preflight(compiled: Compiled, inspector: Inspector) -> Compiled:
     Raises ``BadCommand`` if running tasks would stop for such an image, or a service would lose the login for it.
     """
     checked, problems = await check_images(compiled, inspector, restores=True, looks_up=True)
-    if errors := [(name, each) for name, each in problems if each.severity is Severity.ERROR]:
+    if errors := [(name, each) for name, each in problems if each.severity is DiagnosticLevel.ERROR]:
         (name, first), request = errors[0], compiled.request
         forced = replace(request, options=request.options.with_values(request.flags, "skip-checks", ["true"]))
         others = f" (and {listing([other for other, _ in errors[1:]])})" if errors[1:] else ""

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from backends.change.diagnostic import Diagnostic, Severity, choose_from, error, note, warning
+from backends.change.diagnostic import Diagnostic, DiagnosticLevel, choose_from, error, note, warning
 from backends.change.names import check_name, find_container, find_network, matching, not_found, unknown
 from backends.change.network import subnets
 from backends.change.network.addresses import address_problem, free_addresses, holders_of_addresses, reserved_kind
@@ -176,7 +176,7 @@ def _overlaps(
     worst = max((diagnostic.severity for diagnostic in diagnostics), default=None)
     # Show one error, or up to two warnings.
     shown = [diagnostic for diagnostic in diagnostics if diagnostic.severity is worst]
-    yield from shown[: 1 if worst is Severity.ERROR else 2]
+    yield from shown[: 1 if worst is DiagnosticLevel.ERROR else 2]
 
 
 def _overlapped(

@@ -15,7 +15,7 @@ from typing import Any, TypeVar
 
 from backends.change.cli.credentials import ANONYMOUS
 from backends.change.cli.flag_error import BadCommand
-from backends.change.diagnostic import Severity, format_diagnostic
+from backends.change.diagnostic import DiagnosticLevel, format_diagnostic
 from backends.change.plan import ConfirmationLevel, Plan
 from backends.change.run.bound import Prepared, removed_message
 from backends.change.run.changer import Changer, ProgressCallback
@@ -297,7 +297,9 @@ async def plan_one_off(changer: Changer, service_id: str, request: ExecRequest, 
     summary = describe(service, spec, snapshot, names, node, request.command, has_data=has_data)
     parts = {part.name: getattr(source, part.name) for source in (prepared.plan, summary) for part in fields(source)}
     # The notes concern mounts of a service that runs on several nodes, so they do not apply to the copy.
-    parts["findings"] = tuple(finding for finding in prepared.plan.findings if finding.severity is not Severity.NOTE)
+    parts["findings"] = tuple(
+        finding for finding in prepared.plan.findings if finding.severity is not DiagnosticLevel.NOTE
+    )
     plan = CopyPlan(**parts, original=service)
     return OneOff(changer, _journaled_as(replace(prepared, plan=plan), plan), service, node.id)
 

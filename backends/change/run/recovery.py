@@ -15,7 +15,7 @@ from pathlib import Path
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.deploy.requests import StackRollback
-from backends.change.diagnostic import Severity, format_diagnostic
+from backends.change.diagnostic import DiagnosticLevel, format_diagnostic
 from backends.change.line import parse_line
 from backends.change.plan_summary import AtomicSequence, PlanSummary
 from backends.change.predict.inspector import Inspector
@@ -297,7 +297,7 @@ async def _require_images(compiled: Compiled, inspector: Inspector) -> Compiled:
     """Refuses a rollback that would stop tasks for an image that the nodes cannot get."""
     checked, problems = await check_images(compiled, inspector, restores=True, looks_up=True)
     for name, problem in problems:
-        if problem.severity is Severity.ERROR:
+        if problem.severity is DiagnosticLevel.ERROR:
             raise refuse(f"{name} is not rolled back: {format_diagnostic(problem)}")
     return warned(checked, problems)
 
@@ -378,7 +378,7 @@ async def prepare_recovery(changer: Changer, recovery: Recovery) -> RecoveryPlan
         facts=tuple(fact for fact in whole.plan.facts if fact[0] != "undo"),
         request=recovery,
         command=" && ".join(command.line for command in commands),
-        findings=tuple(finding for finding in whole.plan.findings if finding.severity is not Severity.ERROR),
+        findings=tuple(finding for finding in whole.plan.findings if finding.severity is not DiagnosticLevel.ERROR),
     )
     return RecoveryPlan(parts, replace(whole, plan=plan), changer, tuple(zip(commands, planned, strict=True)))
 

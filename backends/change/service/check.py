@@ -14,7 +14,7 @@ import msgspec
 
 from backends.change.cli.flag_error import BadCommand
 from backends.change.cli.image_reference import reference_error
-from backends.change.diagnostic import Diagnostic, Severity, as_diagnostic, choose_from, error, note, warning
+from backends.change.diagnostic import Diagnostic, DiagnosticLevel, as_diagnostic, choose_from, error, note, warning
 from backends.change.names import check_name, find_service, found, unknown
 from backends.change.request import Request
 from backends.change.service.compile import new_spec
@@ -135,7 +135,9 @@ def taken_ports(spec: Spec, others: Mapping[str, Spec]) -> Iterator[Diagnostic]:
     services = (checked_service(other, id).service for id, other in others.items())
     snapshot = Snapshot(services={service.id: service for service in services})
     return (
-        diagnostic for diagnostic in _ports(checked_service(spec), snapshot) if diagnostic.severity is Severity.ERROR
+        diagnostic
+        for diagnostic in _ports(checked_service(spec), snapshot)
+        if diagnostic.severity is DiagnosticLevel.ERROR
     )
 
 
@@ -269,7 +271,9 @@ def _placement(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnost
     where = placement(checked.service, snapshot)
     if not where.fitting:
         message = f"No node can run a task now: {where.summary}."
-        yield Diagnostic(message, flag if constraints else "", Severity.WARNING, unschedulable=checked.service.name)
+        yield Diagnostic(
+            message, flag if constraints else "", DiagnosticLevel.WARNING, unschedulable=checked.service.name
+        )
 
 
 def create(request: ServiceCreate, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:

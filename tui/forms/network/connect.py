@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from backends.change.candidates import Candidate
 from backends.change.cli.flags import Section
-from backends.change.diagnostic import Severity
+from backends.change.diagnostic import DiagnosticLevel
 from backends.change.names import find_container, find_network
 from backends.change.network.addresses import address_problem, choices, describe_capacity, free_addresses, subnets_of
 from backends.change.network.paths import gateway_network
@@ -159,7 +159,7 @@ def _address_field(flag: str, version: int) -> FieldSpec:
 
     def offer(view: FormView) -> FieldOffer | None:
         network = network_of(view)
-        if network is None or not any(f.severity is Severity.ERROR for f in view.errors(flag)):
+        if network is None or not any(f.severity is DiagnosticLevel.ERROR for f in view.errors(flag)):
             return None
         return FieldOffer.first_of(free_addresses(network, view.snapshot, version, 1))
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from ipaddress import IPv4Network, ip_address, ip_network
 
 from backends.change.candidates import Candidate
-from backends.change.diagnostic import Diagnostic, Severity, choose_from, note, warning
+from backends.change.diagnostic import Diagnostic, DiagnosticLevel, choose_from, note, warning
 from backends.change.network import subnets
 from backends.change.network.check import parent_of, suggest_subnets
 from backends.change.network.driver_options import BUILT_IN, SINGLE, options_of
@@ -163,7 +163,7 @@ def subnet_hint(view: FormView) -> Line | None:
             return quiet("automatic") if driver(view) not in LAN_DRIVERS else quiet("LAN subnet")
         first = free_subnets(view)
         return quiet(f"{first[0]} if empty" if first else "")
-    if any(f.severity > Severity.NOTE for f in view.errors("subnet")):
+    if any(f.severity > DiagnosticLevel.NOTE for f in view.errors("subnet")):
         return None
     size = size_of(texts[0]) if len(texts) == 1 else plural(len(texts), "subnet")
     return good(size) if view.fetched.extra else quiet(size)  # no check mark until the routes are read
@@ -175,7 +175,7 @@ def subnet_offer(view: FormView) -> FieldOffer | None:
     The suggestion is a free subnet, or a correction of the typed one, such as ``10.0.1.0/24`` for ``10.0.1.5/24``.
     """
     texts = view.list("subnet")
-    if texts and not any(f.severity > Severity.NOTE for f in view.errors("subnet")):
+    if texts and not any(f.severity > DiagnosticLevel.NOTE for f in view.errors("subnet")):
         return None
     last = texts[-1] if texts else ""
     subnet = subnets.read(last)
@@ -194,7 +194,7 @@ def subnet_offer(view: FormView) -> FieldOffer | None:
 
 def gateway_offer(view: FormView) -> FieldOffer | None:
     """Suggests the subnet's first address as a replacement for an invalid gateway."""
-    if not any(f.severity is Severity.ERROR for f in view.errors("gateway")):
+    if not any(f.severity is DiagnosticLevel.ERROR for f in view.errors("gateway")):
         return None
     return FieldOffer.first_of(str(subnet[1]) for subnet in _subnets(view) if subnet.num_addresses > 1)
 

@@ -8,7 +8,7 @@ from typing import Any
 from backends.change.cli.flag_error import BadCommand, BadValue
 from backends.change.cli.image_reference import reference_error
 from backends.change.cli.numbers import parse_size
-from backends.change.diagnostic import Diagnostic, Severity, choose_from
+from backends.change.diagnostic import Diagnostic, DiagnosticLevel, choose_from
 from backends.change.service.check import checked_service, next_free_port
 from backends.change.service.compile import new_spec
 from backends.change.service.ports import parse_ports, show_port
@@ -181,7 +181,7 @@ def publish_hint(view: FormView) -> Line | None:
     text = f"{' and '.join(modes)}, {' and '.join(protocols)}"
     if view.original is not None and view.list("publish") == tuple(view.original.values.get("publish", ())):
         return quiet(text)
-    has_problem = any(f.severity >= Severity.WARNING for f in view.errors("publish"))
+    has_problem = any(f.severity >= DiagnosticLevel.WARNING for f in view.errors("publish"))
     free = [str(port["PublishedPort"]) for port in ports if port.get("PublishedPort")]
     if not has_problem and free and len(ports) == 1:
         return good(f"port {free[0]} free, {text}")
@@ -299,7 +299,7 @@ def checks(view: FormView) -> Iterator[Diagnostic]:
                 continue
             if referenced and referenced not in names:
                 suggestion = choose_from(listing(names, 5)) or f"there are none; create one with docker {name} create"
-                yield Diagnostic(f"{name} {referenced} not found", name, Severity.ERROR, suggestion)
+                yield Diagnostic(f"{name} {referenced} not found", name, DiagnosticLevel.ERROR, suggestion)
 
 
 def side(view: FormView, cells: int) -> list[Line]:

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from backends.change.cli.environment import CommandEnvironment
-from backends.change.diagnostic import Severity
+from backends.change.diagnostic import DiagnosticLevel
 from backends.change.line import parse_line
 from backends.change.network import subnets
 from backends.change.plan import check
@@ -362,7 +362,7 @@ def test_findings_are_sorted_by_severity() -> None:
     # THEN errors come before warnings, and warnings before notes
     order = [finding.severity for finding in findings]
     assert order == sorted(order, reverse=True)
-    assert set(order) == {Severity.ERROR, Severity.WARNING, Severity.NOTE}
+    assert set(order) == {DiagnosticLevel.ERROR, DiagnosticLevel.WARNING, DiagnosticLevel.NOTE}
     assert Kind.TASK in world().listed
 
 

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 
-from backends.change.diagnostic import Severity
+from backends.change.diagnostic import DiagnosticLevel
 from backends.change.line import parse_line
 from backends.change.service.requests import ServiceCreate
 from backends.change.verbs import verb_for
@@ -427,7 +427,7 @@ def test_next_error_visits_every_invalid_field() -> None:
         }
     )
     # WHEN it is validated THEN each has its own error
-    wrong = {finding.flag for finding in form.findings if finding.severity is Severity.ERROR}
+    wrong = {finding.flag for finding in form.findings if finding.severity is DiagnosticLevel.ERROR}
     assert {"name", "update-delay", "generic-resource"} <= wrong
     # WHEN jumping from error to error THEN each field is visited
     seen = set()

@@ -10,7 +10,7 @@ import pytest
 
 from backends.change.candidates import CompletionContext
 from backends.change.cli.environment import CommandEnvironment
-from backends.change.diagnostic import Severity
+from backends.change.diagnostic import DiagnosticLevel
 from backends.change.line import parse_line
 from backends.change.network import plan
 from backends.change.network.requests import NetworkCreate
@@ -102,8 +102,8 @@ def test_subnet_is_checked_against_networks_and_routes() -> None:
     # GIVEN an overlay that overlaps the nodes' network
     form = _form(NETWORK="shop", driver="overlay", subnet="10.20.0.0/16", here="subnet")
     # THEN the field has exactly one error
-    result = [f for f in form.findings if f.flag == "subnet" and f.severity > Severity.NOTE]
-    assert [f.severity for f in result] == [Severity.ERROR]
+    result = [f for f in form.findings if f.flag == "subnet" and f.severity > DiagnosticLevel.NOTE]
+    assert [f.severity for f in result] == [DiagnosticLevel.ERROR]
     assert result[0].message.endswith("the route via eth0 on 3 nodes: nodes would lose contact with each other.")
     assert form.validation.errors
     # THEN the side panel lists each subnet and the skipped nodes
@@ -140,7 +140,7 @@ def test_several_subnets_each_with_gateway_range_and_reserved_addresses() -> Non
         ipv6="true",
     )
     # THEN nothing is wrong, and the request has all of it
-    assert form.findings == () or all(f.severity < Severity.ERROR for f in form.findings), form.findings
+    assert form.findings == () or all(f.severity < DiagnosticLevel.ERROR for f in form.findings), form.findings
     assert "--subnet 10.20.0.0/16 --subnet 2001:db8::/64" in form.validation.line
     assert "--aux-address router=10.20.9.1" in form.validation.line
     assert _text(SPEC.fields["parent"].hint(form.view)) == "✓ on mgr and w1"
@@ -162,7 +162,7 @@ def test_oversized_mtu_is_reported_with_an_offer() -> None:
     assert _text(SPEC.fields["mtu"].hint(form.view)) == "✓ fits eth0, 1400"
     # WHEN it is not a number THEN the same field has an error
     form.fill({**form.values, "mtu": ("lots",)})
-    assert [f.flag for f in form.findings if f.severity is Severity.ERROR] == ["mtu"]
+    assert [f.flag for f in form.findings if f.severity is DiagnosticLevel.ERROR] == ["mtu"]
 
 
 def test_drivers_are_described_and_host_is_not_offered() -> None:
@@ -209,7 +209,7 @@ def test_each_field_has_suggestions(field: str, typed: str, offered: str) -> Non
 
 def test_duplicate_name_and_foreign_gateway_are_errors() -> None:
     form = _form(NETWORK="app", subnet="10.42.0.0/24", gateway="10.43.0.1")
-    flags = {f.flag for f in form.findings if f.severity is Severity.ERROR}
+    flags = {f.flag for f in form.findings if f.severity is DiagnosticLevel.ERROR}
     assert {"NETWORK", "gateway"} <= flags
     form.go("gateway")
     assert form.accept_offer()
@@ -227,13 +227,13 @@ def test_local_network_is_validated_against_its_node() -> None:
     form = _form(snapshot, NETWORK="far", node="w1", subnet="172.25.1.0/24", here="node")
     assert _choices("node", form) == ["mgr", "w1"]
     # THEN that node's names and subnets are checked, and the command names the node
-    result = {f.flag for f in form.findings if f.severity is Severity.ERROR}
+    result = {f.flag for f in form.findings if f.severity is DiagnosticLevel.ERROR}
     assert result == {"NETWORK", "subnet"}
     assert form.validation.line.startswith("docker -H ssh://w1 network create")
     assert SPEC.engine.node(form.view) == "w1"
     # WHEN it is created here THEN they are not
     form.fill({**form.values, "node": ("mgr",)})
-    assert all(f.severity < Severity.ERROR for f in form.findings)
+    assert all(f.severity < DiagnosticLevel.ERROR for f in form.findings)
     # WHEN it is an overlay THEN there is no node to choose
     form.fill({**form.values, "node": ("w1",), "driver": ("overlay",)})
     assert SPEC.engine.node(form.view) == ""
