@@ -10,7 +10,8 @@ from typing import Any
 
 import pytest
 
-from backends.diagnosis.faults.fault import FaultCause, FaultLocation, NetworkFault
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
 from scripts.reference.json import FIELD, declared
 from tui.app.cli import main
 from tui.headless import plain, trace
