@@ -72,6 +72,14 @@ _OTHER: Final[Mapping[str, str]] = {
 #: Every symbol and its ASCII form, both one cell wide.
 ASCII: Final[Mapping[str, str]] = {**_OTHER, **dict(SYMBOLS.values())}
 
+#: (symbol, colour, label) for each ``DeployAction``.
+ACTION_MARKS = {
+    "removed": ("-", "err", "removed"),
+    "created": ("+", "ok", "added"),
+    "changed": ("±", "warn", ""),
+    "unchanged": (" ", "", ""),
+}
+
 
 def sym(name: str, ascii: bool = False) -> str:
     """Returns a symbol by name, such as ``✓`` for ``check``.

@@ -15,7 +15,7 @@ from pathlib import Path
 import yaml
 
 from backends.change.cli.flag_error import FilePosition, FlagError, did_you_mean
-from backends.change.stack.yaml_tree import LOADER, Entry, entry_at, find, member, members, nearest, scalars
+from backends.change.stack.yaml_tree import LOADER, YamlEntry, entry_at, find, member, members, nearest, scalars
 from backends.util.quoting import command_line
 from backends.util.redaction import HIDDEN, is_secret_name, redacted_arguments, redacted_text, redacted_value
 from backends.util.wording import listing
@@ -323,8 +323,8 @@ def _hint(named: Mapping[str, str], text: str) -> str:
     return ""
 
 
-def _nearest(root: yaml.Node, dotted: str) -> Entry:
-    return next((entry for _, entry in nearest([root], dotted)), Entry((), root, root))
+def _nearest(root: yaml.Node, dotted: str) -> YamlEntry:
+    return next((entry for _, entry in nearest([root], dotted)), YamlEntry((), root, root))
 
 
 def _node(root: yaml.Node, named: Mapping[str, str], file: ComposeFile) -> yaml.Node | None:

@@ -102,22 +102,22 @@ def scalars(node: yaml.Node | None) -> Iterator[yaml.ScalarNode]:
     return (each for _, each in walk(node, keys=True) if isinstance(each, yaml.ScalarNode))
 
 
-class Entry(NamedTuple):
+class YamlEntry(NamedTuple):
     path: KeyPath
     key: yaml.Node
     """For a list item, the item itself."""
     value: yaml.Node
 
 
-def find(node: yaml.Node | None, dotted: str, fold: Callable[[str], str] = str) -> Iterator[Entry]:
+def find(node: yaml.Node | None, dotted: str, fold: Callable[[str], str] = str) -> Iterator[YamlEntry]:
     """Yields the entries at a path from an error message, such as ``services.*.ports.0``.
 
     ``*`` matches any key or index, and keys may contain dots. Names are compared after applying ``fold``.
     """
     dotted = fold(dotted)
-    children = [Entry((name,), *pair) for name, pair in members(node).items()]
+    children = [YamlEntry((name,), *pair) for name, pair in members(node).items()]
     if isinstance(node, yaml.SequenceNode):
-        children = [Entry((index,), item, item) for index, item in enumerate(node.value)]
+        children = [YamlEntry((index,), item, item) for index, item in enumerate(node.value)]
     for child in children if dotted else ():
         name = "*" if dotted.partition(".")[0] == "*" else fold(str(child.path[0]))
         if dotted == name:
@@ -127,17 +127,17 @@ def find(node: yaml.Node | None, dotted: str, fold: Callable[[str], str] = str) 
                 yield entry._replace(path=child.path + entry.path)
 
 
-def entry_at(root: yaml.Node | None, dotted: str) -> Entry | None:
+def entry_at(root: yaml.Node | None, dotted: str) -> YamlEntry | None:
     return next(find(root, dotted), None)
 
 
-def nearest(roots: Sequence[yaml.Node | None], dotted: str) -> list[tuple[int, Entry]]:
+def nearest(roots: Sequence[yaml.Node | None], dotted: str) -> list[tuple[int, YamlEntry]]:
     """Returns the entries at a path, or else at its closest existing parent, each with the index of its root.
 
     Later roots come first, because they override earlier ones.
     """
-    found: list[tuple[int, Entry]] = []
-    while dotted and not found:
-        found = [(index, entry) for index in reversed(range(len(roots))) for entry in find(roots[index], dotted)]
+    places: list[tuple[int, YamlEntry]] = []
+    while dotted and not places:
+        places = [(index, entry) for index in reversed(range(len(roots))) for entry in find(roots[index], dotted)]
         dotted = dotted.rpartition(".")[0]
-    return found
+    return places

@@ -23,9 +23,8 @@ from backends.util.redaction import redacted
 from backends.util.wording import listing, plural, truncate_at_difference
 from tui.text.fit import cut_line, line_width, wrap
 from tui.text.span import BLANK, Line, line, muted
-from tui.text.symbols import bullet, sym
+from tui.text.symbols import ACTION_MARKS, bullet, sym
 from tui.views.details.sheet import grid, hanging_rows
-from tui.views.details.stack.revisions import ACTION_MARKS
 
 #: Width of the label column, in cells.
 LABEL_WIDTH = 12

@@ -15,7 +15,7 @@ from backends.model import LOCK_LABEL, REVISION_LABEL, Stack
 from backends.model.own_configs import LOCK_EXPIRY, STATUS_LABEL
 from tui.text.ago import ago
 from tui.text.span import Line, line, muted
-from tui.text.symbols import state
+from tui.text.symbols import ACTION_MARKS, state
 from tui.views.details.sheet import Sheet, spaced
 from tui.views.render import RenderContext
 
@@ -27,13 +27,6 @@ if TYPE_CHECKING:
 _LOOKS = {
     **{"deployed": "healthy", "failed": "failed", "baseline": "none", "unconfirmed": "unknown"},
     **{"changing": "updating", "drifted": "stale", "reverted": "stale"},
-}
-#: (symbol, colour, label) for each ``DeployAction``.
-ACTION_MARKS = {
-    "removed": ("-", "err", "removed"),
-    "created": ("+", "ok", "added"),
-    "changed": ("±", "warn", ""),
-    "unchanged": (" ", "", ""),
 }
 #: Maximum number of changed settings per service in a stack's detail pane.
 _FEW_VALUES = 6
