@@ -87,13 +87,20 @@ def cells(names: list[str], record: Record, now: float) -> list[Line]:
     """
     out: list[Line] = []
     for name in names:
-        field = _FIELDS.get(name, name)
-        text = _text(record[field] if isinstance(field, str) else field(record))
+        text = _text(_value(name, record))
         if name in _TIMES and text:
             text = age(datetime.fromisoformat(text).timestamp(), now)
         color = _status_style(name, text, record)
         out.append(((("_".join(text.split()) if name != names[-1] else text) or "-", color),))
     return out
+
+
+def _value(name: str, record: Record) -> object:
+    field = _FIELDS.get(name, name)
+    try:
+        return record[field] if isinstance(field, str) else field(record)
+    except KeyError:  # the rule is for another list's column of this name
+        return record[name]
 
 
 def _text(value: Any) -> str:
@@ -124,11 +131,11 @@ def _status_style(name: str, text: str, record: Record) -> str:
     if name in _MUTED:
         return "muted"
     if name == "error":
-        return "muted" if record["past"] else "err"
+        return "muted" if record.get("past") else "err"
     if name == "reached":
         return "" if text in ("self", "live") else "warn"
     if name in ("replicas", "reason"):
-        text = str(record["state"])
+        text = str(record.get("state", ""))
     elif name not in ("state", "health", "availability"):
         return ""
     return _TONES.get(text, severity(text) if text not in ("", "off") else "")

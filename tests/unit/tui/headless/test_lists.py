@@ -9,6 +9,7 @@ import pytest
 
 from tests.unit.tui.headless.given import given
 from tui.config.options import UsageError
+from tui.headless.columns import cells
 from tui.headless.lists import run
 from tui.headless.settle import ConnectedCluster
 
@@ -22,3 +23,8 @@ async def test_load_filter_is_refused_and_suggests_top(command: str, text: str, 
     message = f"{command} cannot filter by {part}; use dnet-tui top for container metrics"
     with pytest.raises(UsageError, match=re.escape(message)):
         await run(ConnectedCluster(cast(Any, None), style=cast(Any, None)), given(command, filter=text))
+
+
+@pytest.mark.parametrize("name", ["container", "port", "role", "error", "reason"])
+def test_a_new_list_may_reuse_the_name_of_a_computed_column(name: str) -> None:
+    assert cells([name], {name: "own"}, 0.0)[0][0][0] == "own"
