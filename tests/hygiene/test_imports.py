@@ -33,7 +33,7 @@ def test_help_imports_no_ui() -> None:
     # WHEN help was printed
     loaded = modules_after("from tui.app.cli import main\nassert main(['--help']) == 0")
     # THEN neither Textual nor anything else of weight was read
-    assert loaded & (HEAVY | INTERFACE | {"msgspec", "asyncio", "argparse", "dataclasses"}) == {"tui"}
+    assert loaded & (HEAVY | INTERFACE | {"msgspec", "asyncio", "argparse", "dataclasses", "typing"}) == {"tui"}
 
 
 def test_skeleton_imports_only_the_standard_library() -> None:

@@ -12,7 +12,6 @@ import warnings
 
 from backends.util import folders
 from tui.config.options import VERSION, StartError, StartOptions, UsageError, check, parse_option, show
-from tui.headless.failure import report_crash, report_failure
 
 
 def main(arguments: list[str] | None = None) -> int:
@@ -28,20 +27,18 @@ def main(arguments: list[str] | None = None) -> int:
         warnings.simplefilter("ignore")
     arguments = sys.argv[1:] if arguments is None else arguments
     if not sys.stdout:
-        return report_failure(
-            _intended(arguments), arguments, "dnet-tui: stdout is closed; use > /dev/null to discard the output", 1
-        )
+        return _fail(arguments, "dnet-tui: stdout is closed; use > /dev/null to discard the output", 1)
     try:
         options = parse(arguments)
     except UsageError as problem:
-        return report_failure(_intended(arguments), arguments, f"dnet-tui: {problem}", 2)
+        return _fail(arguments, f"dnet-tui: {problem}", 2)
     if options.command:
         try:
             from tui.headless.main import main as headless
 
             return headless(options)
         except Exception as crash:
-            return report_crash(options, crash)
+            return _crash(options, crash)
     if options.help:
         from tui.headless.help import main_help
 
@@ -53,7 +50,7 @@ def main(arguments: list[str] | None = None) -> int:
 
         text = "dnet-tui: input and output must be a terminal; with ssh, use ssh -t HOST dnet-tui"
         text += "; docker run needs -it" if own_container.inside() else ""
-        return report_failure(_intended(arguments), arguments, text, 2)
+        return _fail(arguments, text, 2)
     if os.environ.get("TERM", "") in ("", "dumb"):
         sys.stderr.write("dnet-tui: TERM must name a terminal, such as xterm-256color\n")
         return 2
@@ -78,11 +75,18 @@ def parse(arguments: list[str]) -> StartOptions:
     return options
 
 
-def _intended(arguments: list[str]) -> str:
-    """Guesses the subcommand of a line that cannot run, such as ``-H check``, where the address is missing."""
+def _fail(arguments: list[str], text: str, code: int) -> int:
     from tui.headless.commands import COMMANDS
+    from tui.headless.failure import report_failure
 
-    return next((word for word in arguments if word in COMMANDS), "")
+    # The intended command even if parsing failed, as in `-H check`, where the address is missing.
+    return report_failure(next((word for word in arguments if word in COMMANDS), ""), arguments, text, code)
+
+
+def _crash(options: StartOptions, crash: Exception) -> int:
+    from tui.headless.failure import report_crash
+
+    return report_crash(options, crash)
 
 
 def _drop_relative_search_paths() -> None:
@@ -128,7 +132,7 @@ def _run(options: StartOptions) -> int:
         return 2 if isinstance(problem, UsageError) else 1
     except Exception as crash:
         skeleton.restore()
-        return report_crash(options, crash)
+        return _crash(options, crash)
     finally:
         skeleton.restore()
 

@@ -7,7 +7,6 @@ from tui.config.option_types import Option
 from tui.config.options import OPTIONS, SHARED
 from tui.headless.commands import GROUPS
 from tui.headless.commands.spec import Subcommand
-from tui.text.clean import clean
 
 PURPOSE = "the cockpit for Docker Swarm and Docker networks in a terminal"
 NOTES = (
@@ -19,7 +18,11 @@ _WIDTH = 79
 
 
 def main_help() -> str:
-    path = clean(folders.abbreviate(folders.config_file()))
+    path = folders.abbreviate(folders.config_file())
+    if not (path.isascii() and path.isprintable()):  # the import is slow, and rarely needed
+        from tui.text.clean import clean
+
+        path = clean(path)
     return _sections(
         f"dnet-tui  {PURPOSE}",
         "usage: dnet-tui [options]\n       dnet-tui [options] COMMAND ...    no UI, for scripts; see COMMAND --help",
@@ -89,7 +92,7 @@ def _row(name: str, text: str, column: int) -> str:
 
 
 def _wrap(text: str, indent: int = 0) -> str:
-    """Breaks lines at spaces. Importing ``textwrap`` would take as long as all the rest of the help."""
+    """Breaks lines at spaces, without the slow imports of ``textwrap``."""
     lines, width = [], _WIDTH - indent
     for line in text.splitlines():
         while len(line) > width and (end := line.rfind(" ", 0, width + 1)) > 0:
