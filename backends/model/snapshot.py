@@ -18,7 +18,7 @@ from backends.model.service import Service
 from backends.model.storage import Config, Image, Secret, Stack, Volume
 from backends.model.swarm import ClockOffset, EngineInfo, Swarm
 from backends.model.task import Task
-from backends.util.errors import Suggestion
+from backends.util.errors import SuggestedCommand
 
 
 class LinkState(StrEnum):
@@ -50,7 +50,7 @@ class Link(Value, frozen=True, kw_only=True):
     """Advice on how to fix the connection error."""
     attempt: int = 0
     next_try: float | None = None
-    suggestion: Suggestion | None = None
+    suggestion: SuggestedCommand | None = None
 
 
 def _empty() -> Mapping[Any, Any]:

@@ -17,14 +17,14 @@ class SuggestedAction(StrEnum):
     ACTIVATE_GROUP = "activate-group"
 
 
-class Suggestion(NamedTuple):
+class SuggestedCommand(NamedTuple):
     """The action that an error's hint advises, for the UI to offer."""
 
     action: SuggestedAction
     command: str
 
 
-START_ENGINE = Suggestion(SuggestedAction.START_ENGINE, "systemctl start docker")
+START_ENGINE = SuggestedCommand(SuggestedAction.START_ENGINE, "systemctl start docker")
 
 
 class BackendError(Exception):
@@ -34,7 +34,7 @@ class BackendError(Exception):
     """
 
     def __init__(
-        self, message: str, *, hint: str = "", original: str = "", suggestion: Suggestion | None = None
+        self, message: str, *, hint: str = "", original: str = "", suggestion: SuggestedCommand | None = None
     ) -> None:
         super().__init__(message)
         self.hint, self.suggestion = hint, suggestion

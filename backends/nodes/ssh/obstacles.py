@@ -22,7 +22,7 @@ from backends.util.errors import (
     HostKeyUnknown,
     PermissionRefused,
     SuggestedAction,
-    Suggestion,
+    SuggestedCommand,
     TimedOut,
     Unreachable,
 )
@@ -72,7 +72,7 @@ class EngineRefused(PermissionRefused):
     """
 
     def __init__(
-        self, message: str, obstacle: SshObstacle, *, hint: str, original: str, suggestion: Suggestion
+        self, message: str, obstacle: SshObstacle, *, hint: str, original: str, suggestion: SuggestedCommand
     ) -> None:
         super().__init__(message, hint=hint, original=original, suggestion=suggestion)
         self.obstacle = obstacle
@@ -168,8 +168,8 @@ def of_login(target: SshTarget, record: LoginRecord, environment: Environment, o
     return SshObstacle(SshStep.LOGIN, reason if len(reason) <= _MAX_REASON else "login rejected", fix)
 
 
-def join_docker_group(user: str) -> Suggestion:
-    return Suggestion(SuggestedAction.JOIN_GROUP, command_line("sudo usermod -aG docker", user))
+def join_docker_group(user: str) -> SuggestedCommand:
+    return SuggestedCommand(SuggestedAction.JOIN_GROUP, command_line("sudo usermod -aG docker", user))
 
 
 def of_socket(user: str, sudo_error: str) -> SshObstacle:

@@ -36,7 +36,7 @@ from backends.util.errors import (
     BackendError,
     PermissionRefused,
     SuggestedAction,
-    Suggestion,
+    SuggestedCommand,
     TimedOut,
     Unreachable,
 )
@@ -251,10 +251,10 @@ def _denied(path: str, original: str) -> PermissionRefused:
             message, hint=f"{identity} Run dnet-tui as {owner}, or ask an administrator.", original=original
         )
     if user in _members(status.st_gid):
-        fix = Suggestion(SuggestedAction.ACTIVATE_GROUP, command_line("newgrp", group))
+        fix = SuggestedCommand(SuggestedAction.ACTIVATE_GROUP, command_line("newgrp", group))
         hint = f"{user} was added to group {group} after this session started: log in again, or run {fix.command}."
     else:
-        fix = Suggestion(SuggestedAction.JOIN_GROUP, command_line("sudo usermod -aG", group, user))
+        fix = SuggestedCommand(SuggestedAction.JOIN_GROUP, command_line("sudo usermod -aG", group, user))
         hint = f"{identity} To join the group: {fix.command}, then log in again."
     return PermissionRefused(message, hint=hint, original=original, suggestion=fix)
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from backends.model import Kind, LinkState, Node, Snapshot
-from backends.util.errors import SuggestedAction, Suggestion
+from backends.util.errors import SuggestedAction, SuggestedCommand
 from backends.util.quoting import command_line
 from backends.util.wording import listing, times
 from tui.text import hints
@@ -96,7 +96,7 @@ _ACTION_LABELS = {
 }
 
 
-def _suggestions(first: Suggestion | None) -> list[tuple[str, str]]:
+def _suggestions(first: SuggestedCommand | None) -> list[tuple[str, str]]:
     """Returns (label, command) pairs."""
     suggestions = [(_ACTION_LABELS[first.action], first.command)] if first else []
     suggestions.append(("Connect to another machine over SSH", "dnet-tui -H ssh://USER@MANAGER"))

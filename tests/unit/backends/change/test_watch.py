@@ -73,10 +73,14 @@ def test_pending_task_reports_its_reason() -> None:
 
 
 def test_progress_of_several_services_fits_one_line() -> None:
-    def line(*counts: tuple[int, int], message: str = "", failures: tuple[str, ...] = ()) -> str:
+    def line(*counts: tuple[int, int], message: str = "", failures: tuple[str, ...] = (), lost: bool = False) -> str:
         goals = [Watch(f"s{n}", name=f"many_{n}") for n in range(len(counts))]
         return progress_text(
-            goals, [Convergence(ConvergenceState.WORKING, message, *count, failures=failures) for count in counts]
+            goals,
+            [
+                Convergence(ConvergenceState.WORKING, message, *count, failures=failures, is_disconnected=lost)
+                for count in counts
+            ],
         )
 
     # THEN those that lack tasks are named while they are few, with an error where there is one
@@ -86,7 +90,7 @@ def test_progress_of_several_services_fits_one_line() -> None:
     assert line((0, 0), (0, 0)) == "0 of 2 services done"
     # and an unresponsive engine is reported once; a single service keeps its message
     unreachable = "Its progress is unknown: no answer."
-    assert line((0, 1), (0, 1), message=unreachable) == unreachable
+    assert line((0, 1), (0, 1), message=unreachable, lost=True) == unreachable
     assert line((0, 1), message="0 of 1 running.") == "0 of 1 running."
 
 
