@@ -133,8 +133,8 @@ class PredictedEffect:
     housekeeping: bool = False
     """True if the effect only maintains dnet-tui's deploy history of a stack, and so carries no risk.
 
-    Such an effect saves or deletes a revision (a stored copy of the stack's service specs), or deletes an old version
-    of a secret or config that no stored revision uses.
+    Such an effect saves or deletes a revision, or deletes an old version of a secret or config that no stored revision
+    uses.
     """
     note: str = ""
     container: str = ""
@@ -164,7 +164,6 @@ class PredictedEffect:
 
     @property
     def starts_task(self) -> bool:
-        """Whether this effect may start a new Swarm task."""
         return self.kind == "task" and self.action in (Action.START, Action.REPLACE, Action.MOVE, Action.RENEW)
 
     def as_missing(self) -> PredictedEffect:
@@ -202,7 +201,6 @@ _ADDING = frozenset(
 
 
 def danger_of(effects: Iterable[PredictedEffect]) -> RiskLevel:
-    """Returns the highest risk level among the effects."""
     return max((effect.risk_level for effect in effects), default=RiskLevel.NONE)
 
 

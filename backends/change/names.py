@@ -166,8 +166,7 @@ def not_found(snapshot: Snapshot, kind: Kind, text: str, flag: str) -> Diagnosti
 def _belongs_to_relay(snapshot: Snapshot, kind: Kind, text: str) -> bool:
     """Returns whether ``text`` names a service, network, config or container of dnet-tui's relay service.
 
-    The relay service is a temporary swarm service that dnet-tui starts to reach nodes without SSH. Its objects are
-    hidden from dnet-tui's lists, so a normal lookup does not find them.
+    Its objects are hidden from dnet-tui's lists, so a normal lookup does not find them.
     """
     relays = snapshot.relays.values()
     if kind is Kind.SERVICE:
@@ -187,7 +186,6 @@ def unknown(names: Iterable[str], snapshot: Snapshot, kind: Kind) -> Iterator[Di
 
 
 def _distinguishing_detail(obj: Findable, snapshot: Snapshot) -> str:
-    """Returns a detail that distinguishes an object from others with the same name."""
     if isinstance(obj, Node):
         return f"{obj.state}, {obj.address}" if obj.address else obj.state
     if isinstance(obj, Service | Secret | Config):
@@ -210,7 +208,6 @@ def check_name(name: str, flag: str) -> Iterator[Diagnostic]:
 
 
 def check_data_name(name: str, flag: str) -> Iterator[Diagnostic]:
-    """Checks the name of a secret or config."""
     if len(name) > _MAX_DATA_NAME or not _DATA.match(name):
         message = f"invalid name, only {_MAX_DATA_NAME} [a-zA-Z0-9-_.] characters allowed"
         yield error(message, flag, "use letters and digits at both ends")

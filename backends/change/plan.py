@@ -57,7 +57,6 @@ class Plan(PlanSummary):
 
     request: Request
     command: str
-    """The equivalent docker command."""
     findings: tuple[Diagnostic, ...] = ()
     warnings: tuple[str, ...] = ()
     """Warnings collected while the API calls were built, such as that a node is already a manager."""
@@ -90,7 +89,6 @@ class Plan(PlanSummary):
 
     @property
     def redacted_command(self) -> str:
-        """The equivalent docker command, with secrets redacted."""
         return redacted_line(self.request)
 
     @property
@@ -113,7 +111,6 @@ class Plan(PlanSummary):
 
     @property
     def errors(self) -> tuple[Diagnostic, ...]:
-        """The errors that prevent the docker command from being run."""
         return tuple(f for f in self.findings if f.severity is DiagnosticLevel.ERROR)
 
     @property
@@ -130,7 +127,6 @@ class Plan(PlanSummary):
 
     @property
     def risk_level(self) -> RiskLevel:
-        """How risky the docker command is: the highest risk level among its predicted effects."""
         return danger_of(self.effects)
 
     @property
@@ -205,7 +201,7 @@ async def plan(
 
 
 async def plan_of(compiled: Compiled, inspector: Inspector, env: CommandEnvironment | None = None) -> Plan:
-    """Builds the preview that the user sees before confirming a docker command.
+    """Builds the plan of a docker command.
 
     ``compiled`` holds the command's API calls. The engine is queried to predict what those calls would do. Raises
     ``BackendError`` if a query fails.

@@ -45,8 +45,6 @@ Filters = Mapping[str, Sequence[str]]
 
 
 class Prune(Request):
-    """Base class of the ``docker … prune`` requests."""
-
     flags = PRUNE
     accepted: ClassVar[tuple[str, ...]] = ("label", "label!", "until")
     """The names of the ``--filter`` keys that the engine accepts for this command."""
@@ -55,7 +53,6 @@ class Prune(Request):
 
     @property
     def filters(self) -> Filters:
-        """The ``--filter`` values, grouped by filter name."""
         by_name: dict[str, list[str]] = {}
         for name, value in dict.fromkeys(map(types.FILTER.parse, filter(None, self.options.values("filter")))):
             by_name.setdefault(name, []).append(value)
@@ -100,7 +97,6 @@ class PruneFilter:
     """Only objects created before this time (by the engine's clock) are pruned."""
 
     def matches(self, obj: Container | Image | Network | Volume) -> bool:
-        """Whether the filters allow an object to be pruned."""
         if self.until is not None:
             # Containers and images are listed with times truncated to whole seconds.
             slack = 1 if isinstance(obj, Container | Image) else 0

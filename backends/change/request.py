@@ -99,8 +99,6 @@ class Request:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SingleTargetRequest(Request):
-    """Base class for docker commands whose only argument is one object name."""
-
     argument_fields: ClassVar[tuple[str, ...]] = ("name",)
     subject = "name"
     name: str
@@ -108,8 +106,6 @@ class SingleTargetRequest(Request):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MultiTargetRequest(Request):
-    """Base class for docker commands whose arguments are one or more object names."""
-
     names: tuple[str, ...]
 
     @classmethod

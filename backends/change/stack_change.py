@@ -54,8 +54,6 @@ class FileNote:
 
 @dataclass(frozen=True, slots=True)
 class Variable:
-    """A variable that a Compose file uses."""
-
     name: str
     value: str
     """The value for display; ``***`` if it is a secret."""
@@ -67,8 +65,7 @@ class Variable:
 class StackChange:
     """The data that a command such as ``stack deploy`` needs about the whole stack.
 
-    Most fields concern revisions. A revision is a numbered copy of the stack's service specs, which dnet-tui saves for
-    rollbacks. The stack is locked while the command runs.
+    Most fields concern revisions. The stack is locked while the command runs.
     """
 
     name: str

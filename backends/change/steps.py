@@ -86,7 +86,6 @@ class ApiCall:
     id_file: str = ""
     """Path of a new local file that receives the created object's ID (``--cidfile``)."""
     effects: tuple[PredictedEffect, ...] = field(default=(), compare=False)
-    """The predicted effects of this request on the cluster."""
     waits_for: tuple[str, ...] = ()
     """Names of the services of the same stack that must be ready before this request is sent."""
     preparation: ApiCall | None = None
@@ -113,7 +112,6 @@ class ApiCall:
 
     @property
     def reads(self) -> bool:
-        """True if the call is read-only."""
         return self.method == "GET"
 
     def as_json(self) -> dict[str, Json]:
@@ -146,7 +144,6 @@ class SpecChange:
     name: str
     version: int
     before: Json
-    """The spec before the update."""
     after: Json
     manual_changes: frozenset[tuple[str, ...]] = frozenset()
     """Paths of the values in ``before`` that were changed since the stack's last deploy."""
@@ -235,7 +232,6 @@ class Compiled:
 
     @property
     def effects(self) -> tuple[PredictedEffect, ...]:
-        """The predicted effects of all the API requests."""
         return tuple(effect for step in (*self.steps, *self.housekeeping) for effect in step.effects)
 
     def with_ids(self, created_ids: Mapping[str, str]) -> Compiled:

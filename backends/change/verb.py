@@ -156,7 +156,6 @@ class Verb(Generic[R]):
 
     @property
     def table(self) -> FlagTable:
-        """The flags that this subcommand accepts."""
         return self.request.flags
 
     @property

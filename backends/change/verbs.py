@@ -14,7 +14,6 @@ from backends.change.request import OWN_PROGRAM, Request, RequestSequence
 from backends.change.verb import Verb
 
 AnyVerb = Verb[Any]
-"""A subcommand definition with any request type."""
 NOUNS: Mapping[str, str] = MappingProxyType(
     {
         "service": "service",

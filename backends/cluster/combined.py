@@ -224,8 +224,8 @@ class EngineCluster:
         The previous manager is then monitored like any other node. Every ``Engine`` object stays connected to its own
         machine.
 
-        The new manager may already have had a ``Feed`` (its background poller) that used a different ``Engine`` object.
-        If so, that ``Feed`` is returned, and the caller must close it.
+        The new manager may already have had a ``Feed`` that used a different ``Engine`` object. If so, that ``Feed`` is
+        returned, and the caller must close it.
         """
         old_id, new_id, now = self.snapshot.node_id, info.swarm.node_id, self._clock.time()
         old, replaced = self._primary, self._others.pop(new_id, None)

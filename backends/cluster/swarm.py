@@ -247,8 +247,7 @@ class SwarmCluster(EngineCluster):
         """Returns the existing API client for a manager that could take over from the failed main manager.
 
         Returns ``None`` if the candidate is not responding. Also returns ``None`` if the candidate is reached through
-        dnet-tui's relay service (a temporary swarm service that replaces SSH). Relayed connections pass through the
-        main manager, so they fail with it.
+        dnet-tui's relay service. Relayed connections pass through the main manager, so they fail with it.
         """
         link, status = self.snapshot.links.get(node_id), self.access_status(node_id)
         if link is None or link.state is not LinkState.LIVE or (status is not None and status.relay is not None):
@@ -258,8 +257,7 @@ class SwarmCluster(EngineCluster):
     def _new_manager(self, node: Node) -> Engine | None:
         """Creates a new API client for a manager that could take over from the failed main manager.
 
-        The client never prompts the user. It also never uses dnet-tui's relay service, the temporary swarm service that
-        replaces SSH.
+        The client never prompts the user. It also never uses dnet-tui's relay service.
 
         Returns ``None`` if ``node`` is the manager that dnet-tui connected to at startup.
         """
@@ -354,8 +352,7 @@ class SwarmCluster(EngineCluster):
     def _is_pending(self, node_id: str) -> bool:
         """Returns whether the connection to a node is held up for a known reason, and so should not time out.
 
-        Either the user has yet to answer a login prompt, or the swarm task that will relay the connection is still
-        starting.
+        Either the user has yet to answer a login prompt, or the relay task is still starting.
         """
         status = self.access_status(node_id)
         if status is not None and status.relay is not None:

@@ -53,7 +53,6 @@ class EndpointIndex:
                     self._by_name.setdefault((entry["Target"], name.lower()), service)
 
     def has(self, network: str, address: str) -> bool:
-        """Returns whether an address is in use on a network."""
         return address in self.by_network[network] or (network, address) in self.virtual
 
     def targets(self, network: str, service: Obj) -> list[str]:

@@ -125,7 +125,6 @@ async def _chunks(reader: asyncio.StreamReader) -> bytes:
 
 
 def head(status: int, headers: dict[str, str]) -> bytes:
-    """Encodes an HTTP status line and headers."""
     lines = [f"HTTP/1.1 {status} {HTTPStatus(status).phrase}", *(f"{k}: {v}" for k, v in headers.items())]
     return ("\r\n".join(lines) + "\r\n\r\n").encode("latin-1", "replace")
 

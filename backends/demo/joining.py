@@ -33,7 +33,6 @@ class FakeNet:
         """
 
     def passes(self, source: str, target: str, protocol: str, port: int) -> bool:
-        """Returns whether traffic from ``source`` can reach a port on ``target``."""
         return not any(
             (not a or a == source) and (not b or b == target) and (not p or p == protocol) and (not n or n == port)
             for a, b, p, n in self.blocked

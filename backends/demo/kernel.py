@@ -17,8 +17,6 @@ MESH = "172.18.0.2"
 
 
 class Nic(NamedTuple):
-    """A simulated network interface of a node or container."""
-
     name: str
     number: int
     mtu: int = 1500
@@ -26,14 +24,13 @@ class Nic(NamedTuple):
     address: str = ""
     """IP address in CIDR notation."""
     gateway: str = ""
-    """Default gateway."""
     network: str = ""
     """ID of the Docker network that the interface belongs to."""
     master: int = 0
     peer: int = 0
 
     def to_json(self, **extra: object) -> Obj:
-        """Returns the interface as JSON, as a node's diagnostic script would report it, plus the ``extra`` fields."""
+        """Returns the interface as JSON, as the probe would report it, plus the ``extra`` fields."""
         addresses = [self.address] if self.address else []
         fields = {"name": self.name, "index": self.number, "mtu": self.mtu, "kind": self.kind}
         fields |= {"master": self.master, "peer": self.peer, "port": 0}
@@ -140,7 +137,6 @@ def endpoint_at(world: World, host: FakeHost, container: Obj | None, nic: Nic, a
 
 
 def listeners(world: World, host: FakeHost, container: Obj | None) -> Iterator[Obj]:
-    """Yields the listening sockets of a container or node."""
     if container is not None and not _uses_host_network(container):
         for port in listens(world, container):
             yield _listener("tcp", "0.0.0.0" if port > 0 else "127.0.0.1", abs(port), process_of(container))

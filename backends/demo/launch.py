@@ -52,7 +52,7 @@ class DemoTransport(SocketLink):
     def program(self, node_id: str, command: str) -> ExecSession:
         """Simulates running one of dnet-tui's helper programs on a node of the demo swarm.
 
-        ``command`` is the command line of either the metrics collector or the network diagnosis program.
+        ``command`` is the command line of either the metrics collector or the probe.
         """
         from backends.demo.metrics import FakeCollector
         from backends.demo.probe_program import FakeInside
@@ -85,7 +85,6 @@ class DemoTransport(SocketLink):
         return ThreadedFakeServer(self._scene).start()
 
     async def close(self) -> None:
-        """Stops the simulated swarm."""
         if self._server is not None:
             server, self._server = self._server, None
             await asyncio.to_thread(server.stop)
@@ -109,8 +108,7 @@ class DemoNodes:
     """Simulates host access to the demo's nodes, for shells and commands.
 
     SSH fails for the nodes named in ``without_ssh``. They become reachable when the user starts the simulated relay
-    service, the temporary swarm service that dnet-tui uses instead of SSH. Implements the ``Nodes`` and
-    ``RelayControl`` protocols.
+    service. Implements the ``Nodes`` and ``RelayControl`` protocols.
     """
 
     local, remote, automatic = True, False, False
@@ -219,7 +217,7 @@ class DemoCluster(EngineCluster):
         """Creates the demo's cluster.
 
         ``without_ssh`` lists the nodes on which the simulated SSH login fails. The user can reach those nodes by
-        starting the simulated relay service, dnet-tui's alternative to SSH.
+        starting the simulated relay service.
 
         With ``without_ssh=None``, only the Docker engines are simulated, so no shell can be opened on any node.
         """

@@ -29,7 +29,7 @@ _GIB = 1 << 30
 
 
 class FakeCollector(FakeProgram):
-    """Simulates the metrics collector on one node, which reports resource usage and network connections."""
+    """Simulates the metrics collector on one node."""
 
     def __init__(self, server: ThreadedFakeServer, node_id: str) -> None:
         super().__init__()

@@ -50,7 +50,7 @@ class Sniffer:
 
 
 def handle_request(world: World, node_id: str, request: Obj) -> Obj:
-    """Simulates one response of the probe, the script that inspects a node's networking.
+    """Simulates one response of the probe.
 
     The real probe is ``backends/on_node/probe.py``. The response's ``takes`` field is the simulated duration in
     seconds.

@@ -1,4 +1,4 @@
-"""Simulates the process of the network probe, the script that dnet-tui runs on a node to test its networking.
+"""Simulates the process of the network probe.
 
 This module handles timing and streaming. The ``probe`` module computes most responses.
 """
@@ -21,7 +21,7 @@ _TIME_SCALE = 0.25
 
 
 class FakeInside(FakeProgram):
-    """Simulates the network probe, the program that dnet-tui runs on a node to inspect and test its networking."""
+    """Simulates the network probe."""
 
     def __init__(self, server: ThreadedFakeServer, node_id: str) -> None:
         super().__init__()

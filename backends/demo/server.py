@@ -83,7 +83,6 @@ class FakeServer:
             self._background = [asyncio.create_task(step()) for step in self.scene.background]
 
     async def listen(self) -> None:
-        """Starts accepting connections."""
         with contextlib.suppress(FileNotFoundError):
             os.unlink(self.socket_path)
         self._server = await asyncio.start_unix_server(self._serve, self.socket_path, limit=1 << 20)
@@ -110,7 +109,6 @@ class FakeServer:
             os.unlink(self.socket_path)
 
     async def stop(self) -> None:
-        """Stops the server and removes its socket."""
         for child in self.child_servers.values():
             await child.stop()
         self.child_servers.clear()

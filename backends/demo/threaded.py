@@ -45,7 +45,6 @@ class ThreadedFakeServer:
         return self
 
     def stop(self) -> None:
-        """Stops the server and waits for its thread to exit."""
         with contextlib.suppress(RuntimeError):  # the event loop is already closed
             self._loop.result().call_soon_threadsafe(self._end.set)
         self._thread.join(timeout=5)

@@ -41,7 +41,6 @@ class FakeHost:
     containers: dict[str, Obj] = field(default_factory=dict)
     """Containers as ``GET /containers/ID/json`` returns them."""
     networks: dict[str, Obj] = field(default_factory=dict)
-    """The host's local networks."""
     volumes: dict[str, Obj] = field(default_factory=dict)
     images: dict[str, Obj] = field(default_factory=dict)
     build_steps: int = 0

@@ -53,7 +53,6 @@ def target(path: str, api_version: str, params: Mapping[str, str] | None = None)
 
 
 def unversioned(path: str) -> str:
-    """Removes the API version prefix from a path."""
     return _VERSIONED.sub("", path)
 
 

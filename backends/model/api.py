@@ -78,7 +78,6 @@ class StreamUse(enum.StrEnum):
     """
 
     SHORT = "short"
-    """A short-lived request."""
     LONG = "long"
     """Interactive or long-lived work: a shell, a command in a container, a log."""
     SPARE = "spare"
@@ -185,7 +184,6 @@ class NodeLink(Protocol):
         return None
 
     async def close(self) -> None:
-        """Closes the connection to the node and releases its resources."""
         return None
 
 
@@ -349,8 +347,6 @@ class Completed(Struct, frozen=True):
 
 
 class PathStat(Struct, frozen=True):
-    """File status of a path in a container."""
-
     size: int = 0
     is_folder: bool = False
     target: str = ""
@@ -531,7 +527,6 @@ class Interest:
     """ID of the container whose processes are on screen."""
 
     def merged(self, other: Interest) -> Interest:
-        """Returns an ``Interest`` that requests all the data of both this one and ``other``."""
         return Interest(
             kinds=self.kinds | other.kinds,
             services=self.services | other.services,

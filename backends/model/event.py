@@ -9,8 +9,6 @@ from backends.model.base import Value
 
 
 class EventSource(StrEnum):
-    """Origin of an event."""
-
     ENGINE = "engine"
     DERIVED = "derived"
     """dnet-tui inferred the event by comparing two successive task lists, because Docker emits no task events."""

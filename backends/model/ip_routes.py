@@ -32,8 +32,6 @@ class HostInterface:
 
 @dataclass(frozen=True, slots=True)
 class NodeRoutes:
-    """Interfaces and routes of one node."""
-
     node_id: str
     """Node ID; empty on a standalone engine."""
     node: str
@@ -41,7 +39,6 @@ class NodeRoutes:
     routes: tuple[SubnetRoute, ...] = ()
     interfaces: tuple[HostInterface, ...] = ()
     default_interface: str = ""
-    """Interface used by the default route."""
     addresses: tuple[str, ...] = ()
     """All IP addresses of the node, including those on ``lo`` or outside its subnets, such as a floating IP."""
 

@@ -18,8 +18,6 @@ class IpamConfig(Value, frozen=True, kw_only=True):
 
 
 class Ipam(Value, frozen=True, kw_only=True):
-    """Address management of a network: its driver and its subnets."""
-
     driver: str = "default"
     options: dict[str, str] = {}
     configs: tuple[IpamConfig, ...] = ()

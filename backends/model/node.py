@@ -67,7 +67,6 @@ class Node(Value, frozen=True, kw_only=True):
 
     @property
     def is_leader(self) -> bool:
-        """True for the current Raft leader."""
         return self.manager is not None and self.manager.leader
 
     @property

@@ -1,4 +1,4 @@
-"""Messages to and from the collector, the script that collects metrics on a node. Each is one line of JSON.
+"""Messages to and from the metrics collector. Each is one line of JSON.
 
 A container is identified by the first ``ID_LENGTH`` characters of its ID. Sockets that belong to the node itself have
 an empty container ID.
@@ -147,7 +147,6 @@ class Hello(msgspec.Struct, frozen=True):
     by: str
     """The interpreter that runs the script: ``python`` or ``awk``; empty if the script could not be started."""
     cgroups: int = 2
-    """The cgroup version."""
     order: str = "little"
     """The node's byte order, which is needed to decode the IP addresses in ``/proc/net/tcp``."""
     hidden: bool = False

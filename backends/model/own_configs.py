@@ -30,7 +30,7 @@ def parse_own_name(name: str) -> tuple[str, str] | None:
 def is_own_config(config: Config) -> bool:
     """Returns whether ``config`` was created by dnet-tui for its own use.
 
-    Such a config either records one deploy of a stack, or locks a stack during a deploy.
+    Such a config either stores a revision, or locks a stack during a deploy.
     """
     parsed = parse_own_name(config.name)
     if parsed is None:

@@ -2,8 +2,7 @@
 
 dnet-tui hides these objects from its lists, and never reports problems or alarms for them.
 
-Most of the objects belong to the relay service. That is a temporary swarm service through which dnet-tui reaches nodes
-when it cannot use SSH.
+Most of the objects belong to the relay service.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ NAME_PREFIX = "dnet-tui-relay-"
 
 
 class RelayService(Value, frozen=True, kw_only=True):
-    """A temporary swarm service that dnet-tui starts to reach one node without SSH.
+    """The relay service for one node.
 
     It may belong to another user's dnet-tui session, or be left over from a session that has ended.
     """
@@ -45,7 +44,5 @@ class RelayService(Value, frozen=True, kw_only=True):
 def is_relay(name: str, labels: Mapping[str, str]) -> bool:
     """Returns whether the service, network or config with this name and these labels belongs to dnet-tui's relay
     service.
-
-    The relay service is a temporary swarm service that dnet-tui uses instead of SSH to reach nodes.
     """
     return RUN_LABEL in labels and name.startswith(NAME_PREFIX)

@@ -65,8 +65,6 @@ class ServiceNetwork(Value, frozen=True, kw_only=True):
 
 
 class MountSpec(Value, frozen=True, kw_only=True):
-    """One mount of a service or container, such as a volume or a bind mount."""
-
     type: str = "volume"
     source: str = ""
     target: str = ""
@@ -236,5 +234,4 @@ class Service(Value, frozen=True, kw_only=True):
 
     @property
     def is_job(self) -> bool:
-        """True if the service is a job, whose tasks run to completion."""
         return self.mode in (Mode.REPLICATED_JOB, Mode.GLOBAL_JOB)

@@ -22,8 +22,6 @@ from backends.util.errors import SuggestedCommand
 
 
 class LinkState(StrEnum):
-    """State of the connection to an engine."""
-
     CONNECTING = "connecting"
     LIVE = "live"
     STALE = "stale"
@@ -128,7 +126,7 @@ class Snapshot:
     of ``configs``.
     """
     relays: Mapping[str, RelayService] = field(default_factory=_empty)
-    """The temporary swarm services that dnet-tui starts to reach nodes without SSH (relay services), by ID.
+    """The relay services, by ID.
 
     They are left out of ``services``, and their tasks are left out of ``tasks``.
     """
@@ -148,7 +146,7 @@ class Snapshot:
     killed: Mapping[str, float] = field(default_factory=_empty)
     """Time of the last OOM kill, by service ID, or by container ID for standalone containers."""
     network_faults: tuple[NetworkCheckFault, ...] = ()
-    """Problems found by the most recent health check of the swarm's networks."""
+    """Problems found by the most recent run of the doctor."""
     listed: Mapping[Kind, float] = field(default_factory=_empty)
     """Time at which all objects of each kind were last fetched. Kinds that were never requested are absent."""
     tasks_of: Mapping[str, float] = field(default_factory=_empty)
@@ -198,12 +196,10 @@ EMPTY = Snapshot()
 
 @dataclass(frozen=True, slots=True)
 class Changes:
-    """Difference between two snapshots of the cluster's state."""
-
     keys: frozenset[Key] = frozenset()
     """Objects that were added, changed or removed."""
     kinds: frozenset[Kind] = frozenset()
-    """Object types (such as service or node) in which an object changed, or which were fetched for the first time."""
+    """Kinds in which an object changed, or which were fetched for the first time."""
     links: bool = False
     """True if the state of an engine connection, the engine's info, ``manager_problem`` or ``relays`` changed."""
     events: int = 0

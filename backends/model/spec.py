@@ -67,5 +67,4 @@ def image_of(spec: Any) -> str:
 
 
 def target_of(entry: Spec) -> str:
-    """Returns the ``Target`` of a mount or network attachment."""
     return str(entry.get("Target", ""))

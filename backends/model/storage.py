@@ -135,7 +135,7 @@ class Stack(Value, frozen=True, kw_only=True):
     configs: tuple[str, ...] = ()
     secrets: tuple[str, ...] = ()
     own_configs: tuple[str, ...] = ()
-    """IDs of the swarm configs in which dnet-tui stores the stack's deploy history (its revisions)."""
+    """IDs of the swarm configs in which dnet-tui stores the stack's revisions."""
     created: float | None = None
     """Creation time of the stack's oldest service."""
 

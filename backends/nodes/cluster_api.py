@@ -59,10 +59,7 @@ class Nodes(Protocol):
 
     @property
     def relay_service(self) -> RelayControl:
-        """The object that starts and stops dnet-tui's relay service.
-
-        The relay service is a temporary swarm service. It gives dnet-tui access to nodes that SSH cannot reach.
-        """
+        """The object that starts and stops dnet-tui's relay service."""
 
     def connect_all(self) -> None:
         """Starts connecting to every node, including those that join later."""
@@ -267,8 +264,6 @@ class Cluster(Protocol):
 
 
 class RouteSource(Protocol):
-    """Provides the nodes' routing tables."""
-
     @property
     def cached(self) -> KnownRoutes:
         """The nodes' IP routes as of the last ``fetch``."""

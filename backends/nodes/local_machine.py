@@ -155,7 +155,6 @@ _READ_SIZE = 65536
 
 
 def login_shell() -> str:
-    """Returns the current user's login shell."""
     try:
         passwd_shell = pwd.getpwuid(os.getuid()).pw_shell
     except KeyError:

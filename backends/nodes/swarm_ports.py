@@ -1,7 +1,7 @@
 """Defines the ports that Swarm needs between nodes, and tests whether they are open.
 
-The test is used when joining a node and by the network diagnostics (the ``doctor`` and ``trace`` commands). TCP is
-tested by connecting. UDP and ESP (IPsec) are tested by sending packets and capturing them on the target node.
+The test is used when joining a node and by the ``doctor`` and ``trace`` commands. TCP is tested by connecting. UDP and
+ESP (IPsec) are tested by sending packets and capturing them on the target node.
 """
 
 from __future__ import annotations

@@ -19,7 +19,6 @@ _ESP, _UDP, _TCP = 50, 17, 6
 
 
 def attach(sock: socket.socket, program: "list[tuple[int, int, int, int]]") -> None:
-    """Attaches a BPF program to a socket."""
     buffer = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *line) for line in program))
     sock.setsockopt(socket.SOL_SOCKET, _ATTACH_FILTER, struct.pack("@HP", len(program), ctypes.addressof(buffer)))
 

@@ -34,8 +34,6 @@ _LARGEST = 40
 
 @dataclass(frozen=True, slots=True)
 class DiskItem:
-    """An image, container, volume or build cache, with the disk space that it uses."""
-
     what: str
     """A label such as ``volume mysql-data``."""
     size: int

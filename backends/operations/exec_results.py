@@ -22,8 +22,6 @@ _EXIT_INCOMPLETE = 3
 
 @dataclass(frozen=True, slots=True)
 class ExecResult:
-    """Result of running a command in one replica or on one node."""
-
     name: str
     node: str
     container_id: str

@@ -283,8 +283,6 @@ def _relay_command(tool: str, address: str, port: int) -> tuple[str, ...]:
 
 @dataclass(frozen=True, slots=True)
 class Forward:
-    """A forwarded port and its traffic counters."""
-
     id: int
     name: str
     """Display name of the container, e.g. ``web.1``."""
@@ -396,7 +394,6 @@ class Forwards:
             self._servers[id].close()
 
     def close(self) -> None:
-        """Stops all forwards and closes their connections."""
         for id in tuple(self.open):
             self.end(id)
         for writer in tuple(self._clients):

@@ -1,7 +1,7 @@
 """Alarm rules, and the pure state machine that fires and resolves alarms.
 
-A rule is triggered by a Docker event or by a ``Finding``, which is a problem shown in the UI's "Needs attention" list.
-In the second case, the alarm shows the message of the ``Finding``.
+A rule is triggered by a Docker event or by a ``Finding``. In the second case, the alarm shows the message of the
+``Finding``.
 
 To add an alarm, add a ``Rule``. If nothing detects the problem yet, also add a ``Finding`` with a new ``check`` name in
 ``backends.state.findings``.
@@ -120,7 +120,6 @@ class Alarm:
     name: str
     severity: Severity
     reason: str
-    """Description of the problem."""
     error: str = ""
     since: float
     start_unknown: bool = False
@@ -153,8 +152,6 @@ class Alarm:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Alarms:
-    """Immutable state of all alarms."""
-
     rules: tuple[Rule, ...] = RULES
     failures: Mapping[AlarmId, str] = field(default_factory=dict)
     """For each alarm whose user-configured notification command failed, the error message."""

@@ -163,8 +163,7 @@ def _service(event: Event, lookup: ContainerLookup) -> _Description:
 def relay_text(event: Event, snapshot: Snapshot) -> str:
     """Returns the event log text for the creation or removal of a relay service.
 
-    A relay service is a temporary swarm service that dnet-tui starts to reach a node without SSH. An example text is
-    ``relay service to worker-1 ended``.
+    An example text is ``relay service to worker-1 ended``.
 
     dnet-tui may create several relay services for one node, to reconnect or to try another network route. Only the
     first creation is described as "started", and only the last removal as "ended". A removal stops being the last one

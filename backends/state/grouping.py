@@ -55,7 +55,6 @@ class Grouping(Generic[V]):
         return self._index(snapshot).ids.get(name, ())
 
     def sizes(self, snapshot: Snapshot) -> dict[str, int]:
-        """Returns the number of members of each group."""
         ids = self._index(snapshot).ids
         return dict(zip(ids, map(len, ids.values()), strict=True))
 

@@ -410,7 +410,6 @@ class Capacity(Struct, frozen=True):
     nodes: tuple[Node, ...]
     """Nodes that could run one more task now."""
     node_count: int
-    """Total number of nodes in the swarm."""
     limits: tuple[Limit, ...] = ()
     reason: str = ""
     """Why no node can run another task; empty if one can."""

@@ -11,8 +11,6 @@ from backends.model import Container, Node, Service, Task
 
 
 class PublishedAt(Struct, frozen=True):
-    """Published port of a service or a container."""
-
     port: int
     protocol: str
     target: int

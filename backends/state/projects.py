@@ -66,7 +66,6 @@ def projects(snapshot: Snapshot) -> Mapping[str, Project]:
 
 
 def service_of(container: Container) -> str:
-    """Returns a container's Compose service name."""
     return container.labels.get(f"{_LABEL}service", "") or container.name
 
 

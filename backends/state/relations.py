@@ -167,7 +167,6 @@ class Relations(Struct, frozen=True):
         return members
 
     def attachment(self, container: Container, network: Network) -> Attachment | None:
-        """Returns a container's endpoint on a network."""
         return next((a for a in container.networks if a.is_on(network.id, network.name)), None)
 
     def reaches(self, service: Service) -> tuple[ReachableService, ...]:
@@ -187,7 +186,6 @@ class Relations(Struct, frozen=True):
         return tuple(ReachableService(s, tuple(shared[s.id])) for s in sorted(others.values(), key=_by_name))
 
     def addresses(self, network: Network) -> AddressUse:
-        """Returns a network's IP address usage."""
         services = self.services_on(network)
         tasks: tuple[Task, ...] | None = self.tasks_in(network.id)
         if Kind.TASK not in self.snapshot.listed and any(s.id not in self.snapshot.tasks_of for s in services):

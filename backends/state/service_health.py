@@ -114,7 +114,6 @@ def _failed_at(task: Task) -> float:
 
 
 def slots_of(tasks: Sequence[Task], nodes: Mapping[str, Node], now: float) -> tuple[SlotHealth, ...]:
-    """Returns the health of each replica of a service."""
     groups: dict[tuple[int, str], list[Task]] = {}
     for t in tasks:
         groups.setdefault((t.slot, "") if t.slot else (0, t.node_id), []).append(t)

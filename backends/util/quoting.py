@@ -27,7 +27,6 @@ def quote_path(path: str) -> str:
 
 
 def join(arguments: Iterable[str]) -> str:
-    """Joins arguments into a shell command, quoting them where necessary."""
     return " ".join(map(quote, arguments))
 
 

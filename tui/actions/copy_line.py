@@ -15,7 +15,6 @@ class CopyLine(Struct, frozen=True):
     """A parsed ``cp`` command, which copies files between this machine and a container."""
 
     name: str
-    """Name of the container, task or service to copy from or to."""
     path: str
     """Path in the container."""
     local: str

@@ -19,8 +19,6 @@ _HEALTH_ORDER = ("healthy", "", "starting", "unhealthy")
 
 
 class ExecTarget(Struct, frozen=True):
-    """Container that a shell can be opened in."""
-
     key: Key
     """Identifies the container, or its task if the node's containers have not been loaded yet."""
     name: str

@@ -1,7 +1,7 @@
 """UI actions for the connections to nodes, such as reconnecting and showing SSH host keys.
 
-Some actions start and stop the relay service, a temporary swarm service that reaches nodes without SSH. Another action
-opens the next pending prompt, such as an SSH login question.
+Some actions start and stop the relay service. Another action opens the next pending prompt, such as an SSH login
+question.
 """
 
 from __future__ import annotations

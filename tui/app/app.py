@@ -101,7 +101,7 @@ class DnetApp(TerminalApp, inherit_bindings=False):
 
     @property
     def workspace(self) -> Workspace:
-        """The connection, pages and dialogs of the cluster that is on screen."""
+        """The workspace of the cluster that is on screen."""
         return self.clusters.current
 
     def get_default_screen(self) -> Screen[None]:

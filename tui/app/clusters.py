@@ -29,7 +29,7 @@ FREEZE_DELAY = 2.0
 
 
 class OpenClusters:
-    """Holds a ``Workspace`` (connection, pages and dialogs) for each open cluster.
+    """Holds a ``Workspace`` for each open cluster.
 
     ``all`` lists them in the order in which the header shows them. ``current`` is the workspace on screen.
     """

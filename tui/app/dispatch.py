@@ -25,7 +25,6 @@ _UNITS = ("event", "minute")
 
 
 def press(workspace: Workspace, key: str) -> None:
-    """Runs the action bound to a key."""
     workspace.prompts.set_origin()
     page, view = workspace.page, workspace.location.view
     kind = page.targets[0].kind if page.targets else None

@@ -74,7 +74,6 @@ class PaletteProvider(Provider):
             )
 
     async def search(self, query: str) -> Hits:
-        """Yields the actions and objects that match ``query``."""
         matcher = self.matcher(query)
         for action in self._actions():
             text = f"{action.title} {action.verb}".strip()

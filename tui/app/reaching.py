@@ -1,6 +1,6 @@
 """Connects to the nodes that an action needs. If SSH fails for some of them, asks the user how to connect instead.
 
-The alternative to SSH is dnet-tui's relay service, a temporary swarm service with a task on each of those nodes.
+The alternative to SSH is dnet-tui's relay service.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ def own_machine_command(snapshot: Snapshot, *, local: bool) -> str:
 class NodeReach:
     """Connects to the nodes that a user's action needs, and asks the user what to do if SSH fails.
 
-    It also starts and stops dnet-tui's relay service, the temporary swarm service that reaches nodes without SSH.
+    It also starts and stops dnet-tui's relay service.
     """
 
     def __init__(self, workspace: Workspace, nodes: Nodes) -> None:
@@ -142,7 +142,7 @@ class NodeReach:
                 self._raise_if_link_failed(id for id in node_ids if id not in self._unservable)
 
     async def end(self) -> None:
-        """Removes dnet-tui's relay service, the temporary swarm service that reaches nodes without SSH.
+        """Removes dnet-tui's relay service.
 
         Asks first if shells, port forwards or file copies are using it.
         """
@@ -187,8 +187,8 @@ class NodeReach:
     async def _resolve(self, node_ids: Sequence[str], *, optional: bool, host: bool) -> bool:
         """Asks the user how to connect to the nodes where SSH has failed, and carries out the choice.
 
-        The user can retry SSH, or start a temporary swarm service that relays the connections. The dialog reappears if
-        SSH fails again. Returns ``False`` if the user declines.
+        The user can retry SSH, or start the relay service. The dialog reappears if SSH fails again. Returns ``False``
+        if the user declines.
         """
         link, again = self._nodes.relay_service, False
         while needed := self._blocked(node_ids, self._workspace.render_context(), host):
@@ -248,7 +248,7 @@ class NodeReach:
         )
 
     async def _ask(self, choices: Choices, needed: Sequence[str], optional: bool) -> tuple[bool, str]:
-        """Shows the dialog that offers to reach nodes through a temporary swarm service instead of SSH.
+        """Shows the dialog that offers to reach nodes through the relay service instead of SSH.
 
         Returns ``(True, "")`` if the user agrees. Otherwise returns ``False`` with one of these strings:
 
@@ -373,10 +373,7 @@ class NodeReach:
         return [id for id, obstacle in obstacles if not (host and obstacle and obstacle.step is SshStep.ENGINE)]
 
     def _first_links(self, node_ids: Iterable[str], ctx: RenderContext) -> list[str]:
-        """Returns the nodes that are still making their first connection through dnet-tui's relay service.
-
-        The relay service is a temporary swarm service that reaches nodes without SSH.
-        """
+        """Returns the nodes that are still making their first connection through dnet-tui's relay service."""
         relayed = (id for id in node_ids if (status := ctx.access_status.get(id)) and status.relay)
         return [id for id in relayed if (link := ctx.snapshot.links.get(id)) and link.state is LinkState.CONNECTING]
 

@@ -88,7 +88,7 @@ def settings_at(
     Merges every ``[contexts.NAME]`` section whose NAME is the engine's docker context or address.
 
     ``urls`` gives the address of each docker context that has a safety setting, such as ``via_swarm``. A context's
-    ``via_swarm`` setting restricts reaching nodes through a temporary swarm service. That restriction applies to every
+    ``via_swarm`` setting restricts reaching nodes through the relay service. That restriction applies to every
     connection to the context's address, even under another context name.
     """
     names = [name for name in contexts if name.casefold() == spec.context.casefold()]

@@ -1,7 +1,4 @@
-"""Decides from the configuration and the command line whether dnet-tui may start its relay service.
-
-The relay service is a temporary swarm service through which dnet-tui reaches nodes without SSH.
-"""
+"""Decides from the configuration and the command line whether dnet-tui may start its relay service."""
 
 from __future__ import annotations
 
@@ -33,8 +30,7 @@ def relay_policy(
 ) -> RelayPolicy:
     """Returns whether and how dnet-tui may start its relay service on the engine ``spec``.
 
-    The relay service is a temporary swarm service for reaching nodes without SSH. To log its activity, the caller must
-    add a ``journal_recorder`` to the returned policy.
+    To log its activity, the caller must add a ``journal_recorder`` to the returned policy.
 
     ``readonly`` is the ``--readonly`` flag. ``requested`` is the ``--via-swarm`` flag. ``config_missing`` is true in a
     container that cannot see the user's configuration. ``confirmed`` is true if the user has already given the

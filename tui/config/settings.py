@@ -130,8 +130,6 @@ class RecordSettings:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Settings:
-    """All settings, with their defaults."""
-
     theme: Theme = setting(one_of(get_args(Theme)), "auto", "`ansi` uses the terminal's 16 colours.", variable=True)
     color: Color = setting(one_of(get_args(Color)), "auto", "The colour depth.", variable=True)
     ascii: Switch = setting(values.SWITCH, "auto", "Draws with ASCII only. `auto` follows the locale.", variable=True)
@@ -175,7 +173,6 @@ class Settings:
     columns: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """The user's choice of columns for each list view, such as ``services``."""
     commands: Mapping[str, CustomCommand] = field(default_factory=dict)
-    """Custom commands, by name."""
     alarms: AlarmSettings = field(default_factory=AlarmSettings)
     record: RecordSettings = field(default_factory=RecordSettings)
     readonly_reason: str = ""

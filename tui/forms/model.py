@@ -208,7 +208,6 @@ class Form:
         self.fetched = replace(self.fetched, original=original)
 
     def set(self, name: str, values: Sequence[str]) -> None:
-        """Replaces all values of a field."""
         self._raw = {**self._raw, name: tuple(values)}
         if not any(values):
             del self._raw[name]
@@ -437,7 +436,6 @@ class Form:
     # Typing
 
     def type(self, edit: LineEdit, *, open_list: bool = True) -> None:
-        """Applies an edit to the focused field's text."""
         field = self.field
         if field is None or self.read_only_reason or (len(edit.text) > MAX_FIELD_LENGTH and not field.spec.lines):
             return

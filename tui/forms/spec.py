@@ -38,7 +38,6 @@ class Original:
 
     name: str
     values: Values = field(default_factory=dict)
-    """The original field values."""
     base: Any = None
     """The Docker object being edited, in the type that its form needs to build the update command."""
     version: int = 0
@@ -92,7 +91,6 @@ class FormView:
     completion: CompletionContext
     fetched: FormData = FormData()
     focused: str = ""
-    """Name of the focused field."""
     environment: CommandEnvironment = field(default_factory=lambda: CommandEnvironment(environ={}))
     request: Request | None = None
     """The docker command built from the valid field values; ``None`` if no command can be built."""

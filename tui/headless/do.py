@@ -49,13 +49,13 @@ async def run(connection: ConnectedCluster, args: DoCommand | StackCommand) -> i
 
 
 def journal_of(connection: ConnectedCluster, args: SwarmCommand) -> Journal:
-    """Returns the log of the changes made with dnet-tui.
+    """Returns the journal.
 
     It is a file in the user's state directory. For the simulated swarm (``--demo``), it is kept in memory.
     """
 
     async def without_journal(error: OSError) -> bool:
-        """Returns whether to run a docker command that could not be recorded in dnet-tui's change log."""
+        """Returns whether to run a docker command that could not be recorded in the journal."""
         if args.without_journal:
             plain.print_message(f"{error} This change is not recorded in the journal.")
             return True
@@ -195,7 +195,7 @@ def _note_plan(plan: Plan) -> None:
 
 
 def _note_cancelled(batch: Batch) -> None:
-    """Records in dnet-tui's change log that the user cancelled the commands. Prints an error if the write fails."""
+    """Records in the journal that the user cancelled the commands. Prints an error if the write fails."""
     try:
         batch.record_unsent(ChangeStatus.CANCELLED)
     except OSError as error:

@@ -125,8 +125,8 @@ class Finder:
 
         ``key`` identifies the service. If ``node`` is not empty, the result has only that node's tasks and containers.
 
-        Contacting a node may start dnet-tui's relay service (a temporary swarm service) on it. In that case, set
-        ``first_only`` to contact only the node of the healthiest replica.
+        Contacting a node may start dnet-tui's relay service on it. In that case, set ``first_only`` to contact only the
+        node of the healthiest replica.
         """
         snapshot = self._cluster.snapshot
         if snapshot.is_manager and not snapshot.manager_problem:
@@ -148,8 +148,8 @@ async def needed_nodes(cluster: Cluster, names: Sequence[str], node: str, limit:
     """Returns the IDs of the nodes to contact in order to find the named containers, tasks or services.
 
     ``None`` means that all nodes should be contacted. That is the usual result. Specific nodes are chosen only if
-    contacting a node may start dnet-tui's relay service on it. That temporary swarm service should run on as few nodes
-    as possible.
+    contacting a node may start dnet-tui's relay service on it. The relay service should run on as few nodes as
+    possible.
 
     ``node`` is the value of ``--node``. This function may call ``cluster.watch``, which replaces the caller's choice of
     data to keep up to date.

@@ -114,9 +114,8 @@ async def prepare(
 async def _with_known_node(connection: ConnectedCluster, request: Request, limit: float) -> Request:
     """Fills in the node on which a container command must run, if the manager knows where the containers are.
 
-    Without a node, dnet-tui would search all nodes for the containers. That search may start its relay service (a
-    temporary swarm service) on each node that SSH cannot reach. If there is no such risk, ``request`` is returned
-    unchanged.
+    Without a node, dnet-tui would search all nodes for the containers. That search may start its relay service on each
+    node that SSH cannot reach. If there is no such risk, ``request`` is returned unchanged.
     """
     verb, cluster = verb_of(request), connection.cluster
     on_containers = verb.needs_target_node_only and any(kind is Kind.CONTAINER for kind, _ in named_objects(request))
@@ -235,7 +234,7 @@ def file_report(plan: Plan) -> list[str]:
 
 
 def plan_rows(plan: Plan) -> list[str]:
-    """Formats the plan of a docker command (its effects, warnings and errors) as lines of text."""
+    """Formats the plan of a docker command as lines of text."""
     rows = list(plan.main) or [f"{plan.title}."]
     rows += [f"  error      {format_diagnostic(finding)}" for finding in plan.errors]
     rows += [f"  warning    {text}" for text in plan.all_warnings]

@@ -14,9 +14,9 @@ _HELPER = "--allow-helper starts a helper container there, which is equivalent t
 
 
 async def start_probes(cluster: Cluster, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
-    """Starts dnet-tui's diagnostic script, which inspects network namespaces, on each given node.
+    """Starts the probe on each given node.
 
-    Returns, for each node, whether the script could be started. Failures are also printed to stderr.
+    Returns, for each node, whether the probe could be started. Failures are also printed to stderr.
     """
     results = await cluster.inside.check_access(node_ids)
     plain.print_skipped(inaccessible_nodes(results, cluster.snapshot), as_json=False, cluster=cluster)
@@ -24,7 +24,7 @@ async def start_probes(cluster: Cluster, node_ids: Iterable[str]) -> tuple[NodeA
 
 
 def inaccessible_nodes(results: Iterable[NodeAccess], snapshot: Snapshot) -> list[SkippedNode]:
-    """Returns the nodes on which the network diagnostic script could not be started.
+    """Returns the nodes on which the probe could not be started.
 
     Each entry includes the reason and a suggested fix, such as passing ``--allow-helper``.
     """

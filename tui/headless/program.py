@@ -46,7 +46,7 @@ _FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO)
 
 
 def run(options: StartOptions, args: ConfiguredCommand) -> int:
-    """Runs a dnet-tui subcommand that works without the UI, such as ``ps``, and returns the exit code."""
+    """Runs a headless subcommand, such as ``ps``, and returns the exit code."""
     _configure_logging(options)
     config, problems = load_user_config()
     for problem in problems if isinstance(args, EngineCommand) else ():

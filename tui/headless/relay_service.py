@@ -1,7 +1,6 @@
 """Handles ``--via-swarm`` for the non-interactive subcommands.
 
-That option allows dnet-tui to start its relay service. This is a temporary swarm service that provides root access to
-nodes that SSH cannot reach.
+That option allows dnet-tui to start its relay service. The service provides root access to nodes that SSH cannot reach.
 
 This module gets the user's consent. It also reports and logs each start and stop of the service.
 """
@@ -98,7 +97,7 @@ async def _confirm_by_name(names: tuple[str, ...], args: SwarmCommand) -> None:
 
 
 async def _journal_allows(path: Path, args: SwarmCommand, *, requested: bool) -> bool:
-    """Checks that the start of the relay service can be recorded in the journal, dnet-tui's log of changes.
+    """Checks that the start of the relay service can be recorded in the journal.
 
     Returns ``True`` if the journal is writable or ``--without-journal`` was given.
 

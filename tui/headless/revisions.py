@@ -77,7 +77,7 @@ def _readable(state: StackState, number: str) -> Revision:
 
 
 def _compare(state: StackState, revisions: Sequence[Revision], as_json: bool) -> None:
-    """Prints the differences between two stored versions (revisions) of a stack.
+    """Prints the differences between two revisions of a stack.
 
     If ``revisions`` has only one entry, that revision is compared with the running services.
     """

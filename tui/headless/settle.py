@@ -56,7 +56,6 @@ class SettleProgress:
 
     @property
     def complete(self) -> bool:
-        """Whether all the needed data has loaded."""
         return not self.waiting and not self.pending
 
 
@@ -205,7 +204,7 @@ async def wait_for_change(cluster: Cluster, seconds: float | None = None) -> boo
 
 
 def starting_links(cluster: Cluster) -> frozenset[str]:
-    """Returns the IDs of the nodes on which dnet-tui's relay service (its fallback for SSH) is still starting.
+    """Returns the IDs of the nodes on which dnet-tui's relay service is still starting.
 
     These nodes may be marked unreachable for now, but are worth waiting for.
     """
@@ -219,8 +218,8 @@ def starting_links(cluster: Cluster) -> frozenset[str]:
 def starts_links(cluster: Cluster) -> bool:
     """Returns whether dnet-tui automatically starts its relay service on a node that SSH cannot reach.
 
-    The relay service is a temporary swarm service with root access. If this returns true, contacting a node may start
-    that service. Callers should then contact only the nodes that they need.
+    The relay service has root access. If this returns true, contacting a node may start that service. Callers should
+    then contact only the nodes that they need.
     """
     return cluster.nodes is not None and cluster.nodes.relay_service.automatic
 

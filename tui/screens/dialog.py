@@ -74,7 +74,6 @@ class Dialog:
     false, the dialog is centred.
     """
     border_color = "accent"
-    """Border colour."""
     fields = 0
     """Number of input fields. They come before the buttons in the tab order."""
     width = WIDTH
@@ -111,7 +110,6 @@ class Dialog:
         return (("y", self.confirm_label), *self.keys()) if self.yes and not self.typing else self.keys()
 
     def title(self) -> str:
-        """Returns the title shown in the dialog's top border."""
         raise NotImplementedError
 
     def note(self) -> str:
@@ -246,7 +244,6 @@ class DialogWidget(Widget):
         self._ui = ui
         self.content: Dialog | None = None
         self.active = False
-        """Whether the dialog has the keyboard focus."""
         self._rows: list[Line] = []
         self._tail: list[Line] = []
         self.control_rows = range(0)

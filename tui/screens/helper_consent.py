@@ -55,7 +55,7 @@ async def prepare_node_access(
 
 
 async def _sweep(cluster: Cluster, node_id: str) -> None:
-    """Removes dnet-tui's leftover diagnostic containers from a node, ignoring errors.
+    """Removes dnet-tui's leftover helper containers from a node, ignoring errors.
 
     Such a container is left behind if dnet-tui is killed between creating and starting it.
     """

@@ -76,8 +76,8 @@ class PromptQueue(Protocol):
     ) -> bool:
         """Connects to the nodes that an action needs, and waits for the connections.
 
-        If SSH cannot reach a node, asks the user whether to use dnet-tui's relay service instead. This is a temporary
-        swarm service that gives access to the nodes. Raises ``BackendError`` if that service fails.
+        If SSH cannot reach a node, asks the user whether to use dnet-tui's relay service instead. Raises
+        ``BackendError`` if that service fails.
 
         Returns ``False`` if the user cancels. ``True`` means that the action may proceed, but some nodes may still be
         unconnected.

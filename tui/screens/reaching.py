@@ -28,8 +28,7 @@ _MAX_ROWS = 3
 class ReachDialog(ConfirmDialog):
     """Dialog that asks how to connect to the nodes that SSH cannot reach. One dialog covers all of those nodes.
 
-    Confirming allows dnet-tui to start its relay service, a temporary swarm service that gives access to nodes without
-    SSH.
+    Confirming allows dnet-tui to start its relay service.
     """
 
     confirm_label = "connect"

@@ -18,9 +18,9 @@ from tui.widgets.scrolling import Scrolled
 
 
 class LaneView(Scrolled, can_focus=True):
-    """Shows the timeline chart: a time axis, one row ("lane") for each node or service, and a legend.
+    """Shows the timeline chart: a time axis, the lanes, and a legend.
 
-    The rows scroll, while the axis and the legend stay in place.
+    The lanes scroll, while the axis and the legend stay in place.
     """
 
     BAR_TOP = 2
@@ -31,7 +31,7 @@ class LaneView(Scrolled, can_focus=True):
     @dataclass
     class Clicked(Message):
         lane: int | None
-        """Index of the clicked row of the chart (a node or service); ``None`` if the click was not on a row."""
+        """Index of the clicked lane; ``None`` if the click was not on a lane."""
         cell: int | None
         """The clicked column, counted from the start of the time axis; ``None`` if it is left or right of the axis."""
         twice: bool

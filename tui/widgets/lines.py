@@ -67,7 +67,6 @@ class LinesView(Scrolled, can_focus=True):
 
     @property
     def matches(self) -> int:
-        """Number of search matches."""
         return len(self._matches)
 
     @property

@@ -12,7 +12,6 @@ class RowLines:
     def __init__(self) -> None:
         self.count = 0
         self.lines = 0
-        """Total number of lines."""
         self._end = 0
         """Index of the first line after the last row."""
         self._tops: list[int] | None = None

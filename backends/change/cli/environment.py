@@ -95,7 +95,6 @@ class CommandEnvironment:
         return path if path == "-" else self.absolute(folders.expand(path, self.environ))
 
     def absolute(self, path: str) -> str:
-        """Resolves a path against the working directory."""
         return os.path.normpath(os.path.join(self.folder or os.getcwd(), path))
 
 

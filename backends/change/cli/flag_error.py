@@ -14,14 +14,11 @@ from backends.util.wording import listing
 
 @dataclass(frozen=True, slots=True)
 class FilePosition:
-    """A position in a file that a command reads."""
-
     path: str
     line: int
     """1-based line number."""
     column: int = 0
     text: tuple[str, ...] = field(default=(), repr=False)
-    """All lines of the file."""
 
     def __str__(self) -> str:
         return f"{os.path.basename(self.path) if self.path != '-' else 'the input'}, line {self.line}"

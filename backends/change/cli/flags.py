@@ -77,8 +77,6 @@ class Section(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Flag:
-    """A command-line flag of one or more docker subcommands."""
-
     name: str
     """The long name, without dashes."""
     type: ValueType

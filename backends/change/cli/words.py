@@ -177,7 +177,6 @@ class _Splitter:
         self._text, self._at = text, 0
         self.commands: list[list[Word]] = []
         self.words: list[Word] = []
-        """Tokens of the command currently being parsed."""
         self._parts: list[str] | None = None
         self._start = 0
         self._continuations: list[tuple[int, int]] = []

@@ -214,7 +214,6 @@ def undo_kill(request: ContainerKill, compiled: Compiled, snapshot: Snapshot) ->
 
 
 def undo_rename(request: ContainerRename, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    """Returns the ``docker rename`` command that restores the old name."""
     container = find_container(snapshot, request.name)
     return Undo(
         ContainerRename(name=request.new_name, new_name=container.name if container is not None else request.name)

@@ -33,8 +33,6 @@ def _flags(what: str) -> tuple[Flag, ...]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DataCreate(Request):
-    """Base class for requests that create a secret or a config."""
-
     noun: ClassVar[str] = ""
     """``secret`` or ``config``."""
     argument_fields = ("name", "file")
@@ -76,8 +74,6 @@ class ConfigCreate(DataCreate):
 
 
 class DataRemove(MultiTargetRequest):
-    """Base class for the commands ``docker secret rm`` and ``docker config rm``."""
-
     noun: ClassVar[str] = ""
     """``secret`` or ``config``."""
 

@@ -190,7 +190,7 @@ async def read_platforms(
     """Looks up which platforms are stored for each image named in ``docker rmi --platform``.
 
     Each image is inspected, because the engine's image list omits platforms. Returns the unchanged request, and a copy
-    of the cluster state ``snapshot`` that includes the platforms.
+    of ``snapshot`` that includes the platforms.
     """
     images = dict(snapshot.images)
     for image in _named_images(request, snapshot).values() if _variants(request, snapshot) else ():

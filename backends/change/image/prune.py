@@ -34,8 +34,6 @@ _ID = re.compile(r"(?:sha256:)?([0-9a-f]{12,64})")
 
 @dataclass(frozen=True, slots=True)
 class ImagePruning:
-    """The images that ``docker image prune`` would remove and keep on one node."""
-
     removed: tuple[Image, ...]
     """The images to remove: children before their parents, otherwise largest first."""
     references: tuple[str, ...]

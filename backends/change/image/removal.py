@@ -19,8 +19,6 @@ NO_SUCH_IMAGE = "does not exist"
 
 @dataclass(frozen=True, slots=True)
 class ImageRemoval:
-    """The predicted result of running ``docker rmi`` on one or more images."""
-
     untagged: tuple[str, ...]
     """The tags that would be removed, such as ``nginx:1.27``."""
     deleted: tuple[Image, ...]
@@ -102,7 +100,7 @@ def container_users(resource: Image | Volume, snapshot: Snapshot) -> tuple[str, 
 
 
 def _is_used_by_relay(image: Image, snapshot: Snapshot) -> bool:
-    """Returns whether ``image`` is in use by the temporary service that dnet-tui starts to reach nodes without SSH.
+    """Returns whether ``image`` is in use by the relay service.
 
     This needs its own check, because dnet-tui hides that service's containers from its container list.
     """

@@ -51,7 +51,7 @@ def create(request: NetworkCreate, snapshot: Snapshot, compiled: Compiled | None
 
 
 def after_create(request: NetworkCreate, snapshot: Snapshot) -> Snapshot:
-    """Returns a copy of the cluster state ``snapshot`` with the network that ``docker network create`` would add.
+    """Returns a copy of ``snapshot`` with the network that ``docker network create`` would add.
 
     When several commands are entered together, the later ones are validated against this copy, so they can use the new
     network.
@@ -73,7 +73,7 @@ def after_create(request: NetworkCreate, snapshot: Snapshot) -> Snapshot:
 
 
 def after_remove(request: NetworkRemove, snapshot: Snapshot) -> Snapshot:
-    """Returns a copy of the cluster state ``snapshot`` without the networks that ``docker network rm`` would remove.
+    """Returns a copy of ``snapshot`` without the networks that ``docker network rm`` would remove.
 
     If several nodes have a network with the given name, only the one on ``request.node`` is removed.
     """

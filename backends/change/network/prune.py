@@ -22,8 +22,6 @@ _COMPOSE = "com.docker.compose.project"
 
 @dataclass(frozen=True, slots=True)
 class UnusedNetwork:
-    """An unused network that ``network prune`` can remove."""
-
     network: Network
     node: str
     """Hostname of the network's node, or ``swarm`` for a swarm-scoped network."""

@@ -23,8 +23,6 @@ SWARM_POOL = ("10.0.0.0/8", 24)
 
 @dataclass(frozen=True, slots=True)
 class UsedSubnet:
-    """A subnet, and the network or route that uses it."""
-
     subnet: Subnet
     used_by: str
     """A description such as ``network app`` or ``the route via eth0 on worker-1``."""

@@ -21,8 +21,6 @@ GATEWAY = "docker_gwbridge"
 
 
 class UsageKind(StrEnum):
-    """The way in which an object uses a network."""
-
     SERVICE = "service"
     TASK = "task"
     CONTAINER = "container"

@@ -100,8 +100,8 @@ class Drain:
     full_networks: tuple[str, ...] = ()
     """Names of the overlay networks that have too few free IP addresses for the tasks that the drain moves."""
     linked: tuple[str, ...] = ()
-    """Names of the drained nodes that dnet-tui reaches through its own temporary swarm service instead of SSH. The
-    drain stops that service's task too, so dnet-tui loses access to these nodes.
+    """Names of the drained nodes that dnet-tui reaches through the relay service instead of SSH. The drain stops that
+    service's task too, so dnet-tui loses access to these nodes.
     """
 
     @property

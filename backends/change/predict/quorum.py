@@ -16,8 +16,6 @@ from backends.util.wording import listing, plural
 
 @dataclass(frozen=True, slots=True)
 class ManagerCounts:
-    """How many managers the swarm has, and how many of them are reachable."""
-
     managers: int
     reachable: int
 
@@ -51,7 +49,6 @@ class QuorumChange:
     before: ManagerCounts
     after: ManagerCounts
     lost: bool
-    """True if the quorum would be lost."""
     message: str
     """Tells the user how the change affects the quorum, in the confirmation dialog."""
     alternatives: tuple[str, ...] = ()
@@ -101,7 +98,6 @@ def leaving(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
 
 
 def promoting(nodes: Iterable[Node], snapshot: Snapshot) -> QuorumChange:
-    """Returns how promoting ``nodes`` to managers would change the quorum."""
     promoted = [node for node in nodes if not is_manager(node)]
     before = votes(snapshot)
     up = sum(1 for node in promoted if node.state == "ready")

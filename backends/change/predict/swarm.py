@@ -84,7 +84,6 @@ def left(task_containers: list[Spec], snapshot: Snapshot) -> Iterator[PredictedE
 
 
 def initialized(body: Spec, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts what ``docker swarm init`` will create or change."""
     if not body.get("ForceNewCluster"):
         yield PredictedEffect(Action.CREATE, "swarm")
         yield PredictedEffect(Action.CREATE, "network", "ingress")

@@ -37,7 +37,6 @@ class TaskClassifier:
 
     @property
     def images_differ(self) -> bool:
-        """True if the update changed the image."""
         return bool(self.other) and self.other != self.image
 
     def is_new(self, task: Task) -> bool:

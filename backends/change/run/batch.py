@@ -68,10 +68,10 @@ class Batch:
         return [(replace(at, tracker=operation.part(n)), prepared) for n, (at, prepared) in enumerate(self.parts)]
 
     def record_unsent(self, ending: ChangeStatus) -> None:
-        """Adds each of the batch's docker commands to dnet-tui's change log, marked as not sent.
+        """Adds each of the batch's docker commands to the journal, marked as not sent.
 
-        The ``ending`` argument gives the reason: a cancellation or a dry run. Raises ``OSError`` if the log cannot be
-        written.
+        The ``ending`` argument gives the reason: a cancellation or a dry run. Raises ``OSError`` if the journal cannot
+        be written.
         """
         for changer, prepared in self.parts:
             changer.record_unsent(prepared, ending)

@@ -41,7 +41,7 @@ class Prepared:
     snapshot: Snapshot
     """The cluster state that the plan is based on. It includes the tasks from before the change."""
     entry: JournalEntry
-    """The command's entry for the journal (the log of changes), as it is before the command is sent."""
+    """The command's entry for the journal, as it is before the command is sent."""
     bound: Bound = field(default_factory=dict)
     """IDs of the target objects. The change applies to these even if their names are later reused."""
 

@@ -1,7 +1,7 @@
 """Carries out a change to the cluster, such as ``docker service update``, from start to finish.
 
-It predicts the effects, writes an entry to the log of changes, sends the API requests and waits for the result. The UI,
-the ``:`` command line and ``dnet-tui do`` all use this code.
+It predicts the effects, writes an entry to the journal, sends the API requests and waits for the result. The UI, the
+``:`` command line and ``dnet-tui do`` all use this code.
 """
 
 from __future__ import annotations
@@ -87,7 +87,7 @@ class Changer:
     cluster: Cluster
     journal: Journal
     context: str = ""
-    """The docker context or engine address that identifies this cluster in the journal of changes."""
+    """The docker context or engine address that identifies this cluster in the journal."""
     readonly: bool | str = False
     """If set, every change is refused. A string value gives the reason."""
     now: Callable[[], float] = time.time
@@ -342,7 +342,6 @@ class Changer:
         return self._prepared(await plan_of(compiled, self.inspector(snapshot)), snapshot)
 
     def inspector(self, snapshot: Snapshot) -> Inspector:
-        """Creates an ``Inspector``, which fetches the engine data needed to predict what a docker command will do."""
         return Inspector(snapshot, self.engine, self.cluster.engine_at, self._with_other_tasks)
 
     def _prepared(self, planned: Plan, snapshot: Snapshot) -> Prepared:
@@ -394,8 +393,8 @@ class Changer:
         ``on_waiting`` is called when a stack deploy pauses until some services are ready. That callback must start
         watching those services with ``cluster.watch``. Otherwise the deploy does not see them become ready.
 
-        Raises ``ReadOnly`` in a read-only session, and ``OSError`` if the journal (the log of changes) cannot be
-        written. In both cases nothing was sent.
+        Raises ``ReadOnly`` in a read-only session, and ``OSError`` if the journal cannot be written. In both cases
+        nothing was sent.
         """
         self.require_writable()
         plan = prepared.plan
@@ -598,7 +597,7 @@ class Changer:
         await wait_until(self.cluster, is_available, None)
 
     def record_unsent(self, prepared: Prepared, ending: ChangeStatus) -> None:
-        """Records in the journal (the log of changes) that a docker command was not sent. Raises ``OSError``.
+        """Records in the journal that a docker command was not sent. Raises ``OSError``.
 
         ``ending`` is the status to record: either the user cancelled the command, or it was a dry run.
         """

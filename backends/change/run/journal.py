@@ -56,7 +56,7 @@ class EntryKind(StrEnum):
 
 
 class ChangeStatus(StrEnum):
-    """State of a change, as recorded in the journal (the log of docker commands sent by dnet-tui)."""
+    """State of a change, as recorded in the journal."""
 
     SENT = "sent"
     """The change is about to be sent. If no later status is logged, dnet-tui exited before the engine responded."""
@@ -77,14 +77,14 @@ class ChangeStatus(StrEnum):
     DRY = "dry run"
     """The change was planned but not sent."""
     REQUESTED = "requested"
-    """dnet-tui has begun to start its relay service (a temporary swarm service for reaching nodes without SSH), but has
-    not connected to all of the requested nodes yet. The removal of the service is logged as a separate entry.
+    """dnet-tui has begun to start its relay service, but has not connected to all of the requested nodes yet. The
+    removal of the service is logged as a separate entry.
     """
 
 
 @dataclass(frozen=True, slots=True)
 class JournalEntry:
-    """One entry of the journal, the log of changes made with dnet-tui. Secrets are redacted."""
+    """One entry of the journal. Secrets are redacted."""
 
     time: float
     """Seconds since the epoch."""
@@ -168,7 +168,7 @@ class JournalEntry:
 
 
 def new_entry(request: Request, context: str, now: float, snapshot: Snapshot | None = None) -> JournalEntry:
-    """Returns the change log entry for a docker command that is about to be sent, with secrets redacted.
+    """Returns the journal entry for a docker command that is about to be sent, with secrets redacted.
 
     The IDs of the swarm and the engine are taken from ``snapshot``.
     """
@@ -185,7 +185,7 @@ def cluster_ids(snapshot: Snapshot) -> tuple[str, str]:
 
 
 class JournalWriteError(OSError):
-    """A change was not sent because it could not be recorded in the journal, the log file of all changes."""
+    """A change was not sent because it could not be recorded in the journal."""
 
     def __str__(self) -> str:
         return folders.write_error_message(self.filename, self)
@@ -198,7 +198,7 @@ class Journal:
     """
 
     def __init__(self, path: Path | None, on_unwritable: UnwritableHandler | None = None) -> None:
-        """Creates a log of the changes made with dnet-tui. The log is stored at ``path``.
+        """Creates a journal. The journal is stored at ``path``.
 
         ``on_unwritable`` is called if a change cannot be logged. It returns whether to send the change to the engine
         anyway. Without this callback, the change is not sent.
@@ -207,7 +207,7 @@ class Journal:
         self._entries: list[JournalEntry] = []
 
     def append(self, entry: JournalEntry) -> None:
-        """Appends an entry to the log of changes, and syncs the file to disk.
+        """Appends an entry to the journal, and syncs the file to disk.
 
         On failure, raises ``JournalWriteError`` and leaves no partial entry.
         """
@@ -243,9 +243,9 @@ class Journal:
             raise JournalWriteError(error.errno, error.strerror, str(self.path)) from error
 
     async def record_start(self, entry: JournalEntry) -> None:
-        """Appends ``entry`` to the log of changes, just before its docker command is sent.
+        """Appends ``entry`` to the journal, just before its docker command is sent.
 
-        Raises ``OSError`` if the log cannot be written, unless the user chooses to send the command anyway.
+        Raises ``OSError`` if the journal cannot be written, unless the user chooses to send the command anyway.
         """
         try:
             self.append(entry)
@@ -278,7 +278,7 @@ class Journal:
         return view
 
     def _rotate(self) -> None:
-        """Renames the log of changes to the next numbered file, such as ``journal-2.jsonl``, if it is full.
+        """Renames the journal to the next numbered file, such as ``journal-2.jsonl``, if it is full.
 
         The size limit is ``_MAX_SIZE``.
         """
@@ -296,7 +296,7 @@ class Journal:
         return sorted(((int(text), path) for text, path in numbers if text.isdecimal()), reverse=True)
 
     def tail(self, count: int = 500) -> tuple[JournalEntry, ...]:
-        """Returns the last ``count`` entries of the log of cluster changes, oldest first.
+        """Returns the last ``count`` entries of the journal, oldest first.
 
         If a change was logged more than once, only its latest entry is returned. Lines that cannot be parsed are
         skipped.
@@ -322,10 +322,10 @@ class Journal:
 
 @contextlib.contextmanager
 def _write_lock(lock: Path) -> Iterator[bool]:
-    """Locks dnet-tui's log of the docker commands it has run, so that only one process writes to it at a time.
+    """Locks the journal, so that only one process writes to it at a time.
 
     Yields ``False`` if locking fails or times out. Appending a line is still safe then, because it takes a single
-    write. Rotating the log is not.
+    write. Rotating the journal is not.
     """
     try:
         descriptor = os.open(lock, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)

@@ -1,8 +1,7 @@
-"""Records the activity of the relay service in the journal, dnet-tui's log of changes.
+"""Records the activity of the relay service in the journal.
 
-The relay service is a temporary swarm service. dnet-tui starts it to access nodes that SSH cannot reach. The journal
-gets an entry when the service is started and when it is removed. It also gets an entry when dnet-tui cleans up after
-the relay service of an earlier session.
+The journal gets an entry when the service is started and when it is removed. It also gets an entry when dnet-tui cleans
+up after the relay service of an earlier session.
 """
 
 from __future__ import annotations
@@ -26,10 +25,7 @@ _REACHED = f"These nodes were reached through a temporary service with root righ
 
 
 class LinkJournal:
-    """Records the start and removal of the relay service in the journal (the log of changes).
-
-    The relay service is a temporary swarm service. dnet-tui starts it to access nodes that SSH cannot reach.
-    """
+    """Records the start and removal of the relay service in the journal."""
 
     def __init__(self, journal: Journal, context: str) -> None:
         self._journal, self._context = journal, context
@@ -41,8 +37,7 @@ class LinkJournal:
     def add(self, record: RelayRecord, snapshot: Snapshot, now: float) -> None:
         """Logs one event, such as the start or removal of the relay service.
 
-        The relay service is a temporary swarm service that gives access to nodes that SSH cannot reach. Raises
-        ``OSError`` if the log cannot be written.
+        Raises ``OSError`` if the log cannot be written.
         """
         if record.action == "connection":
             self._reached.update(record.names)
@@ -81,7 +76,7 @@ class LinkJournal:
         self._journal.append(entry)
 
     def _settle_starts(self, *, has_ended: bool) -> None:
-        """Records the result of each pending request to start the relay service, which gives access to nodes.
+        """Records the result of each pending request to start the relay service.
 
         A request is done once dnet-tui has connected to all the requested nodes. ``has_ended`` is true if the relay
         service has been removed. Every request that is not done is then marked as failed.

@@ -315,7 +315,7 @@ async def _prepare(changer: Changer, request: ServiceCreate) -> Prepared:
 
 
 def _journaled_as(prepared: Prepared, plan: Plan) -> Prepared:
-    """Returns a copy of ``prepared`` in which the entry for dnet-tui's change log describes ``plan``.
+    """Returns a copy of ``prepared`` in which the journal entry describes ``plan``.
 
     The entry gets the plan's summary lines and warnings, with secrets redacted.
     """

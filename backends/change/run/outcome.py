@@ -33,7 +33,7 @@ class OutcomeState(StrEnum):
 class Outcome:
     """The result of sending a docker command to the engine: accepted, rejected or unknown, with a message.
 
-    Forms display it, the log of changes records it, and the command-line exit code is derived from it.
+    Forms display it, the journal records it, and the command-line exit code is derived from it.
     """
 
     request: Request
@@ -53,13 +53,11 @@ class Outcome:
     """
     warnings: tuple[str, ...] = ()
     hint: str = ""
-    """A suggested fix."""
     output: Mapping[str, str] = field(default_factory=dict, repr=False)
     """Output of the command: join token, unlock key, certificate. Never stored."""
     unanswered_call: tuple[ApiCall, SpecChange | None] | None = None
     """For an unknown outcome: the API request whose response was lost, and its spec change if it is an update."""
     entry: JournalEntry | None = None
-    """The change's journal entry, if any."""
     continues: bool = False
     """True if the command is not finished: more API requests will be sent once the services changed so far are ready.
     """

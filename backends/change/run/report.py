@@ -29,7 +29,6 @@ class ChangeResult:
     seconds: float = 0.0
     """Seconds that the change took to converge."""
     hint: str = ""
-    """A suggested fix."""
 
     @property
     def text(self) -> str:

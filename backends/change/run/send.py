@@ -77,8 +77,8 @@ async def send(
 
     If a response is lost, calls ``reconnect`` and then checks whether the engine applied the request.
 
-    ``entry`` is written to ``journal``, the change log, before anything is sent. It is written again afterwards with
-    the outcome, even on cancellation.
+    ``entry`` is written to ``journal`` before anything is sent. It is written again afterwards with the outcome, even
+    on cancellation.
 
     Raises ``ReadOnly`` in read-only mode, or ``OSError`` if the journal cannot be written. In both cases nothing was
     sent.
@@ -106,7 +106,7 @@ async def send(
 
 
 def with_outcome(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
-    """Returns a copy of a change log entry, updated with the docker command's result.
+    """Returns a copy of a journal entry, updated with the docker command's result.
 
     The copy records the command's warnings, and whether the command failed partway.
     """
@@ -116,7 +116,7 @@ def with_outcome(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
 
 
 def _with_new_objects(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
-    """Returns a copy of a change log entry that includes the IDs of the objects that the docker command created.
+    """Returns a copy of a journal entry that includes the IDs of the objects that the docker command created.
 
     If an object was created without a name, its undo command is added too. That command could not be built earlier,
     because ``docker … rm`` needs the object's ID.

@@ -1,7 +1,7 @@
 """Applies a change to a stack, such as a deploy or a rollback.
 
 The stack is locked against concurrent changes. Each service is updated only once the services in its ``depends_on`` are
-ready. Finally, the stack's new state is saved as a revision, to which the user can roll back later.
+ready. Finally, the stack's new state is saved as a revision.
 """
 
 from __future__ import annotations

@@ -121,7 +121,7 @@ class ChangeRecord:
 def folder_of(journal: Journal) -> Path | None:
     """Returns the directory for the files that let dnet-tui finish or undo an interrupted cluster change.
 
-    It is next to ``journal``, the log of changes. Returns ``None`` if that log is kept only in memory.
+    It is next to ``journal``. Returns ``None`` if the journal is kept only in memory.
     """
     return journal.path.parent / FOLDER if journal.path is not None else None
 
@@ -184,8 +184,8 @@ class InUse(Exception):
 class Operation:
     """Saves a multi-step change's progress to a file, so that the change can be finished or undone after a crash.
 
-    Errors in writing the file are ignored. The log of changes (``Journal``) is stored in the same place, and it already
-    warns the user if writing fails.
+    Errors in writing the file are ignored. The journal is stored in the same place, and it already warns the user if
+    writing fails.
     """
 
     def __init__(self, record: ChangeRecord, folder: Path | None, *, resumes: ChangeRecord | None = None) -> None:

@@ -1,6 +1,6 @@
 """Follows a service or node update until it converges or fails.
 
-It reacts to new snapshots of the cluster state, and does no polling of its own.
+It reacts to new snapshots, and does no polling of its own.
 """
 
 from __future__ import annotations

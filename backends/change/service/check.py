@@ -60,7 +60,6 @@ class CheckedService:
 
 
 def checked_service(spec: Spec, id: str = "", updating: bool = False) -> CheckedService:
-    """Parses a raw service spec into a ``Service``, and returns both together."""
     body = msgspec.json.encode([{"ID": id or _NEW, "Spec": spec}])
     return CheckedService(spec, decode.services(body)[0], updating)
 

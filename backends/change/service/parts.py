@@ -97,7 +97,6 @@ class SpecPart(Protocol):
 
 
 def last(flag_values: FlagValues, flag: str, default: Any = None) -> Any:
-    """Returns the last value given for a flag, or ``default`` if the flag is absent."""
     return flag_values[flag][-1] if flag in flag_values else default
 
 

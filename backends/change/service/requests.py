@@ -28,7 +28,6 @@ class ServiceRollback(SingleTargetRequest):
 
 
 def is_rollback(request: Request) -> bool:
-    """Returns whether a command restores a service's previous spec."""
     return isinstance(request, ServiceRollback) or (
         isinstance(request, ServiceUpdate) and request.options.flag("rollback")
     )

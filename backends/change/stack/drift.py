@@ -18,7 +18,7 @@ from backends.util.errors import BackendError
 
 @dataclass(frozen=True, slots=True)
 class StackDrift:
-    """How a running stack differs from its newest revision, the state that dnet-tui saved at the last deploy."""
+    """How a running stack differs from its newest revision."""
 
     state: StackState
     by_hand: tuple[ServiceChange, ...] = ()

@@ -434,7 +434,6 @@ def _has_custom_gateway(pool: Spec) -> bool:
 
 
 def _deploy(spec: Spec, task: Spec) -> Spec:
-    """Builds the ``deploy:`` section of a service in the compose file."""
     mode, counts = next(iter((spec.get("Mode") or {"Replicated": {}}).items()))
     counts = as_object(counts)
     replicas = counts.pop("Replicas" if mode == "Replicated" else "TotalCompletions", None)

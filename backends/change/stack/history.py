@@ -1,7 +1,4 @@
-"""Saves a stack's state as a new revision after each deploy, and removes the oldest revisions.
-
-A revision is a copy of the stack's service specs, stored in a swarm config, that ``dnet-tui rollback`` can restore.
-"""
+"""Saves a stack's state as a new revision after each deploy, and removes the oldest revisions."""
 
 from __future__ import annotations
 
@@ -98,7 +95,7 @@ def _data(
 def without_revision(state: StackState) -> StackChange:
     """Returns the stack-level part of the plan for a command that saves no new revision, such as a restart.
 
-    A revision is a saved state of the stack, for rollbacks. The stack is still locked while the command runs.
+    The stack is still locked while the command runs.
     """
     return StackChange(state.name, state.newest.id if state.newest else "", depends_on=state.data.depends_on)
 
@@ -111,7 +108,7 @@ def plan_revision(
     declared: Mapping[str, str],
     restores: int = 0,
 ) -> tuple[Revision, ...]:
-    """Plans to save a stack's new state as a revision, so that the user can roll back to it later.
+    """Plans to save a stack's new state as a revision.
 
     The steps are added to the plan in ``recorder``. Call this after the command's own API requests have been added.
 

@@ -31,8 +31,6 @@ LOG_LINE = re.compile(r'time="[^"]*" level=(\w+) msg="(.*)"')
 
 @dataclass(frozen=True, slots=True)
 class CliRequest:
-    """An API request from the docker CLI."""
-
     method: str
     path: str
     """The request path without the version prefix, including the query string."""
@@ -166,7 +164,6 @@ async def _body(reader: asyncio.StreamReader, headers: Mapping[str, str]) -> byt
 
 
 def _http(status: int, value: Json = None, api_version: str = "") -> bytes:
-    """Builds an HTTP response for the docker CLI."""
     body = b"" if value is None else json.dumps(value).encode()
     size = "" if status == 204 else f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n"
     version = f"Api-Version: {api_version}\r\nOstype: linux\r\n" if api_version else ""

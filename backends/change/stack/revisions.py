@@ -89,17 +89,17 @@ class Revision:
 
     @property
     def is_usable(self) -> bool:
-        """Whether a rollback may choose this saved state of a stack automatically.
+        """Whether a rollback may choose this revision automatically.
 
-        The state must be readable, and its deploy must not have failed. It also must not be flagged as possibly broken
-        (``RevisionData.suspect``).
+        The revision must be readable, and its deploy must not have failed. It also must not be flagged as possibly
+        broken (``RevisionData.suspect``).
         """
         return not self.problem and self.status != RevisionStatus.FAILED and not self.data.suspect
 
 
 @dataclass(frozen=True, slots=True)
 class StackState:
-    """A stack's current services and networks, together with its revisions (the states saved by earlier deploys)."""
+    """A stack's current services and networks, together with its revisions."""
 
     name: str
     revisions: tuple[Revision, ...]
@@ -224,7 +224,7 @@ def differences(before: Mapping[str, Spec], after: Mapping[str, Spec]) -> tuple[
 def object_name(stack: str, suffix: str) -> str:
     """Returns the name for a swarm config in which dnet-tui stores data about a stack.
 
-    For example, ``dnet-tui.shop.revision-3`` holds a saved state of the stack ``shop``.
+    For example, ``dnet-tui.shop.revision-3`` holds a revision of the stack ``shop``.
 
     Docker limits config names to 64 characters from a restricted set. A stack name that does not fit is shortened, and
     a hash is appended.

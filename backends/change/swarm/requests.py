@@ -52,7 +52,6 @@ def _read(endpoint: Spec, options: dict[str, str], field: str) -> None:
 
 
 def show_external_ca(endpoint: Any) -> str:
-    """Formats an external CA's settings as an ``--external-ca`` value."""
     fields = [f"protocol={endpoint.get('Protocol', 'cfssl')}", f"url={endpoint.get('URL', '')}"]
     if endpoint.get("CACert"):
         fields.append(f"cacert={endpoint['CACert']}")

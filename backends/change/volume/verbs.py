@@ -177,7 +177,6 @@ def _unused(request: VolumePrune, snapshot: Snapshot) -> list[Volume]:
 
 
 def pruned(request: VolumePrune, snapshot: Snapshot) -> tuple[Volume, ...]:
-    """Returns the volumes that a prune removes."""
     return tuple(volume for volume in _unused(request, snapshot) if not prune_exemption(volume))
 
 

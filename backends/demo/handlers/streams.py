@@ -39,7 +39,6 @@ def container_logs(api: Api, request: HttpRequest, ref: str) -> Stream:
 
 @route("GET", "/services/{id}/logs", manager=True)
 def service_logs(api: Api, request: HttpRequest, ref: str) -> Stream:
-    """Streams the merged logs of all tasks of a service."""
     service = api.world.find("service", ref)
     return _swarm_logs(api, request, lambda: api.world.tasks_of(service["ID"]), service["Spec"]["TaskTemplate"])
 

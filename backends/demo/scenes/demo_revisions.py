@@ -1,4 +1,4 @@
-"""Creates the deploy history (revisions) of the demo's ``shop`` stack.
+"""Creates the revisions of the demo's ``shop`` stack.
 
 Each revision is stored as a swarm config. ``backends.change`` normally builds these configs, but it is slow to import,
 so this module builds them itself.

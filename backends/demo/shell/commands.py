@@ -104,7 +104,6 @@ COMMANDS: dict[str, Command] = {
 
 
 def command(*names: str) -> Callable[[Command], Command]:
-    """Decorator that registers a command under ``names``."""
 
     def register(function: Command) -> Command:
         for name in names:

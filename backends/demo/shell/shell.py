@@ -19,8 +19,6 @@ _LITERAL = "\ue000"
 
 
 class Exit(Exception):
-    """Raised to end the shell."""
-
     def __init__(self, code: int) -> None:
         super().__init__(code)
         self.code = code

@@ -11,8 +11,6 @@ DEFAULT_SNAPLEN = 96
 
 @dataclass(frozen=True, slots=True)
 class CaptureOptions:
-    """Options of a packet capture: the port to filter on, and how many bytes of each packet to keep."""
-
     port: int = 0
     """The port to capture; 0 captures all ports."""
     protocol: str = ""

@@ -32,8 +32,6 @@ _NO_RECEIVERS = frozenset[str]()
 
 
 class DeliveryStatus(StrEnum):
-    """Whether a packet reached its destination."""
-
     UNKNOWN = ""
     """Delivery is unknown, because no capture is running at the packet's destination."""
     UNDERWAY = "underway"

@@ -188,7 +188,7 @@ class Comparer:
     def _diagnose(self, entry: NameEntry, answer: responses.LookupResult) -> NetworkFault:
         """Returns the network problem that explains an unexpected DNS answer.
 
-        It reuses the checks of ``backends.diagnosis.trace``, which tests connectivity between two containers.
+        It reuses the checks of ``backends.diagnosis.trace``.
         """
         assert entry.key is not None
         target = end_of(self.view.snapshot, entry.key)

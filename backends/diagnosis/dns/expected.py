@@ -123,7 +123,6 @@ def _add(
 
 
 def expected_addresses(service: Service, network: Network, view: NetworkState) -> ExpectedAddresses:
-    """Returns the addresses that a service's name should resolve to on a network."""
     virtual = next((vip.address for vip in service.virtual_ips if vip.network_id == network.id), "")
     settled = {address for task, address in view.settled_tasks(network) if task.service_id == service.id}
     task_names = dict(_tasks(service, network, view))

@@ -68,7 +68,7 @@ def _of_group(fault: NetworkFault, source: str, target: str, within: Iterable[Pa
 def _with_rules(
     view: NetworkState, fault: NetworkFault, failed: Mapping[PortCheck, str], size: int = 60
 ) -> Iterator[NetworkFault]:
-    """Adds the blocking firewall rule and its fix to a problem report, ``fault``, and yields the result.
+    """Adds the blocking firewall rule and its fix to ``fault`` and yields the result.
 
     If several nodes need different fixes, yields one report per node. If no rule is to blame, the report is yielded
     without a firewall fix.

@@ -34,8 +34,6 @@ _RECHECK_DELAY = 1.5
 
 @dataclass(frozen=True, slots=True)
 class DoctorReport:
-    """Result of one run of the doctor, the swarm-wide network check."""
-
     faults: tuple[NetworkFault, ...] = ()
     """The network problems that were found, most severe first."""
     passed: tuple[str, ...] = ()
@@ -54,8 +52,8 @@ class DoctorReport:
     def one_shot_note(self) -> str:
         """A note for the user about nodes whose gossip peers were not checked; empty if there are no such nodes.
 
-        dnet-tui had no connection to these nodes. It tested them with temporary swarm tasks, which cannot read the peer
-        lists.
+        dnet-tui had no connection to these nodes. It tested them with temporary diagnostic tasks, which cannot read the
+        peer lists.
         """
         names = [name for name, one in self.nodes.items() if one.method is PrivilegeMethod.ONE_SHOT]
         if not names:
@@ -144,7 +142,7 @@ async def _routes(cluster: Cluster, view: NetworkState) -> list[ProxyRoute]:
 
 
 def _outcome(access: NodeAccess, measured: Measurements) -> NodeAccess:
-    """Marks a node as not inspected if temporary swarm tasks were to test its ports but did not finish.
+    """Marks a node as not inspected if temporary diagnostic tasks were to test its ports but did not finish.
 
     ``access`` describes how the node was inspected. In all other cases it is returned unchanged.
     """
@@ -185,7 +183,7 @@ async def _collect(
 
 
 def _faults(view: NetworkState, measurements: Measurements) -> list[NetworkFault]:
-    """Returns the problems that the swarm network check found, except those that are symptoms of another one."""
+    """Returns the problems that the doctor found, except those that are symptoms of another one."""
     connectivity_faults = list(connectivity.faults(view, measurements))
     ends = {frozenset((one.where.source, one.where.target)) for one in connectivity_faults if one.where.source}
     isolating = [one for one in connectivity_faults if one.cause.has(CauseTrait.BREAKS_DISCOVERY)]

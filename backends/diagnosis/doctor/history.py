@@ -1,4 +1,4 @@
-"""Stores earlier results of the swarm network check (``dnet-tui doctor``), to show which problems are new.
+"""Stores earlier results of ``dnet-tui doctor``, to show which problems are new.
 
 Each swarm has its own history.
 """
@@ -20,7 +20,7 @@ _MAX_RUNS = 30
 
 
 class Run(Value, frozen=True, kw_only=True):
-    """Summary of one run of the swarm-wide network check."""
+    """Summary of one run of the doctor."""
 
     version: int = 1
     at: float

@@ -46,7 +46,7 @@ class Measurements:
     names: Mapping[tuple[str, str], tuple[responses.LookupResult, ...]] = field(default_factory=dict)
     """DNS answers from a task's resolver, by node ID and task ID."""
     untested: frozenset[PortCheck] = frozenset()
-    """Port tests and pings that did not finish, on nodes that are tested by running temporary swarm tasks on them."""
+    """Port tests and pings that did not finish, on nodes that are tested by temporary diagnostic tasks."""
 
 
 async def measure(inside: Probes, view: NetworkState, pairs: Collection[frozenset[str]] = ()) -> Measurements:

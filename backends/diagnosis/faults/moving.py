@@ -29,7 +29,7 @@ def unused_name(snapshot: Snapshot, name: str) -> str:
 def with_move(
     fault: NetworkFault, snapshot: Snapshot, network: Network, subnet: str = "", option: tuple[str, str] | None = None
 ) -> NetworkFault:
-    """Returns the problem report ``fault`` with a fix added: commands that replace ``network`` with a corrected copy.
+    """Returns ``fault`` with a fix added: commands that replace ``network`` with a corrected copy.
 
     The copy gets the given ``subnet`` or driver ``option``. The commands create the copy and move all services and
     containers to it.

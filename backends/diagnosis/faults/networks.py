@@ -59,7 +59,7 @@ def _fault(cause: FaultCause, network: Network, message: str, *evidence: str, no
 def to_free_subnet(
     view: NetworkState, fault: NetworkFault, network: Network, *, avoid: str = "", longest: int = 32
 ) -> NetworkFault:
-    """Adds a fix to the problem report ``fault``: recreate ``network`` on an unused subnet.
+    """Adds a fix to ``fault``: recreate ``network`` on an unused subnet.
 
     ``avoid`` is an IP address that the new subnet must not contain. ``longest`` is the maximum prefix length of the new
     subnet.

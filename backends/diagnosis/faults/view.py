@@ -53,7 +53,7 @@ class NetworkState:
 
     @property
     def one_shot(self) -> frozenset[str]:
-        """IDs of the nodes that are inspected through temporary swarm tasks, because dnet-tui cannot connect to them.
+        """IDs of the nodes that are inspected through temporary diagnostic tasks.
 
         The Docker API of these nodes cannot be queried.
         """

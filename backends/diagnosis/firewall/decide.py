@@ -18,8 +18,6 @@ _ACTIONS = {RuleEffect.DROP: "drops", RuleEffect.REJECT: "rejects"}
 
 
 class FirewallOutcome(StrEnum):
-    """What a firewall does with a packet."""
-
     BLOCKS = "blocks"
     """A drop or reject rule certainly matches the packet, or may match and its counter increased during the test."""
     MAY_BLOCK = "may-block"

@@ -44,7 +44,6 @@ class FirewallPacket:
     is_reply: bool = False
     """True for a SYN-ACK, or a UDP or echo reply, whose conntrack state is established."""
     local_addresses: frozenset[str] = frozenset()
-    """The namespace's own addresses."""
     bridge_netfilter: bool = False
     is_one_way: bool = False
     """True if no reply is expected, as for VXLAN packets. The firewall then does not have to allow replies."""

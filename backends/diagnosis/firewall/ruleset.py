@@ -13,8 +13,6 @@ _TCP_FLAGS = {"fin": 1, "syn": 2, "rst": 4, "psh": 8, "ack": 16, "urg": 32, "ecn
 
 
 class RuleEffect(Enum):
-    """What a rule does to a packet that it matches."""
-
     NONE = auto()
     ACCEPT = auto()
     DROP = auto()

@@ -179,7 +179,6 @@ class Journey:
         return None
 
     def bridge(self, port: PathLink | None) -> PathLink | None:
-        """Returns the bridge that ``port`` is attached to."""
         if port is None or not port.details.master:
             return None
         same = (one for one in self.links if one.namespace == port.namespace and one.details.kind == "bridge")

@@ -29,7 +29,6 @@ def _is_meant(route: ProxyRoute, request: RoutedRequest) -> bool:
 
 
 def chosen_route(routes: Sequence[ProxyRoute], request: RoutedRequest) -> ProxyRoute | None:
-    """Returns the route that the proxy should use for a request."""
     return _best((one for one in routes if one.accepts(request) and not one.having(RouteEffect.IGNORED)), request)
 
 

@@ -121,9 +121,7 @@ class RouteEffect(Enum):
     """How a configuration problem affects the requests for a reverse proxy route."""
 
     IGNORED = auto()
-    """The proxy ignores the route."""
     UNREACHABLE = auto()
-    """The proxy cannot connect to the backend."""
     UNRELIABLE = auto()
     """A request works only if the proxy happens to pick the right network or service."""
     OUTRANKED = auto()
@@ -132,8 +130,6 @@ class RouteEffect(Enum):
 
 @dataclass(frozen=True, slots=True)
 class RouteProblem:
-    """A reason why a reverse proxy route does not work."""
-
     fault: NetworkFault
     effect: RouteEffect
     summary: str

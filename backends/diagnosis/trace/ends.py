@@ -30,7 +30,7 @@ class TraceEndpoint:
 
 @dataclass(frozen=True, slots=True)
 class TraceEnd:
-    """One end of a network trace (a connectivity test): its source or its target, as the user specified it."""
+    """One end of a network trace: its source or its target, as the user specified it."""
 
     name: str
     key: Key | None = None

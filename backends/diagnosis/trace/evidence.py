@@ -157,7 +157,6 @@ def common(source: TraceEndpoint, target: TraceEndpoint) -> list[str]:
 
 
 def virtual(service: Service | None, networks: Collection[str]) -> list[str]:
-    """Returns a service's virtual IPs on the given networks."""
     if service is None or service.endpoint_mode != "vip":
         return []
     return [one.address.partition("/")[0] for one in service.virtual_ips if one.network_id in networks]

@@ -125,7 +125,6 @@ class Pair:
 
     @property
     def cross_node(self) -> bool:
-        """True if the source and the target are on different nodes."""
         return self.b is not None and self.a.node_id != self.b.node_id
 
     def node(self, endpoint: TraceEndpoint) -> str:

@@ -25,8 +25,6 @@ class HopResult(StrEnum):
 
 
 class TraceVerdict(StrEnum):
-    """The result of a connectivity trace: whether the source container or node can reach the destination."""
-
     REACHED = "reached"
     BLOCKED = "blocked"
     UNKNOWN = "unknown"

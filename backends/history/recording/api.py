@@ -1,4 +1,4 @@
-"""The interface for reading a recording, the SQLite file with a cluster's history.
+"""The interface for reading a recording.
 
 The timeline and the replay use it. All times are Unix times from the clock of the machine that made the recording.
 """
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 class RecordedHistory(Protocol):
-    """Reads a cluster's history from a recording, or from a file exported by ``dnet-tui snapshot``.
+    """Reads a cluster's history from a recording, or from a snapshot file.
 
     The methods block, and raise ``BackendError`` if the file is damaged.
     """

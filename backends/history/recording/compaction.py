@@ -1,4 +1,4 @@
-"""Keeps a recording, the SQLite file with a cluster's history, small.
+"""Keeps a recording small.
 
 Merges small database rows, downsamples old metrics, and deletes data beyond the age and size limits.
 """
@@ -32,8 +32,8 @@ def merge_fresh(database: Database) -> None:
 def close_key_frame(database: Database) -> None:
     """Compresses the last key frame together with the changes that were recorded after it.
 
-    A key frame is a full copy of the cluster's state. Merging the database rows saves space, because a changed object
-    compresses to a few bytes when it is stored next to its previous version.
+    Merging the database rows saves space, because a changed object compresses to a few bytes when it is stored next to
+    its previous version.
     """
     merge_fresh(database)
     for stream in values.STATE:
@@ -83,8 +83,7 @@ def delete_oldest(database: Database, before: int, size: int) -> None:
 
     ``before`` is the cutoff time: older data is deleted. ``size`` is the maximum size in bytes.
 
-    Each step deletes one key frame (a full copy of the cluster's state) and the changes that follow that key frame. The
-    newest key frame is always kept.
+    Each step deletes one key frame and the changes that follow that key frame. The newest key frame is always kept.
     """
     while True:
         too_large = used_bytes(database) > size

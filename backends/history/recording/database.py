@@ -217,7 +217,7 @@ class Database:
         return rows
 
     def key_frames(self, since: int, until: int) -> Sequence[int]:
-        """Returns the times of the key frames (full copies of the cluster's state) needed to read a period.
+        """Returns the times of the key frames needed to read a period.
 
         These are the last one at or before ``since``, and all later ones up to ``until``.
         """

@@ -36,7 +36,7 @@ _MAX_RESULT = 256 << 20
 
 
 def open_recording(path: Path) -> RecordedHistory:
-    """Opens a recording of a cluster's history, read-only. The result may be used from any thread.
+    """Opens a recording, read-only. The result may be used from any thread.
 
     Raises ``RecordingError`` if the file is not a readable recording.
     """
@@ -175,8 +175,7 @@ class RecordingReader:
 
         ``stream`` selects the type of object, such as ``tasks``.
 
-        A recording contains periodic full copies of the state. If an object in the ``current`` mapping is missing from
-        such a copy, it is yielded with the value ``REMOVED``.
+        If an object in the ``current`` mapping is missing from a key frame, it is yielded with the value ``REMOVED``.
         """
         for start, chunk in periods(self._database, stream, since, until):
             entries = sorted(zip(chunk.times, chunk.keys, chunk.values, strict=True), key=itemgetter(0))
@@ -246,8 +245,7 @@ def _node_load(sample: StoredSample) -> Load | None:
 def stored_state(database: Database, stream: str, key_frame: int, time: int) -> dict[bytes, bytes]:
     """Returns the encoded objects of one type, such as ``tasks``, as they were at ``time``.
 
-    Reading starts at ``key_frame``. This must be the timestamp of the last full copy of the state at or before
-    ``time``.
+    Reading starts at ``key_frame``. This must be the timestamp of the last key frame at or before ``time``.
     """
     state: dict[bytes, bytes] = {}
     for chunk in database.chunks(stream, key_frame, time):
@@ -258,8 +256,7 @@ def stored_state(database: Database, stream: str, key_frame: int, time: int) -> 
 def periods(database: Database, stream: str, since: int, until: int) -> Iterator[tuple[int, Chunk]]:
     """Splits a recording into intervals, and yields (start time, entries) for each.
 
-    Each interval starts at a key frame, which is a full copy of the state. The first interval is trimmed to start at
-    ``since``.
+    Each interval starts at a key frame. The first interval is trimmed to start at ``since``.
 
     The entries begin with all objects that exist at the start time. The changes during the interval follow. ``stream``
     selects the type of object, such as ``tasks``.

@@ -78,7 +78,7 @@ class RecordingWriter:
         """
         self.path, self._name, self._limits, self._report = path, name, limits, report
         self._max_growth = limits.size // 16
-        """Maximum bytes written between two key frames (full copies of the state): 1/16 of the size limit."""
+        """Maximum bytes written between two key frames: 1/16 of the size limit."""
         self._redacted = Redactor()
         self._lock: int | None = lock_recording(path)
         self._database: Database | None = None

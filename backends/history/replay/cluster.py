@@ -153,7 +153,6 @@ class ReplayCluster:
         return self.moment.snapshot
 
     async def final_state(self) -> Snapshot:
-        """Returns the state at the end of the recording."""
         end = self.spans[-1][1]
         return await self._read(lambda recording: read_state(recording, end))
 

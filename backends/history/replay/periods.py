@@ -1,6 +1,6 @@
 """Parses the time that the user wants to replay, and checks it against the periods that a recording covers.
 
-A recording has gaps where the recorder was not running. This module does no I/O.
+This module does no I/O.
 """
 
 from __future__ import annotations

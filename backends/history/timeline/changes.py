@@ -1,7 +1,6 @@
 """Combines the updates of a stack's services into one deploy on the timeline.
 
-Two sources supply further details: the stack states that dnet-tui saves at each deploy (revisions), and dnet-tui's log
-of the commands it has run (the journal).
+Two sources supply further details: revisions and the journal.
 """
 
 from __future__ import annotations
@@ -28,9 +27,9 @@ _MAX_SERVICES = 4
 
 
 def fold_stacks(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
-    """Merges the service updates that belong to one stack deploy into a single timeline entry (``Incident``).
+    """Merges the service updates that belong to one stack deploy into a single incident.
 
-    Each item of ``incidents`` is an update of one service. Failed updates and rollbacks stay separate entries.
+    Each item of ``incidents`` is an update of one service. Failed updates and rollbacks stay separate incidents.
     """
     by_stack: dict[str, list[Incident]] = defaultdict(list)
     result: list[Incident] = []
@@ -115,7 +114,7 @@ def _revision_incident(past: Past, revision: StackRevision, created: float, upda
 
 
 def with_journal(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
-    """Adds the commands from dnet-tui's journal (its log of the changes it has made) to the timeline.
+    """Adds the commands from dnet-tui's journal to the timeline.
 
     If a command caused one of the timeline's entries (``incidents``), the command is added to that entry's evidence.
     Any other command gets an entry of its own.

@@ -40,8 +40,8 @@ def events_start(past: Past, node_id: str) -> tuple[float, str]:
 def counted_from(past: Past, subject: Key, node_ids: Iterable[str], at: float) -> float:
     """Returns the time from which all failures of a service or container are known.
 
-    ``subject`` identifies the service or container. ``at`` is the time of one of the failures. A recording of the
-    cluster's history counts as a source of data only if it covers the time ``at``.
+    ``subject`` identifies the service or container. ``at`` is the time of one of the failures. A recording counts as a
+    source of data only if it covers the time ``at``.
     """
     recorded = past.recorded_from(at)
     if not past.sources.live:
@@ -55,10 +55,9 @@ def counted_from(past: Past, subject: Key, node_ids: Iterable[str], at: float) -
 
 
 def find_gaps(past: Past) -> Iterator[HistoryGap]:
-    """Yields the gaps in the timeline: periods for which a source, such as events or logs, has no data.
+    """Yields the gaps in the timeline.
 
-    dnet-tui can record the cluster's history to a file. If such a recording has the missing data, the period is not a
-    gap.
+    If a recording has the data for a period, that period is not a gap.
     """
     sources = past.sources
     loaded_from = {EVENTS: sources.recorded.events_from, TASK_HISTORY: sources.recorded.versions_from}
@@ -76,7 +75,7 @@ def find_gaps(past: Past) -> Iterator[HistoryGap]:
 
 
 def _recorded_nodes(past: Past) -> set[str]:
-    """Returns the IDs of the nodes whose Docker events are in dnet-tui's recording of the cluster's history.
+    """Returns the IDs of the nodes whose Docker events are in the recording.
 
     Task events are ignored. dnet-tui derives them from the manager's task list, so they do not prove that it received a
     node's own events.

@@ -99,7 +99,7 @@ class Incident(Value, frozen=True, kw_only=True):
     is_unexplained_kill: bool = False
     """True if the cause is a SIGKILL that is not known to be an OOM kill."""
     lanes: tuple[Key, ...] = ()
-    """The nodes, services and containers on whose timeline rows the incident is shown, the main one first."""
+    """The nodes, services and containers on whose lanes the incident is shown, the main one first."""
     evidence: tuple[Observation, ...] = ()
 
     @property

@@ -1,7 +1,6 @@
-"""Fetches the data for the timeline, which shows what has happened in the cluster.
+"""Fetches the data for the timeline.
 
-Events, tasks and logs come from the cluster. Further sources are dnet-tui's log of its own changes (the journal) and
-its recording of the cluster's history.
+Events, tasks and logs come from the cluster. Further sources are the journal and the recording.
 """
 
 from __future__ import annotations
@@ -122,8 +121,7 @@ def _with_recording(sources: Sources, recording: RecordedHistory) -> Sources:
 async def _with_swarm(sources: Sources, engine: Engine, journal: Path | None, timeout: float) -> Sources:
     """Reads the timeline data that is not tied to one node, and returns a copy of ``sources`` that includes it.
 
-    ``journal`` is the file in which dnet-tui logs its own changes. If the engine is a manager, the tasks, service spec
-    changes and recorded stack deploys are read too.
+    If the engine is a manager, the tasks, service spec changes and recorded stack deploys are read too.
     """
     snapshot, since = sources.snapshot, sources.since - _MARGIN
     unread = dict(sources.unread)

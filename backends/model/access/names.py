@@ -39,7 +39,6 @@ def is_address(text: str) -> bool:
 
 
 def is_user(text: str) -> bool:
-    """Returns whether ``text`` is a valid login name."""
     return bool(_USER.match(text))
 
 

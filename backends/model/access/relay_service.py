@@ -16,7 +16,7 @@ from backends.model.relay import USER_LABEL as USER_LABEL
 
 
 class ViaSwarm(enum.StrEnum):
-    """When dnet-tui may start its relay service, a temporary swarm service that reaches nodes without SSH."""
+    """When dnet-tui may start its relay service."""
 
     ASK = "ask"
     """Start the relay service only after the user has confirmed it (``RelayControl.start``)."""
@@ -26,20 +26,14 @@ class ViaSwarm(enum.StrEnum):
 
 
 class Route(enum.StrEnum):
-    """The network over which a relay task connects to dnet-tui's relay container on the manager.
-
-    A relay task is a temporary swarm task that gives dnet-tui access to a node without SSH.
-    """
+    """The network over which a relay task connects to dnet-tui's relay container on the manager."""
 
     HOST = "host network"
     OVERLAY = "overlay"
 
 
 class RelayPlan(Struct, frozen=True):
-    """Says whether a node can run a relay task, and with which image.
-
-    A relay task is a temporary swarm task that gives dnet-tui access to a node without SSH.
-    """
+    """Says whether a node can run a relay task, and with which image."""
 
     node_id: str
     image: str = ""
@@ -70,7 +64,7 @@ class RelayStatus(Struct, frozen=True):
 
 
 class RelayRecord(Struct, frozen=True):
-    """An event of dnet-tui's relay service, such as its start, to be written to the log of changes (the journal)."""
+    """An event of dnet-tui's relay service, such as its start, to be written to the journal."""
 
     action: Literal["start", "connection", "end", "sweep"]
     """The type of event.
@@ -87,7 +81,7 @@ class RelayRecord(Struct, frozen=True):
 
 
 class RelayPolicy(Struct, frozen=True):
-    """The user's settings for dnet-tui's relay service, which reaches nodes without SSH. By default it is disabled."""
+    """The user's settings for dnet-tui's relay service. By default it is disabled."""
 
     mode: ViaSwarm = ViaSwarm.NEVER
     refusal: str = "dnet-tui's relay service, which reaches nodes without SSH, is turned off."
@@ -99,11 +93,11 @@ class RelayPolicy(Struct, frozen=True):
     confirmation: str = ""
     """In a context that is marked as production, the name that the user must type to start the relay service."""
     record: Callable[[RelayRecord], None] = lambda record: None
-    """Callback that writes an event to dnet-tui's log of changes. It must not raise."""
+    """Callback that writes an event to the journal. It must not raise."""
 
 
 class RelayControl(Protocol):
-    """Starts and stops the relay service, a temporary swarm service through which nodes are reached without SSH.
+    """Starts and stops the relay service.
 
     When the relay's state changes, listeners are notified just as they are when ``Nodes.access_status`` changes.
     """

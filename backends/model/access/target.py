@@ -77,7 +77,6 @@ class SshTarget:
     ciphers: tuple[str, ...] = ()
     macs: tuple[str, ...] = ()
     kex_algorithms: tuple[str, ...] = ()
-    """Key exchange algorithms."""
     host_key_types: tuple[str, ...] = ()
     """Host key algorithms in order of preference.
 

@@ -18,5 +18,4 @@ class NameOnly(Wire):
 
 
 def seconds(nanoseconds: int | None) -> float:
-    """Converts a Go duration, in nanoseconds, to seconds."""
     return (nanoseconds or 0) / 1e9

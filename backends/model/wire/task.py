@@ -96,8 +96,7 @@ _WORD = re.compile(r"\w+|[^\0-\x7f]+", re.ASCII)
 def tasks(data: bytes, *, with_relays: bool = False) -> list[Task]:
     """Decodes a list of tasks, including finished ones. Raises ``BadResponse`` if ``data`` is not a list.
 
-    Tasks of the temporary services that dnet-tui starts to reach nodes without SSH are left out, unless ``with_relays``
-    is set.
+    Tasks of relay services are left out, unless ``with_relays`` is set.
 
     A task may have no service: Swarm creates one for each standalone container on an overlay network. The engine lists
     such tasks only with the filter ``runtime=attachment`` (moby ``daemon/cluster/tasks.go``).

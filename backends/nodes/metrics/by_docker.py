@@ -1,4 +1,4 @@
-"""Collects metrics from Docker's stats API, for nodes that cannot run dnet-tui's own metrics script.
+"""Collects metrics from Docker's stats API, for nodes that cannot run the metrics collector.
 
 The API is expensive, so it is polled rarely.
 """

@@ -42,8 +42,7 @@ ENTER_HOST = ("nsenter", "--target", "1", "--mount", "--uts", "--ipc", "--")
 def equivalent_command(api_version: str = "", *, rootless: bool = False) -> str:
     """Returns a ``docker run`` command that shows the user how dnet-tui starts its privileged helper container.
 
-    The helper container inspects a node's networking. The command uses the flag syntax of the docker CLI release that
-    matches ``api_version``.
+    The command uses the flag syntax of the docker CLI release that matches ``api_version``.
     """
     # Docker CLI 25 (API 1.44) introduced bind-recursive, and CLI 29 rejects the older bind-nonrecursive.
     old = re.fullmatch(r"1\.([0-3]\d|4[0-3])", api_version)
@@ -58,7 +57,7 @@ def equivalent_command(api_version: str = "", *, rootless: bool = False) -> str:
 
 
 def image_archive() -> bytes:
-    """Returns, as a tar archive, the root file system of the container that inspects a node's networking.
+    """Returns, as a tar archive, the root file system of the helper container.
 
     The archive holds only empty directories and symlinks. The symlinks point into ``/node``, where the node's own root
     is mounted.

@@ -1,10 +1,10 @@
-"""Runs the swarm-wide network check (``dnet-tui doctor``) on nodes to which dnet-tui has no connection.
+"""Runs ``dnet-tui doctor`` on nodes to which dnet-tui has no connection.
 
-dnet-tui normally reaches a node through SSH, or through a temporary swarm service (the relay service) that connects
-back to the manager. This module is the fallback when both fail.
+dnet-tui normally reaches a node through SSH, or through the relay service, which connects back to the manager. This
+module is the fallback when both fail.
 
-The diagnostic script runs in a temporary swarm task, and writes its responses to the task's log. Requests that are made
-for the same node at about the same time share one task.
+The probe runs in a temporary swarm task, and writes its responses to the task's log. Requests that are made for the
+same node at about the same time share one task.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _BATCH_DELAY = 0.05
 
 
 class _TaskStreams:
-    """Emulates stdin and stdout for a diagnostic script that runs in a temporary swarm task.
+    """Emulates stdin and stdout for a probe that runs in a temporary diagnostic task.
 
     A running task cannot receive input, so ``write`` only buffers data. The first ``read`` starts the task, and passes
     it the buffered data.
@@ -63,25 +63,25 @@ class _TaskStreams:
 
 
 class OneShotProbes:
-    """Sends requests to dnet-tui's diagnostic script on each node, during one check of the swarm's networking.
+    """Sends requests to the probe on each node, during one run of the doctor.
 
     Requests normally use the existing connections to the nodes, which ``pool`` manages. If there is no way to connect
-    to a node, the script runs there in a temporary swarm task.
+    to a node, the probe runs there in a temporary diagnostic task.
     """
 
     def __init__(self, pool: NodeProbePool, name_of: Callable[[str], str]) -> None:
         self._pool, self._name_of = pool, name_of
         self._nodes: set[str] = set()
-        """IDs of the nodes that can be examined only with temporary swarm tasks."""
+        """IDs of the nodes that can be examined only with temporary diagnostic tasks."""
         self._batches: dict[str, _TaskStreams] = {}
         self._problems: dict[str, str] = {}
         """Error messages of failed diagnostic tasks, by node ID. No more tasks are started on these nodes."""
 
     async def check_access(self, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
-        """Returns, for each node, whether and how dnet-tui's diagnostic script can run there as root.
+        """Returns, for each node, whether and how the probe can run there as root.
 
-        On a node that dnet-tui cannot connect to, the script will run in temporary swarm tasks. Such a node is reported
-        as accessible without a test. Call ``outcome`` later to learn whether the tasks worked.
+        On a node that dnet-tui cannot connect to, the probe will run in temporary diagnostic tasks. Such a node is
+        reported as accessible without a test. Call ``outcome`` later to learn whether the tasks worked.
         """
         tasks = self._pool.one_shots
 
@@ -112,10 +112,10 @@ class OneShotProbes:
     async def request(
         self, node_id: str, kind: type[_Response], do: str, *, timeout: float | None = None, **values: Any
     ) -> _Response | None:
-        """Sends a request to the diagnostic script on a node. Returns the response, or ``None`` on failure.
+        """Sends a request to the probe on a node. Returns the response, or ``None`` on failure.
 
         The argument ``do`` names the operation, such as ``ping``. ``kind`` is the type of the response. ``timeout`` is
-        ignored if the script runs in a temporary swarm task, which has its own time limits.
+        ignored if the probe runs in a temporary diagnostic task, which has its own time limits.
         """
         tasks = self._pool.one_shots
         if tasks is None or node_id not in self._nodes:

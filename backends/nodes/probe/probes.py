@@ -1,7 +1,6 @@
-"""Starts the network probe, dnet-tui's diagnostic script, on each node.
+"""Starts the network probe on each node.
 
-The script needs root. If the user is not root on the node, the script runs with ``sudo`` or in a temporary privileged
-container.
+The probe needs root. If the user is not root on the node, the probe runs with ``sudo`` or in a helper container.
 """
 
 from __future__ import annotations
@@ -29,29 +28,29 @@ _PING_TIMEOUT = 4.0
 
 
 class PrivilegeMethod(StrEnum):
-    """How dnet-tui's network diagnostic script (the probe) obtains root privileges on a node."""
+    """How the probe obtains root privileges on a node."""
 
     ROOT = "root"
     SUDO = "sudo"
     HELPER = "helper"
     ONE_SHOT = "one-shot"
-    """In a privileged container started by a temporary swarm task. Used only by the swarm-wide network check."""
+    """In a privileged container started by a temporary diagnostic task. Used only by the doctor."""
 
 
 @dataclass(frozen=True, slots=True)
 class NodeAccess:
-    """Whether dnet-tui can run its network diagnostic script as root on a node.
+    """Whether dnet-tui can run the probe as root on a node.
 
-    On success, ``method`` says how the script became root. On failure, ``problem`` gives the reason.
+    On success, ``method`` says how the probe became root. On failure, ``problem`` gives the reason.
     """
 
     node_id: str
     method: PrivilegeMethod | None = None
     problem: str = ""
-    """Short reason why dnet-tui's diagnostic script could not run as root on the node."""
+    """Short reason why the probe could not run as root on the node."""
     hint: str = ""
     needs_helper: bool = False
-    """True if dnet-tui could get root on the node by starting a privileged container, should the user allow it."""
+    """True if dnet-tui could get root on the node by starting a helper container, should the user allow it."""
 
     @property
     def reason(self) -> str:
@@ -60,14 +59,11 @@ class NodeAccess:
 
 
 class NeedsHelper(PermissionRefused):
-    """Raised if inspecting a node needs a privileged helper container, and the user has not allowed one.
-
-    The container is needed when dnet-tui has no other way to get root on the node.
-    """
+    """Raised if inspecting a node needs a privileged helper container, and the user has not allowed one."""
 
 
 class Engines(Protocol):
-    """The part of the ``Cluster`` interface that is needed to start dnet-tui's diagnostic script on nodes."""
+    """The part of the ``Cluster`` interface that is needed to start the probe on nodes."""
 
     @property
     def snapshot(self) -> Snapshot: ...
@@ -81,8 +77,8 @@ class OneShotTasks(Protocol):
     def needs_one_shots(self, node_id: str) -> bool:
         """Returns whether a node can be examined only by running each diagnostic as a separate swarm task.
 
-        That is so if the user has allowed dnet-tui's relay service (a swarm service for reaching nodes without SSH) on
-        the node, but the relay cannot connect back to the manager.
+        That is so if the user has allowed dnet-tui's relay service on the node, but the relay cannot connect back to
+        the manager.
         """
 
     def run_once(self, node_id: str, input: bytes) -> AsyncGenerator[bytes, None]:
@@ -94,7 +90,7 @@ class OneShotTasks(Protocol):
 
 
 class NodeProbePool:
-    """Starts dnet-tui's network diagnostic script on each node when first needed, and sends it requests.
+    """Starts the probe on each node when first needed, and sends it requests.
 
     ``start(node_id, command)`` runs a command on a node. ``sudo(node_id)`` says whether sudo may be used there.
     """
@@ -109,7 +105,7 @@ class NodeProbePool:
         self.one_shots = one_shots
         self._cluster, self._start, self._sudo = cluster, start, sudo
         self.helpers: bool | None = None
-        """Whether dnet-tui may start privileged containers to get root on nodes; ``None`` until the user is asked."""
+        """Whether dnet-tui may start helper containers on nodes; ``None`` until the user is asked."""
         self._programs: dict[str, asyncio.Task[tuple[NodeProgram, PrivilegeMethod]]] = {}
 
     def may_use_sudo(self, node_id: str) -> bool:
@@ -117,17 +113,17 @@ class NodeProbePool:
         return self._sudo(node_id)
 
     async def probe(self, node_id: str) -> NodeProgram:
-        """Returns a client for the network diagnostic script on a node. Starts the script if it is not running.
+        """Returns a client for the probe on a node. Starts the probe if it is not running.
 
-        Raises ``NeedsHelper`` if the script can get root only in a privileged container, and the user has not allowed
-        one. Raises ``BackendError`` for other failures.
+        Raises ``NeedsHelper`` if the probe can get root only in a helper container, and the user has not allowed one.
+        Raises ``BackendError`` for other failures.
         """
         return (await self._get_or_connect(node_id))[0]
 
     async def request(
         self, node_id: str, kind: type[_Response], do: str, *, timeout: float | None = None, **values: Any
     ) -> _Response | None:
-        """Sends a request to dnet-tui's network diagnostic script on a node, and returns the response.
+        """Sends a request to the probe on a node, and returns the response.
 
         ``do`` is the name of the operation, such as ``"resolve"``. ``values`` holds the operation's arguments. ``kind``
         is the class of the response.
@@ -141,10 +137,10 @@ class NodeProbePool:
             return None
 
     async def check_access(self, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:
-        """Starts the network diagnostics script on each node, to check whether it can run as root there.
+        """Starts the probe on each node, to check whether it can run as root there.
 
-        Each result says how the script got root, such as with ``sudo``, or why it could not. A privileged container is
-        used only if the user has allowed that. Never raises ``BackendError``.
+        Each result says how the probe got root, such as with ``sudo``, or why it could not. A helper container is used
+        only if the user has allowed that. Never raises ``BackendError``.
         """
 
         async def check(node_id: str) -> NodeAccess:
@@ -180,7 +176,7 @@ class NodeProbePool:
             yield shell
 
     async def aclose(self) -> None:
-        """Stops the network diagnostic script on every node, along with any container started to run it."""
+        """Stops the probe on every node, along with any container started to run it."""
         tasks, self._programs = tuple(self._programs.values()), {}
         for task in tasks:
             if not task.done():
@@ -189,9 +185,9 @@ class NodeProbePool:
         await asyncio.gather(*(program.close() for program in done), return_exceptions=True)
 
     async def _connect_and_ping(self, node_id: str) -> PrivilegeMethod:
-        """Makes sure that the diagnostic script runs on a node. Returns how the script became root, e.g. with sudo.
+        """Makes sure that the probe runs on a node. Returns how the probe became root, e.g. with sudo.
 
-        A script that is already running is pinged, because a dead connection can still look open.
+        A probe that is already running is pinged, because a dead connection can still look open.
         """
         was_running = node_id in self._programs
         program, method = await self._get_or_connect(node_id)
@@ -236,9 +232,9 @@ class NodeProbePool:
 
 
 async def _start_probe(session: ExecSession, name: str, *, sudo: bool) -> tuple[NodeProgram, Hello]:
-    """Starts dnet-tui's network diagnostic script in the shell ``session``.
+    """Starts the probe in the shell ``session``.
 
-    Returns a client for the script, and the script's first message. Raises ``Unsupported`` if the node has no Python.
+    Returns a client for the probe, and the probe's first message. Raises ``Unsupported`` if the node has no Python.
     """
     program = NodeProgram(session, name, PROBE)
     hello = await program.start(sudo=sudo)

@@ -11,8 +11,6 @@ MAX_CONNECTIONS = 3000
 
 
 class NetInterface(Value, frozen=True, kw_only=True):
-    """Interface in a network namespace."""
-
     name: str
     index: int = 0
     mtu: int = 0
@@ -190,8 +188,6 @@ class Balancer(Value, frozen=True, kw_only=True):
 
 
 class ConnectResult(Value, frozen=True, kw_only=True):
-    """Result of a connection attempt."""
-
     host: str
     port: int
     result: str
@@ -229,14 +225,10 @@ class PingResult(Value, frozen=True, kw_only=True):
 
 
 class PingResults(Value, frozen=True, kw_only=True):
-    """The results of the pings that the diagnostic script on a node was asked to send."""
-
     pinged: tuple[PingResult, ...] = ()
 
 
 class LookupResult(Value, frozen=True, kw_only=True):
-    """Result of a name lookup."""
-
     name: str
     result: str
     """``ok``, ``no such name``, ``timed out``, ``refused``, ``no server``, or the server's error."""
@@ -252,8 +244,6 @@ class LookupResult(Value, frozen=True, kw_only=True):
 
 
 class LookupResults(Value, frozen=True, kw_only=True):
-    """The results of DNS lookups made on a node."""
-
     named: tuple[LookupResult, ...] = ()
 
 
@@ -292,8 +282,6 @@ class ListenResults(Value, frozen=True, kw_only=True):
 
 
 class CaptureChunk(Value, frozen=True, kw_only=True):
-    """A batch of captured packets."""
-
     now: float = 0.0
     """Time on the node in seconds since the epoch; all packets captured before it have been reported."""
     packets: str = ""
@@ -305,7 +293,7 @@ class CaptureChunk(Value, frozen=True, kw_only=True):
 
 
 class MarkResults(Value, frozen=True, kw_only=True):
-    """The result of asking the diagnostic script on a node to send test packets to other nodes.
+    """The result of asking the probe on a node to send test packets to other nodes.
 
     ``problems`` has one entry per packet: an error message, or an empty string if the packet was sent.
     """

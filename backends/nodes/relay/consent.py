@@ -1,7 +1,4 @@
-"""Records on which nodes the user allows dnet-tui to run its relay service, and with which images.
-
-The relay service is a temporary swarm service through which dnet-tui reaches nodes without SSH.
-"""
+"""Records on which nodes the user allows dnet-tui to run its relay service, and with which images."""
 
 from __future__ import annotations
 
@@ -42,13 +39,13 @@ class Consent:
         return self.automatic or (bool(self.plans) and node_id not in self.left_out)
 
     def images(self, node_id: str) -> set[str]:
-        """Returns the images that the user allows a node to pull, so that dnet-tui can reach it without SSH."""
+        """Returns the images that the user allows a node to pull for its relay task."""
         if (own := self.plans.get(node_id)) is not None and own.image:
             return {own.image} if own.may_pull else set()
         return {self.relay_image, *(plan.image for plan in self.plans.values() if plan.may_pull)} - {""}
 
     def image_for(self, plan: RelayPlan, node: Node, last_id: str = "") -> str:
-        """Returns the image for the relay task, through which dnet-tui reaches ``node`` without SSH.
+        """Returns the image for the relay task on ``node``.
 
         Returns ``""`` if the user has not approved any usable image. Only an image that may be pulled needs approval.
 

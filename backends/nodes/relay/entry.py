@@ -1,7 +1,5 @@
 """Builds the tiny executable that is the entrypoint of relay tasks: ``entry ROOT PROGRAM [ARG…]``.
 
-A relay task is a temporary swarm task that dnet-tui starts to reach a node without SSH.
-
 The executable calls ``chroot(ROOT)``, then runs ``PROGRAM`` with an empty environment. If that fails, it exits with
 ``EXEC_FAILED``. It is statically linked and makes only three system calls.
 

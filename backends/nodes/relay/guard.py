@@ -1,7 +1,7 @@
 """Removes leftover Docker objects if dnet-tui is killed while it creates the relay container.
 
-The relay container runs on the manager, and lets dnet-tui reach nodes without SSH. Once started, the container cleans
-up after itself. If it is never started, a separate process must remove the container and its image.
+Once started, the container cleans up after itself. If it is never started, a separate process must remove the container
+and its image.
 """
 
 from __future__ import annotations

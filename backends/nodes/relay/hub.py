@@ -1,7 +1,5 @@
 """Runs the relay container ("hub") on the manager. The container forwards connections from relay tasks to dnet-tui.
 
-A relay task is a temporary swarm task that gives dnet-tui access to a node without SSH.
-
 The container runs sshd on its stdin and stdout, and dnet-tui logs in through the Docker API. While a relay task is
 starting, that sshd listens on a TCP port. The task connects to the port and sends a name to identify itself. Anyone
 else could do the same, so a client must also prove that it holds the task's SSH host key.

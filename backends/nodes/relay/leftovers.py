@@ -1,7 +1,4 @@
-"""Finds and removes the Docker objects that dnet-tui's relay service has left behind.
-
-The relay service is a temporary swarm service that dnet-tui uses instead of SSH to reach nodes.
-"""
+"""Finds and removes the Docker objects that dnet-tui's relay service has left behind."""
 
 from __future__ import annotations
 
@@ -29,7 +26,7 @@ _IDLE_GRACE = 24 * 3600.0
 
 
 class RelayObject(NamedTuple):
-    """A temporary swarm service, config or network that dnet-tui created to reach nodes without using SSH."""
+    """A temporary swarm service, config or network that belongs to the relay service."""
 
     collection: str
     id: str
@@ -73,7 +70,7 @@ async def tasks_of(engine: Engine, service_ids: Sequence[str]) -> list[Task]:
 
 
 async def remove_runs(engine: Engine, runs: Collection[str]) -> list[RelayObject]:
-    """Removes the services, configs and networks of dnet-tui's relay service (its substitute for SSH).
+    """Removes the services, configs and networks of dnet-tui's relay service.
 
     Each start of the relay service has an ID. Only the objects labelled with an ID in ``runs`` are removed.
 
@@ -111,7 +108,7 @@ async def remove_orphans(node: Engine, manager: Engine) -> None:
 
 
 def has_ended(objects: Sequence[RelayObject], tasks: Iterable[Task], hub_runs: bool | None, now: float) -> bool:
-    """Returns whether one run of dnet-tui's relay service (its substitute for SSH) has stopped.
+    """Returns whether one run of dnet-tui's relay service has stopped.
 
     ``objects`` are the run's services, configs and networks. They can be removed once the run has stopped.
 
@@ -139,7 +136,7 @@ def has_ended(objects: Sequence[RelayObject], tasks: Iterable[Task], hub_runs: b
 
 
 async def sweep(engine: Engine, snapshot: Snapshot, *, live: str, ended: Collection[str]) -> list[str]:
-    """Removes what earlier runs of dnet-tui's relay service (its substitute for SSH) have left behind.
+    """Removes what earlier runs of dnet-tui's relay service have left behind.
 
     Each run has an ID. ``live`` is the ID of this process's current run, whose objects are kept. ``ended`` has the IDs
     of this process's earlier runs. Objects of other processes are removed only if their run has stopped.

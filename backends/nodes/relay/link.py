@@ -1,7 +1,7 @@
-"""The connection to a node through dnet-tui's relay service, a temporary swarm service that replaces SSH.
+"""The connection to a node through dnet-tui's relay service.
 
-The service's task on the node (the relay task) gives access to the node's Docker socket. Commands run in a helper
-container that enters the node's namespaces.
+The relay task gives access to the node's Docker socket. Commands run in a helper container that enters the node's
+namespaces.
 """
 
 from __future__ import annotations
@@ -49,9 +49,9 @@ _LOGIN_SHELL = (
 
 
 class RelayNodeLink(NodeLink):
-    """A connection to a node through dnet-tui's relay service, a temporary swarm service that replaces SSH.
+    """A connection to a node through dnet-tui's relay service.
 
-    The connection cannot be reopened, because the service's task on the node exits when the connection ends.
+    The connection cannot be reopened, because the relay task exits when the connection ends.
     """
 
     def __init__(
@@ -62,7 +62,7 @@ class RelayNodeLink(NodeLink):
         labels: Mapping[str, str],
         start_hub: Callable[[Engine], Awaitable[Hub]] | None = None,
     ) -> None:
-        """Wraps the ``connection`` to a relay task, the swarm task through which dnet-tui reaches ``node``.
+        """Wraps the ``connection`` to the relay task on ``node``.
 
         ``labels`` are added to the containers that this object starts on the node.
 

@@ -1,7 +1,7 @@
 """Runs diagnostics on a node through a temporary swarm task, without a network connection to that node.
 
-This is the fallback when dnet-tui's relay service (its substitute for SSH) cannot connect the node to the manager. Only
-the swarm's control plane is used.
+This is the fallback when dnet-tui's relay service cannot connect the node to the manager. Only the swarm's control
+plane is used.
 
 The task starts a container with access to the host, which runs the diagnostics. The container's input is passed in the
 task's arguments, and its output is read from the task's log. Anyone with access to a manager can read both.

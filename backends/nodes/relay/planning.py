@@ -1,7 +1,4 @@
-"""Chooses the image for a node's relay task, and explains why a node cannot run that task.
-
-A relay task is a temporary swarm task through which dnet-tui reaches a node without SSH.
-"""
+"""Chooses the image for a node's relay task, and explains why a node cannot run that task."""
 
 from __future__ import annotations
 
@@ -23,7 +20,7 @@ _EXITS = {
 
 
 class RelayFailed(Unreachable):
-    """Raised if dnet-tui could not reach a node through the relay service, its temporary substitute for SSH.
+    """Raised if dnet-tui could not reach a node through the relay service.
 
     ``reason`` completes a sentence that starts with "the node", such as ``has no sshd``. If ``lasting`` is true, the
     connection is not retried until the user asks for it.
@@ -47,7 +44,7 @@ class RouteFailed(RelayFailed):
 
 
 class ImageMissing(RelayFailed):
-    """Raised if a node lacks, and cannot pull, the image of the task that dnet-tui starts to reach it without SSH."""
+    """Raised if a node lacks, and cannot pull, the image of its relay task."""
 
     def __init__(self, image: str) -> None:
         super().__init__("lacks the image", "Set relay_image to an image that the node has or can pull.", detail=image)
@@ -62,7 +59,7 @@ class DirectoryMissing(RelayFailed):
 
 
 def plan(node: Node, tasks: Iterable[Task], relay_image: str = "", prefer: Collection[str] = ()) -> RelayPlan:
-    """Chooses the image for the relay task, through which dnet-tui reaches ``node`` without SSH.
+    """Chooses the image for the relay task on ``node``.
 
     If the node cannot run a relay task, the result gives the reason instead.
 
@@ -105,8 +102,7 @@ def _problem(node: Node) -> tuple[str, str] | None:
 def task_failure(task: Task, last_output: str) -> RelayFailed | None:
     """Returns the error for a relay task that has failed, or ``None`` if the task may still connect to the manager.
 
-    A relay task is the swarm task through which dnet-tui reaches a node without SSH. ``last_output`` is the last line
-    of the task's log.
+    ``last_output`` is the last line of the task's log.
     """
     if task.exit_code == specs.NO_ROUTE:
         return RouteFailed()

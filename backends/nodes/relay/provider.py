@@ -1,7 +1,6 @@
 """Starts and stops dnet-tui's relay service, and decides for which nodes it may be used.
 
-The relay service is a temporary swarm service that dnet-tui uses instead of SSH to reach nodes. The modules that
-implement it are imported on first use, since most sessions never need them.
+The modules that implement it are imported on first use, since most sessions never need them.
 """
 
 from __future__ import annotations
@@ -37,8 +36,6 @@ _NODE_HUB_SILENCE = 600
 
 
 class RelayCluster(LinkListener, Protocol):
-    """The methods of the cluster object that ``RelayProvider`` needs."""
-
     @property
     def engine(self) -> Engine:
         """The Docker engine of the manager that dnet-tui is connected to."""
@@ -53,8 +50,7 @@ class RelayCluster(LinkListener, Protocol):
 class RelayProvider(LinkProvider):
     """Creates connections to nodes. Each connection uses SSH, and can fall back to dnet-tui's relay service.
 
-    The relay service is a temporary swarm service that gives access to a node. This class also implements
-    ``RelayControl``, the interface for starting and stopping that service.
+    This class also implements ``RelayControl``, the interface for starting and stopping that service.
 
     ``logins`` provides the SSH connections.
     """
@@ -71,7 +67,7 @@ class RelayProvider(LinkProvider):
         With the ID, the image can be reused even after the tasks that ran it have left the node.
         """
         self._started: dict[str, str] = {}
-        """Node ID → name, for the nodes on which the relay's start has been written to the log of changes."""
+        """Node ID → name, for the nodes on which the relay's start has been written to the journal."""
         self._run: RelayRun | None = None
         self._ended_runs: set[str] = set()
         self._sweeping: asyncio.Task[None] | None = None
@@ -165,9 +161,8 @@ class RelayProvider(LinkProvider):
     def on_changes(self, changes: Changes) -> None:
         """Reacts to a change in the cluster's state.
 
-        If a node could not be reached through dnet-tui's relay service (its substitute for SSH), the connection is
-        retried when the state of the node or the manager changes. Services left over from earlier runs of the relay
-        service are removed.
+        If a node could not be reached through dnet-tui's relay service, the connection is retried when the state of the
+        node or the manager changes. Services left over from earlier runs of the relay service are removed.
         """
         snapshot = self._cluster.snapshot
         if Kind.NODE in changes.kinds and snapshot.nodes:
@@ -244,7 +239,7 @@ class RelayProvider(LinkProvider):
         return link, RelayStatus("up", route, service.name, image, key.get_fingerprint() if key else "")
 
     async def run_for(self, node_id: str) -> tuple[Node, RelayRun]:
-        """Prepares to start dnet-tui's relay service (its substitute for SSH) on a node.
+        """Prepares to start dnet-tui's relay service on a node.
 
         Returns the node and the ``RelayRun``, the object that manages the service until it stops. Creates a new
         ``RelayRun`` if none is active.
@@ -300,10 +295,9 @@ class RelayProvider(LinkProvider):
         return tuple(planning.plan(nodes[id], by_node[id], self.policy.image, prefer) for id in ids if id in nodes)
 
     def _record_start(self, node_ids: Iterable[str]) -> None:
-        """Records in the log of changes that dnet-tui is starting its relay service (its substitute for SSH) on these
-        nodes.
+        """Records in the journal that dnet-tui is starting its relay service on these nodes.
 
-        If the service is starting on other nodes at the same time, the log entry includes those nodes too.
+        If the service is starting on other nodes at the same time, the journal entry includes those nodes too.
         """
         if self._started.keys() >= set(node_ids):
             return
@@ -315,13 +309,13 @@ class RelayProvider(LinkProvider):
         self._record("start", new.values())
 
     async def _finish(self, *, wait: bool) -> str:
-        """Stops dnet-tui's relay service (its substitute for SSH), and removes its services, configs and network.
+        """Stops dnet-tui's relay service, and removes its services, configs and network.
 
-        The stop is recorded in the log of changes. Returns an error message if the removal failed or could not be
-        confirmed, otherwise ``""``.
+        The stop is recorded in the journal. Returns an error message if the removal failed or could not be confirmed,
+        otherwise ``""``.
 
         The overlay network cannot be removed until a few seconds after its tasks are gone. If ``wait`` is false, this
-        method returns early, and the relay's container on the manager removes the network later.
+        method returns early, and the relay container removes the network later.
         """
         run, names, self._run, self._started = self._run, self._started.values(), None, {}
         if run is None:

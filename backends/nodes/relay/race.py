@@ -1,7 +1,6 @@
 """Finds a network (host or overlay) over which a node can connect to dnet-tui's relay container on the manager.
 
-The relay is how dnet-tui reaches nodes without SSH. If an attempt on one network stalls, the next network is tried in
-parallel.
+If an attempt on one network stalls, the next network is tried in parallel.
 """
 
 from __future__ import annotations

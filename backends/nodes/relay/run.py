@@ -1,4 +1,4 @@
-"""Starts and stops dnet-tui's relay service, which gives access to nodes that SSH cannot reach.
+"""Starts and stops dnet-tui's relay service.
 
 The relay service consists of an SSH key, a temporary swarm service for each node, and relay containers (hubs) on a
 manager. Each node's task connects to a hub. Everything is removed when the first hub stops.
@@ -47,7 +47,7 @@ class StartedService(NamedTuple):
 
 
 class _Rendezvous(NamedTuple):
-    """The place on the manager to which the tasks of dnet-tui's relay service connect.
+    """The place on the manager to which relay tasks connect.
 
     ``hub`` is the container that accepts their connections. ``address`` is its IP address on ``network``.
     """
@@ -58,10 +58,10 @@ class _Rendezvous(NamedTuple):
 
 
 class RelayRun:
-    """One run of dnet-tui's relay service, which gives access to nodes that SSH cannot reach.
+    """One run of dnet-tui's relay service.
 
-    Creates a temporary swarm service for each such node, on demand. Also creates the containers on the manager (hubs)
-    to which the services' tasks connect. The methods raise ``BackendError``.
+    Creates a temporary swarm service for each node, on demand. Also creates the relay containers (hubs). The methods
+    raise ``BackendError``.
     """
 
     def __init__(self, engine: Engine, manager: SwarmMembership) -> None:
@@ -187,10 +187,9 @@ class RelayRun:
         return task
 
     def disconnect(self) -> None:
-        """Stops dnet-tui's relay service by closing the connections to its containers on the manager.
+        """Stops dnet-tui's relay service by closing the connections to the relay containers.
 
-        The tasks on the nodes then exit. A container on the manager removes the swarm objects that were created for the
-        relay.
+        The tasks on the nodes then exit. A relay container removes the swarm objects that were created for the relay.
         """
         self._closed = True
         for hub in self._hubs:

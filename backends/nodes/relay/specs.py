@@ -1,8 +1,7 @@
-"""Shell scripts and Docker specs for the relay service, which dnet-tui starts to reach nodes without SSH.
+"""Shell scripts and Docker specs for the relay service.
 
-The relay service runs a temporary swarm task (relay task) on a node. That task connects to a container on the manager
-(hub). Both run their host's own bash and sshd, with empty ``/etc``, ``/run`` and ``/var`` directories. No spec contains
-a secret.
+Relay tasks and relay containers run their host's own bash and sshd, with empty ``/etc``, ``/run`` and ``/var``
+directories. No spec contains a secret.
 """
 
 from __future__ import annotations
@@ -134,7 +133,7 @@ def _own_directories(root: str) -> list[Json]:
 
 
 def hub(network: str, main_hub_id: str = "") -> dict[str, Json]:
-    """Returns the ``HostConfig`` of a relay container (hub), through which dnet-tui reaches nodes without SSH.
+    """Returns the ``HostConfig`` of a relay container (hub).
 
     An additional relay container shares ``/dev/shm`` with the first one. To create it, pass the first container's ID as
     ``main_hub_id``.
@@ -151,7 +150,7 @@ def hub(network: str, main_hub_id: str = "") -> dict[str, Json]:
 
 
 def overlay(name: str, labels: Mapping[str, str]) -> Json:
-    """Returns the spec of a temporary overlay network, over which dnet-tui reaches nodes without SSH.
+    """Returns the spec of a temporary overlay network for the relay service.
 
     The network is needed if a firewall allows only Swarm's own ports between the nodes.
     """

@@ -39,7 +39,7 @@ _FIREWALL_WAIT = 20.0
 
 
 class Relays(Protocol):
-    """Interface for starting dnet-tui's relay service, a temporary swarm service that reaches nodes without SSH.
+    """Interface for starting dnet-tui's relay service.
 
     ``RelayProvider`` implements this interface.
     """
@@ -61,7 +61,7 @@ class Relays(Protocol):
 
 
 class SwitchingLink(NodeLink):
-    """A connection to a node that uses either SSH or dnet-tui's relay service (a temporary swarm service).
+    """A connection to a node that uses either SSH or dnet-tui's relay service.
 
     SSH is the default. The relay service takes over if the user has allowed it and SSH fails, or if the user chooses
     it.
@@ -97,7 +97,7 @@ class SwitchingLink(NodeLink):
     # -- for the provider -------------------------------------------------------------------------------
 
     def choose_swarm(self) -> None:
-        """Makes this connection use dnet-tui's relay service (a temporary swarm service) instead of SSH.
+        """Makes this connection use dnet-tui's relay service instead of SSH.
 
         An ``open`` call that is still waiting for SSH switches over too.
         """
@@ -211,7 +211,7 @@ class SwitchingLink(NodeLink):
                 return
 
     def _seconds_until_start(self) -> float | None:
-        """Returns the seconds to wait before starting dnet-tui's relay service (its fallback for SSH) on this node.
+        """Returns the seconds to wait before starting dnet-tui's relay service on this node.
 
         Returns ``None`` if the relay service is not needed, is not allowed, or has failed permanently.
         """

@@ -204,7 +204,6 @@ class TcpChannel(BufferedChannel, TcpPipe):
 
 
 def channel_options(connection: SSHClientConnection, packet: int = PACKET) -> dict[str, Any]:
-    """Returns asyncssh's options for a new channel on ``connection``."""
     return {"encoding": None, "window": Pacer.of(connection).receive_window, "max_pktsize": packet}
 
 

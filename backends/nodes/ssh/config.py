@@ -55,7 +55,6 @@ class SshSettings:
         return default if not value or value.lower() == "none" else value
 
     def get_all(self, name: str) -> tuple[str, ...]:
-        """Returns all values of an option."""
         values = self.values.get(name, ())
         return () if len(values) == 1 and values[0].lower() == "none" else values
 

@@ -61,7 +61,6 @@ class TargetResolver:
         """The user's SSH settings by node host name, ID or pattern; may be replaced at any time."""
 
     def forget(self) -> None:
-        """Clears the cached SSH config."""
         self._config.forget()
 
     def remember(self, hostname: str, text: str) -> None:

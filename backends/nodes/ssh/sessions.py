@@ -82,12 +82,10 @@ class Sessions:
 
     @property
     def used(self) -> int:
-        """Number of SSH sessions in use."""
         return self._uses.total()
 
     @property
     def has_waiters(self) -> bool:
-        """True while a caller is waiting for a free SSH session."""
         return bool(self._waiters)
 
     @property

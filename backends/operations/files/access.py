@@ -109,7 +109,6 @@ class ContainerFiles:
         return {}
 
     async def swarm_content(self, path: str) -> bytes:
-        """Returns the content of one of ``swarm_files``."""
         if path not in self._contents:
             stored = await stored_content(self._cluster.engine, self.swarm_files[path])
             self._contents[path] = await self._read_by_cat(path) if stored is None else stored

@@ -27,8 +27,6 @@ _MAX_BYTES, _TIMEOUT = 512 * 1024 * 1024, 8.0
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """A file or directory in a container."""
-
     name: str
     mode: int
     """File type and permission bits, as in ``st_mode``."""

@@ -36,12 +36,12 @@ def copy_line(changer: Changer, container: Container, source: str, target: str, 
 
 
 async def journaled(changer: Changer, container: Container, line: str, work: Coroutine[None, None, _T]) -> _T:
-    """Runs a change to a container's files, and records that change in dnet-tui's log of changes.
+    """Runs a change to a container's files, and records that change in the journal.
 
     ``work`` is the coroutine that makes the change. Its result is returned, and its exceptions propagate. ``line`` is
     the equivalent docker command.
 
-    Raises ``ReadOnly`` in a read-only session, and ``OSError`` if the log cannot be written.
+    Raises ``ReadOnly`` in a read-only session, and ``OSError`` if the journal cannot be written.
     """
     swarm, engine = cluster_ids(changer.cluster.snapshot)
     started = changer.now()

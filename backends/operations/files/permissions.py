@@ -13,8 +13,6 @@ _MAX_GROUPS = 3
 
 
 class Permissions(NamedTuple):
-    """Owner and mode of a file."""
-
     uid: int
     gid: int
     mode: int

@@ -20,8 +20,6 @@ WARN_SKEW, MAX_SKEW = 1.0, 3300.0
 
 
 class CheckState(StrEnum):
-    """Outcome of one check of a machine that is about to join the swarm."""
-
     OK = "ok"
     WARN = "warn"
     """The machine can join, with a warning."""

@@ -17,8 +17,6 @@ _USUAL_MTU = 1500
 
 @dataclass(frozen=True, slots=True)
 class Address:
-    """An IP address on one of a machine's interfaces."""
-
     text: str
     interface: str
     prefix: int = 0

@@ -30,8 +30,6 @@ POLL_INTERVAL = 5.0
 
 
 class JoinPhase(StrEnum):
-    """State of a machine's attempt to join the swarm."""
-
     RUNNING = "running"
     JOINED = "joined"
     PENDING = "pending"
@@ -92,8 +90,8 @@ class JoinOperation:
     async def run(self, role: str) -> JoinProgress:
         """Joins the machine to the swarm as a ``worker`` or ``manager``. Failures are reported in the result.
 
-        Raises ``ReadOnly`` in read-only mode. Raises ``OSError`` if dnet-tui cannot write to its journal, the file in
-        which it logs every change. In both cases, the join request has not been sent.
+        Raises ``ReadOnly`` in read-only mode. Raises ``OSError`` if dnet-tui cannot write to its journal. In both
+        cases, the join request has not been sent.
         """
         self.progress = JoinProgress(role, started_at=self.clock.time())
         self._update(done="connect")

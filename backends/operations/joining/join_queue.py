@@ -24,8 +24,6 @@ _NO_RESULTS = PreflightResults()
 
 @dataclass(frozen=True, slots=True)
 class JoinCandidate:
-    """A machine queued to join the swarm."""
-
     id: int
     text: str
     """Address as the user typed it."""

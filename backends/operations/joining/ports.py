@@ -33,8 +33,6 @@ _NEW = "new"
 
 
 class Reachability(StrEnum):
-    """Result of a port test."""
-
     YES = "yes"
     NO = "no"
     UNKNOWN = "unknown"

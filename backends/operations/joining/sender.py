@@ -1,6 +1,6 @@
 """Sends docker commands, such as ``swarm join``, to an engine other than the one dnet-tui was started on.
 
-Each command is recorded in the journal, dnet-tui's log of the changes that it has made.
+Each command is recorded in the journal.
 """
 
 from __future__ import annotations
@@ -22,8 +22,7 @@ from backends.util.errors import BackendError
 class RemoteChangeSender:
     """Sends docker commands, such as ``swarm join``, to another machine's engine.
 
-    Each command is recorded in ``journal``, the log of changes. ``context`` is the docker context name for those
-    records.
+    Each command is recorded in ``journal``. ``context`` is the docker context name for those records.
     """
 
     def __init__(self, journal: Journal | None, context: str = "", readonly: bool | str = False) -> None:
@@ -32,8 +31,8 @@ class RemoteChangeSender:
     async def send(self, request: Request, engine: Engine, where: str = "", *, secret: str = "") -> Outcome:
         """Sends a docker command to ``engine``. Failures are reported in the returned ``Outcome``.
 
-        ``where`` is the engine's host name, which is recorded in the journal (the log of changes). ``secret`` is the
-        command's standard input.
+        ``where`` is the engine's host name, which is recorded in the journal. ``secret`` is the command's standard
+        input.
 
         Raises ``ReadOnly`` in a read-only session, and ``OSError`` if the journal cannot be written. In both cases the
         command was not sent.

@@ -323,7 +323,6 @@ class QuerySchedule:
     # -- outcomes ---------------------------------------------------------------------------------------
 
     def on_sent(self, query: EngineQuery, now: float) -> None:
-        """Records that ``query`` is being sent."""
         kind = self._endpoints if query.network else self._kinds[query.kind]
         kind.busy, kind.sent_at = True, now
         kind.previous_event_count, kind.event_count = kind.event_count, 0

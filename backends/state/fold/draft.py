@@ -1,4 +1,4 @@
-"""A mutable draft of the next snapshot (the immutable view of the cluster's state).
+"""A mutable draft of the next snapshot.
 
 Each mapping of the previous snapshot, such as its services, is copied only when it is first modified.
 """
@@ -110,7 +110,6 @@ class SnapshotDraft:
     # -- reading ----------------------------------------------------------------------------------------
 
     def all(self, kind: Kind) -> Mapping[str, Value]:
-        """Returns all objects of one kind, such as all services, as a mapping from ID to object."""
         return cast("Mapping[str, Value]", self.field(FIELDS[kind]))
 
     def get(self, kind: Kind, id: str) -> Value | None:

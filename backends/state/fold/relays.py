@@ -109,8 +109,8 @@ def forget_relays(draft: SnapshotDraft) -> None:
 def is_relay_noise(draft: SnapshotDraft, event: Event) -> bool:
     """Returns whether a Docker event is a side effect of dnet-tui's own access to a node, and should be ignored.
 
-    To reach a node without SSH, dnet-tui starts a temporary swarm service, the relay service. Events about its
-    containers, images and overlay network are ignored. So are execs in dnet-tui's helper containers.
+    Events about the relay service's containers, images and overlay network are ignored. So are execs in dnet-tui's
+    helper containers.
 
     Some later events contain only an ID. The IDs of these containers and images are therefore stored in ``draft``, the
     snapshot being built.

@@ -51,8 +51,6 @@ class Flow(Value, frozen=True, kw_only=True):
 
 
 class ListeningPort(Value, frozen=True, kw_only=True):
-    """A port that a container listens on."""
-
     container: Key
     """Identifies the container. If dnet-tui could not list the containers on that node, identifies the container's task
     instead.

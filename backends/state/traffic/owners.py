@@ -50,7 +50,6 @@ class Owner(NamedTuple):
     service: Service | None = None
     """The service, if the address is its virtual IP."""
     network: Network | None = None
-    """Network that the address belongs to."""
 
     @property
     def is_opaque(self) -> bool:
@@ -62,8 +61,6 @@ class Owner(NamedTuple):
 
 
 class FlowTarget(NamedTuple):
-    """Destination of a connection."""
-
     flow_endpoint: FlowEndpoint
     group: str
     """ID of the destination's service, or else of its container or node; empty for an external host."""

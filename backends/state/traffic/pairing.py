@@ -114,8 +114,6 @@ class _FlowKey(NamedTuple):
 
 
 class _ServerSocket(NamedTuple):
-    """Server side of a connection."""
-
     member: Member
     end: SocketPair
     lifetime: Lifetime

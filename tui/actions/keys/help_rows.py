@@ -86,13 +86,10 @@ class HelpRow:
     extra: str = ""
     """The equivalent ``:`` command with its arguments."""
     style: str = "strong bold"
-    """Style of the key."""
 
 
 @dataclass(frozen=True, slots=True)
 class HelpGroup:
-    """A section of the help page: a heading and its rows."""
-
     title: str
     rows: tuple[HelpRow, ...]
 

@@ -133,7 +133,6 @@ _CAPITALIZABLE = frozenset({"a", "it", "no", "not", "the", "this"})
 
 
 def as_sentence(text: str | bool) -> str:
-    """Turns a message fragment into a full sentence."""
     result = text if isinstance(text, str) else str(text)  # str() would lose the ``MaybeElsewhere`` subclass
     if result.partition(" ")[0] in _CAPITALIZABLE:
         result = result[0].upper() + result[1:]

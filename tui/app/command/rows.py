@@ -21,8 +21,6 @@ MAX_COMPLETIONS = 6
 
 
 class CommandLineState(Struct, frozen=True):
-    """The state of the ``:`` command line that is needed to render it."""
-
     text: str
     candidates: Sequence[Suggestion]
     at: int

@@ -42,7 +42,7 @@ def render_first_paint(
     size: tuple[int, int],
     palette: Palette,
 ) -> str:
-    """Returns the ANSI escape sequences that draw the first screen with data, before Textual is loaded."""
+    """Returns the ANSI escape sequences that draw the first paint."""
     width, height = size
     shape = layout(width, height)
     head = header(ctx, banner, Tally().count(ctx.snapshot, ctx.now), width)

@@ -60,7 +60,7 @@ class Startup:
         self.typed_blind = False
         """Whether a key was typed before any cluster data was on the screen."""
         self.error: Exception | None = None
-        """Exception raised while drawing the first screen with data.
+        """Exception raised while drawing the first paint.
 
         It is only logged, because the app reports failed requests for Docker objects itself.
         """

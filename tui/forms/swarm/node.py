@@ -30,7 +30,6 @@ LABEL = Flag("label", types.LABEL, "Label of the node (key=value)", Section.LABE
 
 
 def field_values(node: Node) -> dict[str, tuple[str, ...]]:
-    """Returns a node's current settings as form field values."""
     labels = tuple(f"{key}={value}" for key, value in sorted(node.labels.items()))
     values = {"NODE": (node.name,), "availability": (node.availability,), "role": (node.role,)}
     return {**values, **({"label": labels} if labels else {})}
@@ -45,7 +44,6 @@ async def fetch_data(cluster: Cluster, scope: tuple[Key, ...]) -> FormData:
 
 
 def node_of(view: FormView) -> Node | None:
-    """Returns the node being edited."""
     base = view.original.base if view.original is not None else None
     return base if isinstance(base, Node) else None
 

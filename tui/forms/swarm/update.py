@@ -31,7 +31,6 @@ _SECOND = 10**9
 
 
 def field_values(spec: dict[str, Any]) -> dict[str, tuple[str, ...]]:
-    """Converts a swarm spec to form field values."""
     values: dict[str, str] = {}
     for name, path in (
         ("task-history-limit", ("Orchestration", "TaskHistoryRetentionLimit")),

@@ -109,8 +109,8 @@ def _named(name: str, lanes: Mapping[Key, str], snapshot: Snapshot) -> set[Key]:
 def _only(timeline: Timeline, keys: set[Key]) -> Timeline:
     """Returns a copy of ``timeline`` that is limited to the objects in ``keys``.
 
-    Both the incidents and the gaps (periods without data) are filtered. A service or container may have run on any
-    node. So if ``keys`` includes a service or container, the gaps of all nodes are kept.
+    Both the incidents and the gaps are filtered. A service or container may have run on any node. So if ``keys``
+    includes a service or container, the gaps of all nodes are kept.
     """
     only_nodes = all(key.kind is Kind.NODE for key in keys)
     return replace(

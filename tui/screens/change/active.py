@@ -25,7 +25,6 @@ class SentChange:
     """
     status: str = ""
     accepted: bool = False
-    """Whether the Docker engine has accepted the command."""
     awaiting_answer: bool = False
     """Whether the change is waiting for a further confirmation before it can be sent."""
     all_or_none: bool = False

@@ -139,8 +139,8 @@ class ChangeFlow:
         self._journal = Journal(ui.session.journal, self._without_journal)
         self._planning: list[_Change] = []
         self._unjournaled_task: asyncio.Task[object] | None = None
-        """The asyncio task whose docker command the user agreed to send even though it cannot be written to the journal
-        (the log of changes). Stored so that the user is asked only once per task.
+        """The asyncio task whose docker command the user agreed to send even though it cannot be written to the
+        journal. Stored so that the user is asked only once per task.
         """
 
     @property
@@ -482,7 +482,7 @@ class ChangeFlow:
         return interest.merged(interest_for([goal for change in self._underway.sent for goal in change.goals]))
 
     async def _without_journal(self, error: OSError) -> bool:
-        """Asks whether to send a change even though it cannot be recorded in the journal (the log of changes)."""
+        """Asks whether to send a change even though it cannot be recorded in the journal."""
         task = asyncio.current_task()
         if task is self._unjournaled_task:
             return True

@@ -59,9 +59,7 @@ class ConnectDialog(Dialog):
         self._taken = tuple(taken)
         self._survey: Survey | None = None
         self._surveyed_network = key.id if key.kind is Kind.NETWORK else ""
-        """ID of the network whose endpoints (attached containers and their IP addresses) were most recently requested
-        from the nodes.
-        """
+        """ID of the network whose endpoints were most recently requested from the nodes."""
         if form is not None:
             self._form = form
             network = network_of(form.view)

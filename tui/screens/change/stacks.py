@@ -48,8 +48,7 @@ async def redeploy(ui: ChangeUi, name: str) -> None:
 def _recorded_options(revisions: Sequence[Revision]) -> tuple[int, OptionSet]:
     """Returns the revision number and the flags of a stack's most recent deploy command.
 
-    ``revisions`` holds the stack's saved states, oldest first. Returns 0 and no flags if none of them came from a
-    deploy.
+    ``revisions`` holds the stack's revisions, oldest first. Returns 0 and no flags if none of them came from a deploy.
     """
     for revision in reversed(revisions):
         with contextlib.suppress(ValueError):

@@ -480,7 +480,6 @@ class FormPage(OwnKeysPage):
             self.ui.edit_command(self.form.validation.line)
 
     def start_over(self) -> None:
-        """Resets the form to its initial values."""
         current = self.form
         if current is not None:
             current.fill(current.initial_values)

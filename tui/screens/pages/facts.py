@@ -39,7 +39,6 @@ class FactsPage(TextPage):
         super().__init__(location, LinesView(id=f"{location.view}-text", margin=self.MARGIN))
 
     def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
-        """Renders the page's lines, ``width`` cells wide."""
         raise NotImplementedError
 
     def text(self) -> str:

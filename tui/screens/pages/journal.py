@@ -29,7 +29,7 @@ class JournalUi(ChangeUi, Protocol):
 
 
 class JournalPage(ListPage):
-    """Page that lists the journal, dnet-tui's log of the changes it has made.
+    """Page that lists the journal.
 
     Reloads when the journal file changes, since other dnet-tui processes write to it too.
     """
@@ -65,7 +65,7 @@ class JournalPage(ListPage):
         return True
 
     def _read(self) -> bool:
-        """Reloads the journal, the log of changes made with dnet-tui. Returns whether its content has changed."""
+        """Reloads the journal. Returns whether its content has changed."""
         journal = self._journal
         stamp: Any = None
         if journal.path is not None:
@@ -82,8 +82,8 @@ class JournalPage(ListPage):
         return changed
 
     def _selected_command(self) -> JournalEntry | None:
-        """Returns the selected entry in the log of changes. If that entry is not a docker command, shows a hint and
-        returns ``None``.
+        """Returns the selected entry in the journal. If that entry is not a docker command, shows a hint and returns
+        ``None``.
         """
         entry: JournalEntry | None = self.one_row()
         if entry is not None and not entry.is_command:

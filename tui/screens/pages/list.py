@@ -350,7 +350,6 @@ class ListPage(Page):
         return News.OUTPUT if fresh else News.NONE
 
     def table_for(self, location: Location) -> TableSpec[Any]:
-        """Returns the table definition for the view that ``location`` points to, such as the list of services."""
         return self._table_of(location) if self._table_of else self.spec
 
     # Queried by the screen

@@ -128,7 +128,7 @@ class OverviewPage(ListPage):
         return self.body.lines != before
 
     async def _recheck(self) -> None:
-        """Runs the swarm network checks (``:doctor``) again, to see whether the reported problems still exist."""
+        """Runs ``:doctor`` again, to see whether the reported problems still exist."""
         from backends.diagnosis.doctor.examine import examine
 
         await examine(self.ui.cluster)

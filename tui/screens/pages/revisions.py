@@ -32,7 +32,7 @@ _SHORT_LIST = 4
 
 
 class RevisionsPage(ListPage):
-    """Page that lists a stack's revisions (its past deploys) and shows the differences between them.
+    """Page that lists a stack's revisions and shows the differences between them.
 
     The differences are always shown below the list, never beside it, because the list is short and changed values can
     be long.

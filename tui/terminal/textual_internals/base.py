@@ -63,7 +63,6 @@ class TerminalApp(App[object], inherit_bindings=False):
         return isinstance(self._driver, FrameDriver) and self._driver.left
 
     def write_sequence(self, sequence: str) -> None:
-        """Sends an escape sequence to the terminal."""
         if sequence and self._driver is not None:
             self._driver.write(sequence)
 

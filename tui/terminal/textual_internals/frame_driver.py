@@ -50,7 +50,6 @@ class FrameDriver(HandoverDriver):
     """Whether the driver has left the alternate screen and not re-entered it."""
     _entered = False
     _supports_sync = False
-    """Whether the terminal supports synchronized output."""
 
     held = False
     """Whether the app's output is being discarded. This keeps the startup screen visible until the app's first frame is

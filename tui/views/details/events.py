@@ -42,8 +42,7 @@ def event_key(event: Event) -> Key | None:
     """Returns the key (type and ID) of the Docker object that an event is about.
 
     Returns ``None`` for unsupported object types, and for entries that only report missed events or a reconnect. Also
-    returns ``None`` for the temporary service that dnet-tui starts to reach nodes without SSH, because no list shows
-    that service.
+    returns ``None`` for the relay service, because no list shows that service.
     """
     kind = _KINDS.get(event.type)
     if kind is None or not event.id or event.source in (EventSource.GAP, EventSource.STREAM):
@@ -74,8 +73,8 @@ def event_object(event: Event) -> str:
 def event_text(event: Event, snapshot: Snapshot) -> str:
     """Returns the message to display for a Docker event.
 
-    dnet-tui may start a temporary service to reach nodes without SSH. The events that create or remove this service
-    lack details such as the node. So their message is built from ``snapshot``.
+    The events that create or remove the relay service lack details such as the node. So their message is built from
+    ``snapshot``.
     """
     if event.action in ("create", "remove") and _is_relay_event(event):
         return "" if event.id in snapshot.services else relay_text(event, snapshot) or event.text

@@ -1,7 +1,6 @@
 """Determines which nodes a CLI command, such as ``dnet-tui forward``, has to connect to.
 
-Only the swarm manager's data is used. dnet-tui can then limit its relay service to those nodes. The relay service is a
-temporary swarm service that dnet-tui uses instead of SSH to reach nodes.
+Only the swarm manager's data is used. dnet-tui can then limit its relay service to those nodes.
 """
 
 from __future__ import annotations

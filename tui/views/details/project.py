@@ -14,7 +14,6 @@ from tui.views.render import Detail, RenderContext
 
 
 def project_state_counts(project: Project, ctx: RenderContext) -> Mapping[str, int]:
-    """Counts the project's containers by state."""
     return Counter(container_status(container, ctx.snapshot)[0] for container in project.containers)
 
 

@@ -1,7 +1,6 @@
 """Renders the dialogs for SSH problems: nodes that SSH cannot reach, missing SSH keys and unknown host keys.
 
-For unreachable nodes, the dialog offers dnet-tui's relay service. That is a temporary swarm service with root access to
-the nodes.
+For unreachable nodes, the dialog offers dnet-tui's relay service. That service has root access to the nodes.
 """
 
 from __future__ import annotations
@@ -41,10 +40,10 @@ class Choices(Struct, frozen=True, kw_only=True):
     """Maps each node's ID to the reason why SSH failed, or to ``None`` if SSH is still trying to connect."""
     plans: tuple[RelayPlan, ...] = ()
     refusal: str = ""
-    """Why the dialog does not offer the relay service (a temporary swarm service for reaching nodes without SSH)."""
+    """Why the dialog does not offer the relay service."""
     relay_image: str = ""
     journaled: bool = True
-    """False if dnet-tui cannot write its journal, the file in which it records the changes that it makes."""
+    """False if dnet-tui cannot write its journal."""
     confirmation: str = ""
     """The name that the user must type to confirm, if the cluster is marked as production.
 

@@ -169,7 +169,6 @@ def _idle_neighbours(
 
 
 def row_detail(row: TrafficRow, ctx: RenderContext, cells: int) -> Detail:
-    """Builds the detail pane for a row of the traffic list."""
     sheet = Sheet(ctx, cells)
     compact: tuple[Line, ...] = ()
     caller, called, title = row.names

@@ -59,8 +59,6 @@ class EventRow(Value, frozen=True, kw_only=True):
 
 
 class NoEvents:
-    """An event log that is always empty."""
-
     @property
     def total(self) -> int:
         return 0

@@ -36,7 +36,7 @@ _OUTCOMES = {
 
 
 def outcome_line(entry: JournalEntry) -> Line:
-    """Formats the result of a command in dnet-tui's journal (its history of changes), such as ``✓ done``."""
+    """Formats the result of a command in dnet-tui's journal, such as ``✓ done``."""
     symbol, color, label = _OUTCOMES.get(entry.outcome, ("unknown", "warn", entry.outcome))
     return line((f"{sym(symbol)} ", color), ("partial" if entry.partial else label, color))
 
@@ -52,7 +52,7 @@ def _took(entry: JournalEntry) -> str:
 
 
 def _detail(entry: JournalEntry, ctx: RenderContext, cells: int) -> Detail:
-    """Renders the detail pane for an entry in the journal, dnet-tui's history of the changes that it made.
+    """Renders the detail pane for an entry in the journal.
 
     It shows the command's result, the preview that the user saw, the API requests and the undo command.
     """

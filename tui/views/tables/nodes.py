@@ -115,7 +115,6 @@ _FIELDS = {
 
 
 def _record(n: Node, ctx: RenderContext) -> Record:
-    """Returns a node's fields as a dict for JSON output."""
     own = n.id == ctx.snapshot.node_id
     link = ctx.snapshot.link if own else ctx.snapshot.links.get(n.id)
     status = ctx.access_status.get(n.id) if not own and link and link.state is LinkState.LIVE else None

@@ -58,8 +58,6 @@ class ClusterTab(Struct, frozen=True):
 
 
 class Header(Struct, frozen=True):
-    """Content of the header bar."""
-
     left: tuple[BarItem, ...]
     right: tuple[BarItem, ...]
     base: str

@@ -36,7 +36,7 @@ class Session:
     context: str
     """Name shown in the header."""
     name: str = ""
-    """The Docker context name or engine address that identifies this cluster in the log of changes (journal).
+    """The Docker context name or engine address that identifies this cluster in the journal.
 
     If it is empty, ``context`` is used.
     """
@@ -55,7 +55,7 @@ class Session:
     readonly: bool | str = False
     """Truthy if all changes are refused. A string is the configuration error that forced read-only mode."""
     journal: Path | None = None
-    """Path of the journal, the log of the changes that dnet-tui has made; ``None`` keeps the journal in memory."""
+    """Path of the journal; ``None`` keeps the journal in memory."""
     clock: Callable[[], float] = time.time
     """Returns seconds since the epoch; frozen in tests and screenshots."""
     question_queue: QuestionQueue | None = None

@@ -39,8 +39,6 @@ def state_of(snapshot: Snapshot) -> LinkState:
 
 
 class FullPageError(Struct, frozen=True):
-    """Content of a full-page error state."""
-
     title: str
     lines: tuple[Line, ...]
     copies: tuple[str, ...] = ()

@@ -40,7 +40,6 @@ class UrlEvidence:
     access: tuple[NodeAccess, ...] = ()
     lookup: LookupResult | None = None
     addresses: tuple[str, ...] = ()
-    """The addresses of the URL's host."""
     nodes: dict[str, str] = field(default_factory=dict)
     """Node IDs by address."""
     connected: dict[str, str] = field(default_factory=dict)

@@ -90,7 +90,7 @@ class TracePage(FactsPage):
             self._start_trace()
 
     def close(self) -> None:
-        """Cancels the connectivity test. The diagnostic scripts on the nodes exit by themselves."""
+        """Cancels the connectivity test. The probes on the nodes exit by themselves."""
         self._test.cancel()
 
     def frame(self, frame: Frame) -> None:

@@ -1,7 +1,4 @@
-"""The ``:timeline`` page: a chart of incidents over time, with the list of those incidents below it.
-
-The chart has one row, called a lane, for each node and service.
-"""
+"""The ``:timeline`` page: a chart of incidents over time, with the list of those incidents below it."""
 
 from __future__ import annotations
 

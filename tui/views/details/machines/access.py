@@ -57,18 +57,14 @@ def blocked_nodes(ctx: RenderContext) -> list[str]:
 
 
 def linked_nodes(ctx: RenderContext) -> list[str]:
-    """Returns the IDs of the nodes that use, or are trying to use, dnet-tui's relay service.
-
-    The relay service is a temporary swarm service for reaching nodes without SSH.
-    """
+    """Returns the IDs of the nodes that use, or are trying to use, dnet-tui's relay service."""
     return [node_id for node_id, status in ctx.access_status.items() if status.relay is not None]
 
 
 def link_summary(ctx: RenderContext, *, short: bool = False) -> str:
     """Returns a text such as ``relay service to 2 of 3 nodes``, or ``relay 2/3`` with ``short``.
 
-    The relay service is the temporary swarm service that dnet-tui starts to reach nodes without SSH. The text is empty
-    if no node uses it.
+    The text is empty if no node uses the relay service.
     """
     phases = [status.relay.phase for status in ctx.access_status.values() if status.relay is not None]
     if not phases:
@@ -81,7 +77,7 @@ def held_questions(ctx: RenderContext) -> set[Question]:
     """Returns the pending SSH prompts (host key, password) that must not be shown yet.
 
     If SSH to a node needs user input, the user first chooses how to connect: over SSH, or through dnet-tui's relay
-    service (a temporary swarm service). The node's prompts stay hidden until the user chooses SSH.
+    service. The node's prompts stay hidden until the user chooses SSH.
     """
     node_ids = (*blocked_nodes(ctx), *linked_nodes(ctx)) if ctx.ssh_prompts else ()
     questions = (question_of(ctx.access_status[node_id], ctx) for node_id in node_ids)
@@ -276,8 +272,8 @@ def link_notes(ctx: RenderContext, *, linked: bool = False) -> list[Line]:
 
     The first notice gives their number, and the key to press to connect to them.
 
-    If ``linked`` is true, a second notice counts the nodes that are connected through dnet-tui's relay service (a
-    temporary swarm service). A notice is omitted if its count is zero.
+    If ``linked`` is true, a second notice counts the nodes that are connected through dnet-tui's relay service. A
+    notice is omitted if its count is zero.
     """
     rows: list[Line] = []
     if blocked := len(blocked_nodes(ctx)):
@@ -348,7 +344,7 @@ def _relay(sheet: Sheet, node: Node, access_status: NodeAccessStatus, relay: Rel
 def _other_links(sheet: Sheet, node: Node, own: RelayStatus | None) -> None:
     """Adds a warning for each relay service that another dnet-tui process runs on ``node``.
 
-    A relay service is a temporary swarm service that gives dnet-tui root access to a node without SSH.
+    A relay service gives dnet-tui root access to a node without SSH.
     """
     ctx = sheet.ctx
     if not ctx.snapshot.relays or (own is not None and not own.service):

@@ -125,7 +125,6 @@ def task_endpoint(task: Task, network: Network, snapshot: Snapshot) -> EndpointR
 
 
 def container_endpoint(container: Container, network: Network, snapshot: Snapshot) -> EndpointRow:
-    """Returns a standalone container's row in the table of ``network``'s endpoints."""
     attached = relations(snapshot).attachment(container, network) or Attachment(network=network.name)
     return EndpointRow(
         key=container.key,

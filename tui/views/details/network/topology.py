@@ -91,12 +91,10 @@ class TopologyModel:
 
     @property
     def service(self) -> Service | None:
-        """The service under the cursor."""
         return self.services[self.row] if self.removed is None and self.row < len(self.services) else None
 
     @property
     def network(self) -> Network | None:
-        """The network under the cursor."""
         return self.networks[self.column] if self.column < len(self.networks) else None
 
     @property

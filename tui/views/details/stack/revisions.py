@@ -1,7 +1,6 @@
 """Formats a stack's current revision, its drift, and the differences between two sets of service specs.
 
-A revision is the record that dnet-tui saves of each stack deploy. Drift is any difference between the newest revision
-and the running services.
+Drift is any difference between the newest revision and the running services.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ _FEW_VALUES = 6
 
 
 class CurrentRevision(Struct, frozen=True):
-    """The status of a stack's newest revision, which is the record that dnet-tui saved of the last deploy."""
+    """The status of a stack's newest revision."""
 
     number: int = 0
     """The revision's sequence number, or 0 if no deploy of the stack has been recorded."""

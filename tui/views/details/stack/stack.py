@@ -27,7 +27,6 @@ def stack_services(stack: Stack, snapshot: Snapshot) -> tuple[Service, ...]:
 
 
 def stack_state_counts(stack: Stack, ctx: RenderContext) -> Mapping[str, int]:
-    """Counts the stack's services by state."""
     health = services_health(ctx.snapshot, ctx.now)
     return Counter(health[s.id].state for s in stack_services(stack, ctx.snapshot) if s.id in health)
 

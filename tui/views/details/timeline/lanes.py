@@ -56,7 +56,7 @@ _RECORDED = LaneSymbol("═", "*", "ok")
 
 
 class LaneHistory(Struct, frozen=True):
-    """The data for one row of the timeline chart: a node or service, its incidents, and its periods of missing data."""
+    """The data for one row of the timeline chart: a node or service, its incidents, and its gaps."""
 
     lane: Lane
     incidents: Sequence[Incident]

@@ -1,4 +1,4 @@
-"""The table of ``:doctor``, the swarm network check.
+"""The table of ``:doctor``.
 
 It shows the problems found and their fixes, skipped nodes, passed checks and node-to-node connectivity.
 """
@@ -33,7 +33,7 @@ _RESULT_TEXTS = {"lost": "sent but not received", "filtered": "blocked by the ta
 
 
 class DoctorRow(Struct, frozen=True):
-    """A row in the results of ``:doctor``, which checks the swarm's networking.
+    """A row in the results of ``:doctor``.
 
     The row shows either one problem or a summary, such as "12 checks passed".
     """
@@ -51,7 +51,7 @@ class DoctorRow(Struct, frozen=True):
 
 
 class DoctorResult(Value, frozen=True, kw_only=True):
-    """The report of the swarm network checks (``:doctor``), with the history of earlier runs."""
+    """The report of ``:doctor``, with the history of earlier runs."""
 
     report: DoctorReport
     runs: tuple[Run, ...] = ()
@@ -105,7 +105,7 @@ def _since(fault: NetworkFault, result: DoctorResult, ctx: RenderContext) -> Lin
 
 
 def _detail(row: DoctorRow, result: DoctorResult, ctx: RenderContext, cells: int) -> Detail:
-    """Renders the detail pane for a row in the report of the swarm network check (``:doctor``).
+    """Renders the detail pane for a row in the report of ``:doctor``.
 
     For a problem, it shows what was observed and how to fix it. Other rows show more of the report, such as the list of
     checks that passed.
