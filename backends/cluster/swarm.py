@@ -67,7 +67,7 @@ class SwarmCluster(EngineCluster):
         options are:
 
         - ``connect_nodes``: if false, no other node is ever contacted.
-        - ``relay``: decides whether a temporary swarm service may be used instead of SSH.
+        - ``relay``: decides whether the relay service may be used instead of SSH.
         - ``failover``: if true, the cluster switches to another manager when ``engine`` fails.
         """
         super().__init__(engine, interest=interest)

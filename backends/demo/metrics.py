@@ -1,4 +1,4 @@
-"""Simulates the metrics collector, the script that reports a node's resource usage and connections."""
+"""Simulates the metrics collector."""
 
 from __future__ import annotations
 

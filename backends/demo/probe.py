@@ -1,4 +1,4 @@
-"""Responses of the simulated network probe, the script that dnet-tui runs on a node (see ``backends.nodes.probe``)."""
+"""Responses of the simulated network probe (see ``backends.nodes.probe``)."""
 
 from __future__ import annotations
 

@@ -21,6 +21,12 @@ from backends.model.task import Task
 from backends.util.errors import SuggestedCommand
 
 
+class AccessMethod(StrEnum):
+    FORWARDED = "ssh"
+    DIAL_STDIO = "ssh, dial-stdio"
+    SUDO = "ssh, with sudo"
+
+
 class LinkState(StrEnum):
     CONNECTING = "connecting"
     LIVE = "live"

@@ -19,7 +19,7 @@ from backends.state.service_health import ServiceHealth
 from backends.state.severity import Severity
 from backends.util.wording import count_of, duration, listing, plural, short_image, size
 
-#: Key of the problems found by the doctor (the swarm-wide network check). Opening it shows the doctor page.
+#: Key of the problems found by the doctor. Opening it shows the doctor page.
 DOCTOR = Key(Kind.SWARM, "doctor")
 #: A root certificate is reported this many seconds before it expires.
 _CA_SOON = 30 * 86400.0

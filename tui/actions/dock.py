@@ -1,4 +1,4 @@
-"""Key bindings for the dock, the tabbed panel of shells and logs below or beside the main page.
+"""Key bindings for the dock.
 
 Also has the key bindings for a shell's scrollback and for the list of open shells.
 """

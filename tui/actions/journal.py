@@ -1,4 +1,4 @@
-"""Actions and key bindings for the journal, the log of the changes made with dnet-tui."""
+"""Actions and key bindings for the journal."""
 
 from __future__ import annotations
 

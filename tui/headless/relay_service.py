@@ -36,7 +36,7 @@ _GATHER = 0.25
 async def script_policy(
     options: StartOptions, config: Settings, spec: EndpointSpec, args: EngineCommand, snapshot: Callable[[], Snapshot]
 ) -> RelayPolicy:
-    """Decides whether a subcommand may start the relay service, a temporary swarm service to reach nodes without SSH.
+    """Decides whether a subcommand may start the relay service.
 
     This function may modify ``args``:
 

@@ -56,7 +56,7 @@ class Page(PlannedWidget):
     ready = False
     """Whether the page is mounted, so that its methods may be called."""
     on_screen = False
-    """Whether the page is currently visible. Used only for pages that are tabs in the dock (the shell and log panes).
+    """Whether the page is currently visible. Used only for pages that are tabs in the dock.
     """
     filterable = False
     """Whether the page can be filtered or searched with the ``/`` key."""

@@ -1,4 +1,4 @@
-"""Draggable borders for resizing the dock, the panel that holds shells and logs."""
+"""Draggable borders for resizing the dock."""
 
 from __future__ import annotations
 

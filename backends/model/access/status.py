@@ -75,12 +75,6 @@ class SshStep(enum.StrEnum):
     OTHER = "other"
 
 
-class AccessMethod(enum.StrEnum):
-    FORWARDED = "ssh"
-    DIAL_STDIO = "ssh, dial-stdio"
-    SUDO = "ssh, with sudo"
-
-
 class SshObstacle(Struct, frozen=True):
     """A problem that the user must fix before dnet-tui can reach a node's Docker engine over SSH."""
 

@@ -1,4 +1,4 @@
-"""Responses of the network probe, the diagnostic script that dnet-tui runs on each node."""
+"""Responses of the network probe."""
 
 from __future__ import annotations
 

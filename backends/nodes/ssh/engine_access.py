@@ -12,8 +12,9 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 
 from backends.engine.contexts import DEFAULT_SOCKET
-from backends.model.access.status import AccessMethod, LoginStep
+from backends.model.access.status import LoginStep
 from backends.model.api import StreamUse
+from backends.model.snapshot import AccessMethod
 from backends.nodes.ssh import obstacles
 from backends.nodes.ssh.pool import SshLink
 from backends.nodes.ssh.shell import Collector, run, run_collecting

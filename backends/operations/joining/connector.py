@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from backends.model.access.status import AccessMethod, LinkPhase, NodeAccessStatus
+from backends.model.access.status import LinkPhase, NodeAccessStatus
 from backends.model.api import Capability, Completed, Engine, ExecRequest, ExecSession, NodeLink
+from backends.model.snapshot import AccessMethod
 from backends.nodes.cluster_api import Cluster, JoinTarget, Logins, Machine
 from backends.util.errors import BackendError, Unreachable
 

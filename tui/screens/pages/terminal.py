@@ -1,6 +1,6 @@
 """The page that shows an interactive shell in an embedded terminal.
 
-The page is a tab in the dock, the area of the screen that holds the shell and log panes.
+The page is a tab in the dock.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Pure functions that lay out the dock, the tabbed panel of shells and logs, and render its row of tabs."""
+"""Pure functions that lay out the dock, and render its row of tabs."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ _MARKS: dict[News, Span] = {
 
 
 class DockShape(Struct, frozen=True, kw_only=True):
-    """The size and position that the user has chosen for the dock, the panel that holds shells and logs."""
+    """The size and position that the user has chosen for the dock."""
 
     share: float = 0.55
     """The fraction of the height that the panel takes, or of the width if it is ``beside`` the main page."""
@@ -80,7 +80,7 @@ class DockAreas(Struct, frozen=True):
 
 
 def dock_areas(width: int, height: int, shape: DockShape, tabs: int) -> DockAreas:
-    """Divides the screen between the main page and the dock, the tabbed panel of shells and logs.
+    """Divides the screen between the main page and the dock.
 
     ``tabs`` is the number of open tabs. If the screen has too few rows for both, the dock gets all the space, unless
     the dock is collapsed.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from backends.model import Link, LinkState, Node
-from backends.model.access.status import AccessMethod
+from backends.model.snapshot import AccessMethod
 from backends.util import errors
 from backends.util.wording import with_port
 from tui.text.ago import age, clock, duration, plural

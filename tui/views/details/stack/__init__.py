@@ -1,1 +1,1 @@
-"""Renders the details of a Docker stack and its revisions (the saved history of its deploys)."""
+"""Renders the details of a Docker stack and its revisions."""
