@@ -146,7 +146,7 @@ async def _connected(options: StartOptions, config: Settings, args: EngineComman
             spec = resolve(options.host or None, options.context or None, os.environ, Path(folders.home()))
             marks = config.marks(spec)
             context = engine_label(spec.context, spec.url)
-        readonly = _checked_readonly(options, config, marks, args)
+        readonly = _checked_readonly(options, config, marks, args, is_last=demo)
         if not demo and args.is_change and own_container.config_missing():
             await _confirm_without_config(args)
         if demo:
@@ -165,8 +165,9 @@ async def _connected(options: StartOptions, config: Settings, args: EngineComman
             stack.push_async_callback(cluster.aclose)
             config = await _with_swarm_guards(options, config, spec, args, cluster)
             marks = config.marks(spec)
-            readonly = _checked_readonly(options, config, marks, args)
+            _checked_readonly(options, config, marks, args, is_last=False)
             relay = await script_policy(options, config, spec, args, lambda: cluster.snapshot)
+            readonly = _checked_readonly(options, config, marks, args, is_last=True)
             swarm.relay_service.set_policy(relay)
             swarm.on_demand = relay.mode is ViaSwarm.ALWAYS and isinstance(args, SwarmCommand) and args.names_targets
         cluster.watch(interest)
@@ -183,11 +184,11 @@ async def _connected(options: StartOptions, config: Settings, args: EngineComman
 
 
 def _checked_readonly(
-    options: StartOptions, config: Settings, marks: ContextSettings, args: EngineCommand
+    options: StartOptions, config: Settings, marks: ContextSettings, args: EngineCommand, *, is_last: bool
 ) -> bool | str:
     """Returns whether the session is read-only. Raises ``ReadOnly`` or ``UsageError`` if that forbids the command."""
     readonly = config.effective_readonly(options.readonly or marks.readonly)
-    if readonly and args.is_change:
+    if readonly and args.is_change and (is_last or not args.usage_errors_first):
         raise ReadOnly(readonly)
     if readonly and _allows_helper(args):
         raise UsageError("a read-only session cannot start a helper container; omit --allow-helper")

@@ -55,6 +55,7 @@ class RecoverCommand(ChangeCommand):
     summary = "list interrupted changes; finish or undo one"
     usage = ("[finish|undo|discard [ID]]",)
     runner = "recover"
+    usage_errors_first = True
     mentions_unfinished = False
     confirm = Repeated("ACTION", "finish or undo again, for a risky plan in production")
     exit_codes = ChangeCommand.exit_codes | {0: "none found, or done", 1: "some found, or failed"}

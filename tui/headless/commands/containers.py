@@ -134,6 +134,7 @@ class CpCommand(WithNode, WithYes):
     usage = ("NAME:PATH LOCAL", "LOCAL NAME:PATH")
     changes = True
     runner = "cp"
+    usage_errors_first = True
     watched = "container"
     follow_link = Switch("copy a link's target, as LINK/ does", "-L")
     archive = Switch("give the files to the container's user, if it has one", "-a")

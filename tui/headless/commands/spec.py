@@ -89,6 +89,8 @@ class EngineCommand(ConfiguredCommand):
     watched = ""
     """The values of ``Kind`` to load from the start, separated by spaces. ``engine`` connects to every node."""
     mentions_unfinished = True
+    usage_errors_first = False
+    """Whether read-only mode refuses it only after the checks that exit with 2, such as that of ``--via-swarm``."""
     needs_logins = False
     """Whether the demo must simulate SSH to its nodes."""
 

@@ -6,6 +6,7 @@ from typing import get_type_hints
 
 import pytest
 
+from backends.util import own_container
 from backends.util.errors import ReadOnly
 from tests.unit.tui.headless.test_arguments import parse
 from tui.app.cli import main
@@ -46,6 +47,17 @@ def test_read_only_mode_refuses_a_change_before_connecting(name: str, capfd, mon
     assert main(["--demo", "--readonly", name, *CHANGES[name].split()]) == 1
     assert str(ReadOnly(True)) in capfd.readouterr().err
     assert issubclass(COMMANDS[name], WithYes)  # the question about missing safeguards suggests --yes
+
+
+@pytest.mark.parametrize("name", CHANGES)
+@pytest.mark.parametrize("obstacle", ["", "--via-swarm", "no configuration"])
+def test_read_only_mode_keeps_its_released_exit_codes(name: str, obstacle: str, tmp_path, capfd, monkeypatch) -> None:
+    monkeypatch.setattr(own_container, "config_missing", lambda: obstacle == "no configuration")
+    monkeypatch.setattr(program.plain, "can_ask", lambda: False)
+    flags = ["-H", f"unix://{tmp_path}/s", "--readonly", *[obstacle] * obstacle.startswith("-")]
+    code = main([*flags, name, *CHANGES[name].split()])
+    assert code == (2 if obstacle and name in ("cp", "recover") else 1)
+    assert (str(ReadOnly(True)) in capfd.readouterr().err) is (code == 1)
 
 
 @pytest.mark.parametrize("line", ["stop --plan shop", "cp web:/etc .", "recover", "plan -- service rm web"])
