@@ -51,6 +51,7 @@ def _leaves_volume(effect: PredictedEffect, service: Service) -> bool:
 async def _new_volumes(old: Service, effects: list[PredictedEffect], inspector: Inspector) -> set[str]:
     """Returns the volumes that an update adds and that no node has; none if a node cannot be queried."""
     added = {effect.name for effect in effects if _leaves_volume(effect, old)} - {mount.source for mount in old.mounts}
+    added = {name for name in added if "{{" not in name}  # the nodes know a template only by its expansions
     if not added or await inspector.read_volumes(inspector.snapshot.nodes):
         return set()
     return added - {volume.name for volume in inspector.snapshot.volumes.values()}

@@ -375,8 +375,16 @@ def test_pending_replica_may_start_without_its_bind_mount_data() -> None:
     assert list(warnings(effects)) == ["db.1 may start on another node, without the data in /srv/db."]
 
 
-@pytest.mark.parametrize(("on_w1", "warns"), [([], False), ([{"Name": "cache"}], True), (None, True)])
-async def test_added_volume_has_data_only_if_a_node_may_have_it(on_w1, warns) -> None:
+@pytest.mark.parametrize(
+    ("source", "on_w1", "warns"),
+    [
+        ("cache", [], False),
+        ("cache", [{"Name": "cache"}], True),
+        ("cache", None, True),
+        ("cache-{{.Task.Slot}}", [{"Name": "cache-1"}], True),
+    ],
+)
+async def test_added_volume_has_data_only_if_a_node_may_have_it(source, on_w1, warns) -> None:
     async def engine_of(node_id):
         if on_w1 is None:
             raise Unreachable("no key")
@@ -384,7 +392,7 @@ async def test_added_volume_has_data_only_if_a_node_may_have_it(on_w1, warns) ->
 
     snapshot = world()
     old = snapshot.services["s-web"]
-    new = changed(old, mounts=(MountSpec(source="cache", target="/cache"),))
+    new = changed(old, mounts=(MountSpec(source=source, target="/cache"),))
     effects = list(
         tasks.updated(old, new, tasks.SpecUpdate({}, {"TaskTemplate": {"ForceUpdate": 1}}, {}, {}), snapshot)
     )
