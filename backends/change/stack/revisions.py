@@ -246,7 +246,7 @@ def config_spec(stack: str, number: int, status: RevisionStatus) -> Spec:
 
 
 def _migrated(content: Spec) -> Spec:
-    """Adds ``restores``, which 0.16 and earlier stored only as part of the action's text."""
+    """Adds ``restores``, which 0.17 and earlier stored only as part of the action's text."""
     rollback = re.fullmatch("rollback to ([0-9]{1,9})", content.get("action", ""))
     return {"restores": int(rollback[1]) if rollback else 0, **content}
 
