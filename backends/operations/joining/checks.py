@@ -86,7 +86,7 @@ def evaluate(
     info = preflight.engine
     if info is None:
         if preflight.engine_problem is not None:
-            checks.append(Check("engine", CheckState.STOP, "none", _format_error(preflight.engine_problem)))
+            checks.append(Check("engine", CheckState.STOP, "none", preflight.engine_problem.with_hint))
             blocked = CheckState.NONE
         else:
             checks.append(Check("engine", blocked))
@@ -107,15 +107,11 @@ def evaluate(
     return tuple(checks)
 
 
-def _format_error(error: BackendError) -> str:
-    return error.with_hint
-
-
 def _ssh(preflight: PreflightResults) -> Check:
     if preflight.problem is not None:
         short = {"HostKeyChanged": "key", "HostKeyUnknown": "key", "HostKeyRevoked": "key", "AuthRefused": "login"}
         kind = type(preflight.problem).__name__
-        return Check("ssh", CheckState.STOP, short.get(kind, "none"), _format_error(preflight.problem))
+        return Check("ssh", CheckState.STOP, short.get(kind, "none"), preflight.problem.with_hint)
     if preflight.rtt is None:
         return Check("ssh", CheckState.WAIT)
     return Check("ssh", CheckState.OK, f"{max(1, round(preflight.rtt * 1000))} ms")
