@@ -24,7 +24,7 @@ _INTRODUCTION = """# JSON output
 With `--json`, a [command](commands.md) prints one object per line. Later versions may add fields, but remove none;
 use the current names in new scripts. Times are RFC 3339 in UTC, sizes are bytes, and non-ASCII characters are escaped.
 An unknown string is `""`; any other unknown value is `null`. `a[b c]` is an object, or an array of objects, with the
-fields `b` and `c`.
+fields `b` and `c`. Each section lists its self-explanatory fields first, and the others in a table.
 
 If nodes were [skipped](../headless.md#skipped-nodes), this object comes last (first in `events --follow`):"""
 

@@ -25,8 +25,9 @@ _HEAD = """# Keys and commands
 [rebind keys](../configuration.md#key-bindings). Copying uses your terminal's clipboard, so it works over SSH.
 See also [filters](../using.md#filters).
 
-**Where** is a kind of row (lowercase) or a view (capitalized). All shows the output of `:all`, Inside that of
-`:processes`, and Reach a node's SSH settings."""
+**Where** is a kind of row (lowercase) or a view (capitalized). The All view shows the output of `:all`, the Inside
+view a container's processes, and the Reach view a node's SSH settings. `swarm` and `engine` are rows about a whole
+swarm or engine."""
 
 _MODES = """Dock, forms and secrets
 
@@ -49,7 +50,8 @@ def page() -> str:
             f"### {place}\n\n{_actions(same)}"
             for place, same in _grouped((action for action in actions if action.mode), _mode).items()
         ),
-        "## Sort orders\n\nPress again to reverse. IDs are `sort.LIST.COLUMN`, with any name in parentheses.",
+        "## Sort orders\n\nPress again to reverse. IDs are `sort.LIST.COLUMN`, such as `sort.nodes.name`. "
+        "Where the ID uses another word than the screen, that word is in parentheses.",
         table(("List", "Keys"), _sort_rows()),
         "## Presets\n\nThe default `keymap` is `k9s`.",
         *(table(("ID", f"Keys in `{name}`"), _preset_rows(name)) for name, keys in PRESETS.items() if keys),
@@ -58,12 +60,9 @@ def page() -> str:
 
 
 def _without_repetition(actions: Iterable[ActionSpec]) -> Iterator[ActionSpec]:
-    first: dict[str, str] = {}
     for action in actions:
         text = action.help
-        if first.setdefault(text, action.id) != action.id and len(text) > 35:
-            text = f"As `{first[text]}`."
-        elif action.id.startswith("view."):
+        if action.id.startswith("view."):
             text = re.sub(r": list of \w+\.$", ".", text)
         yield replace(action, help=text)
 

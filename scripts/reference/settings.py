@@ -13,7 +13,8 @@ from tui.config.values import Setting, declared, variable_of
 
 _HEAD = """# Settings
 
-These go in `~/.config/dnet-tui/config.toml`, or the file that `DNET_TUI_CONFIG` names. The
+These go in `~/.config/dnet-tui/config.toml` (`XDG_CONFIG_HOME` replaces `~/.config`), or the file that
+`DNET_TUI_CONFIG` names. The
 [guide](../configuration.md) has examples, and covers [`[keys]`](../configuration.md#key-bindings),
 [`[aliases]`, `[columns]`](../configuration.md#aliases-and-columns) and the
 [files that dnet-tui writes](../configuration.md#files-that-are-written).

@@ -89,7 +89,7 @@ _FIELDS = {
     "steps[step]": "Such as `update service web`",
     "steps[state]": "`done`, `pending`, `sent` (interrupted while applying) or `undoing` (interrupted while undoing)",
     "finish[commands] undo[commands]": "The docker commands that it would run",
-    "finish[impossible] undo[impossible]": "Such steps prevent finishing; an undo skips them",
+    "finish[impossible] undo[impossible]": "The steps that cannot run. They prevent finishing; an undo skips them",
     "finish[problem] undo[problem]": "The error that it would print, or empty",
 }
 JSON = {"One object per interrupted change. For `finish` and `undo`, see `do`": _FIELDS}

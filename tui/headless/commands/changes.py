@@ -57,7 +57,7 @@ class RecoverCommand(ChangeCommand):
     runner = "recover"
     usage_errors_first = True
     mentions_unfinished = False
-    confirm = Repeated("ACTION", "finish or undo again, for a risky plan in production")
+    confirm = Repeated("ACTION", "the word finish or undo; required for a risky plan in production")
     exit_codes = ChangeCommand.exit_codes | {0: "none found, or done", 1: "some found, or failed"}
     notes = (
         "discard only deletes the record. ID is required if there are several. While a change is unfinished, commands "

@@ -21,7 +21,7 @@ class ProcessCommand(WithNode):
     changes = True
     mentions_unfinished = False
     target = ""
-    interactive = Switch("forward stdin, including EOF; otherwise waiting data causes a warning", "-i")
+    interactive = Switch("forward stdin, including EOF; without it, piped input is ignored with a warning", "-i")
     tty = Switch("allocate a terminal; merges stdout and stderr", "-t")
     user = TextOption("USER", "as this user, or user:group", "-u")
     workdir = TextOption("DIR", "in this directory", "-w")
@@ -67,9 +67,9 @@ class ExecCommand(ProcessCommand, WithYes, WithHelper, WithJson):
         "ID prefixes work too. With -t, ctrl-c goes to COMMAND; without, it ends only dnet-tui, and COMMAND may keep "
         "running.\n"
         "--all and --nodes allow --json, but no stdin or terminal. Identical output appears once, the most common "
-        "first; the others are marked 'differs', their differing lines '!', and stderr '2>'. The highest exit code "
-        "counts, or else 3 if targets were unreachable. --nodes runs a single argument in a shell, and refuses if SSH "
-        "reaches the wrong node."
+        "first; the others are marked 'differs', their differing lines '!', and stderr '2>'. Exits with the highest "
+        "code, or with 3 if some targets were unreachable and the rest succeeded. With --nodes, quote the whole "
+        "COMMAND to use shell syntax; it is refused if SSH reaches the wrong node."
     )
 
     @property
@@ -114,7 +114,7 @@ class RunCommand(ProcessCommand, WithConfirmation):
     summary = "run a command in a temporary copy of a service"
     usage = ("SERVICE [-- COMMAND ...]",)
     runner = "execute.run"
-    node = TextOption("NODE", "must meet the constraints; by default, one where the service has run")
+    node = TextOption("NODE", "run the copy there, if its constraints allow; by default, where the service has run")
     confirm = Repeated("NAME", "the service; required in production if the copy can write to its mounts")
     notes = (
         "Exits with COMMAND's code. Without COMMAND, opens a shell. The copy gets no traffic: it has the service's "
@@ -140,11 +140,11 @@ class CpCommand(WithNode, WithYes):
     archive = Switch("give the files to the container's user, if it has one", "-a")
     quiet = Switch("no progress or summary", "-q")
     yes = Switch("overwrite in place without asking", "-y")
-    confirm = Repeated("NAME", "NAME again; required to replace its files in production")
+    confirm = Repeated("NAME", "the NAME of NAME:PATH; required to replace its files in production")
     exit_codes = {0: "copied, even if stderr lists skipped files", 1: "failed", 2: "usage or not confirmed"}
     notes = (
         "NAME is as in exec, or a stopped container. Only regular files are replaced; any other clash copies nothing. "
-        "DIR/. or / merges the contents into the destination."
+        "With DIR/. or / as the source, its contents are merged into the destination."
     )
 
     @property
@@ -173,7 +173,7 @@ class ForwardCommand(WithNode, WithYes):
     watched = "container"
     port = _SinglePort("PORT", "the container's port")
     local = _SinglePort(
-        "PORT", "the port here: by default PORT, plus 8000 if below 1024, or any free one if that is taken"
+        "PORT", "by default the container's port, plus 8000 if below 1024; a free one if that is taken or published"
     )
     all_users = Switch("admit all local users, as always on macOS; otherwise only you (and sudo's caller)")
     address = TextOption("ADDRESS", "listen here, not on 127.0.0.1; admits anyone who can reach it")

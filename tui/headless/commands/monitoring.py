@@ -22,13 +22,14 @@ class CheckCommand(WithJson):
     runner = "check"
     is_monitor = True
     mentions_unfinished = False
-    exit_codes = {0: "OK", 1: "WARNING", 2: "CRITICAL", 3: "UNKNOWN: any failure, even a usage error"}
+    exit_codes = {0: "OK", 1: "WARNING", 2: "CRITICAL", 3: "UNKNOWN: no result, as after no response or a usage error"}
     notes = (
         "By default, all checks run: replicas (missing; critical if none runs), updates (paused), nodes (down), "
         "quorum (lost, or unreachable managers), certificate (root CA expires within 30 days), networks (few free "
         "addresses), ports (conflicts), health (unhealthy, restarting or dead containers), disk (under 10 % free), "
         "load (at CPU or memory limit, OOM kills).\n"
-        "Unreachable nodes follow 'not checked:'. They turn OK into UNKNOWN only if you name health, disk or load."
+        "Unreachable nodes are listed after 'not checked:'. They turn OK into UNKNOWN only if you name health, disk "
+        "or load."
     )
 
 
@@ -73,5 +74,5 @@ class FlowsCommand(WithTable):
     changes = False
     runner = "flows"
     watched = "container network task"
-    tasks = Switch("by task, not by service; implied by any name but a service's")
+    tasks = Switch("group by task, not by service; implied if you name a task, container or node")
     notes = "Needs Python on the nodes, but no root."

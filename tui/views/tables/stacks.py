@@ -68,7 +68,7 @@ _FIELDS = {
     "name running wanted services networks configs secrets created": "",
     "state": "That of its worst service",
     "deployed_by": "`docker stack deploy`, `docker compose` or empty",
-    "revision revision_status": "Of the newest revision, or `null`",
+    "revision revision_status": "The number and status of the newest revision, or `null`",
     "drifted": (
         "The services changed by hand since then. `null` if no revision is readable, or during a stack command"
     ),
