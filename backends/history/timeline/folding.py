@@ -32,7 +32,7 @@ from backends.history.timeline.incident import (
 )
 from backends.history.timeline.leaders import leader_incidents
 from backends.history.timeline.nodes import Episode, claim_failures, episode_incident, find_episodes
-from backends.history.timeline.past import TASK_HISTORY, TOLERANCE, Past, seconds_text
+from backends.history.timeline.past import TASK_HISTORY, TOLERANCE, Past, chronological, seconds_text
 from backends.history.timeline.sources import Sources
 from backends.model import Key, Kind
 from backends.util.redaction import redacted_text
@@ -196,9 +196,8 @@ def _safe_observation(seen: Observation) -> Observation:
 
 def _presentable(incident: Incident) -> Incident:
     """Prepares an incident for display: sorts and limits its evidence, and redacts and truncates its texts."""
-    evidence = sorted(
-        (seen for seen in dict.fromkeys(incident.evidence) if 0 <= seen.at <= _LATEST), key=lambda seen: seen.at
-    )
+    valid = (seen for seen in dict.fromkeys(incident.evidence) if 0 <= seen.at <= _LATEST)
+    evidence = chronological(sorted(valid, key=lambda seen: seen.source), lambda seen: seen.at)
     if (omitted := len(evidence) - _FIRST_EVIDENCE - _LAST_EVIDENCE) > 1:
         text = f"{plural(omitted, 'more observation')} left out"
         evidence[_FIRST_EVIDENCE:-_LAST_EVIDENCE] = [

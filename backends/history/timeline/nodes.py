@@ -14,7 +14,7 @@ from backends.history.timeline.gaps import events_start
 from backends.history.timeline.incident import Incident, IncidentKind, Observation, ongoing
 from backends.history.timeline.leaders import LeaderChange, leader_changes
 from backends.history.timeline.log_messages import Topic
-from backends.history.timeline.past import RECORDING, TASK_HISTORY, TOLERANCE, Past, runs, seconds_text
+from backends.history.timeline.past import RECORDING, TASK_HISTORY, TOLERANCE, Past, chronological, runs, seconds_text
 from backends.model import Key, Kind, Node, Task
 from backends.state.event_times import FIRST_START
 from backends.state.severity import Severity
@@ -131,7 +131,7 @@ def _changes(past: Past) -> dict[str, list[_Change]]:
         changes[line.fields["about_node"]].append((line.at, "down", line.observation))
     for line in past.logged[Topic.REGISTERED]:
         changes[line.fields["about_node"]].append((line.at, "registered", line.observation))
-    return {node_id: sorted(of_node, key=lambda change: change[0]) for node_id, of_node in changes.items()}
+    return {node_id: chronological(of_node, lambda change: change[0]) for node_id, of_node in changes.items()}
 
 
 def _from_states(past: Past, node_id: str, changes: Sequence[_Change]) -> list[Episode]:

@@ -55,6 +55,12 @@ def seconds_text(seconds: float) -> str:
     return f"{whole} s" if whole < 120 else f"{whole // 60} min" if whole < 7200 else duration(whole)
 
 
+def chronological(items: Sequence[_T], time: Callable[[_T], float]) -> list[_T]:
+    """Sorts to 0.1 ms: sources report the same moment with different precision, which must not decide the order."""
+    first = min(map(time, items), default=0.0)
+    return sorted(items, key=lambda item: round(time(item) - first, 4))
+
+
 def runs(items: Iterable[_T], at: Callable[[_T], float], pause: float) -> Iterator[list[_T]]:
     """Sorts items by time, and yields them in groups. A gap of more than ``pause`` seconds starts a new group."""
     run: list[_T] = []

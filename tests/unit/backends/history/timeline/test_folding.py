@@ -717,3 +717,23 @@ def test_a_missing_shutdown_is_unclean_only_if_the_engine_logged_its_start(was_q
     restart = fold(worker=node(engine=dict(sorted(log.items()))), manager=manager).incidents[-1]
 
     assert (restart.start, "no clean shutdown" in restart.summary) == (5000, not was_quiet)
+
+
+def test_precision_of_a_timestamp_does_not_reorder_evidence() -> None:
+    def sources(error: float) -> list[str]:
+        service = replace(DB, updated=2010, update=UpdateStatus(state="completed", started=2000, completed=2010))
+        started = event(2000 + error, "service", "update", "db", updatestate_new="updating")
+        (incident,) = fold(services=(service,), manager=node(started)).incidents
+        return [seen.source for seen in incident.evidence]
+
+    assert sources(-5e-7) == sources(5e-7) == ["events", "service", "service"]
+    assert sources(0.001) == ["service", "events", "service"]
+
+
+@pytest.mark.parametrize("error", [-5e-7, 5e-7])
+def test_precision_of_a_timestamp_does_not_choose_the_evidence_of_a_return(error: float) -> None:
+    down = event(2000, "node", "update", "w", state_old="ready", state_new="down")
+    ready = event(2100 + error, "node", "update", "w", state_old="down", state_new="ready")
+    log = {2100.0: 'level=info msg="worker w was successfully registered"'}
+    (incident,) = fold(manager=node(down, ready, engine=log)).incidents
+    assert incident.evidence[-1].source == "events"
