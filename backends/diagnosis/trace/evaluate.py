@@ -151,11 +151,11 @@ def _impact(draft: TraceReport, evidence: Evidence) -> str:
         parts.append(f"probably failing too: {listing(others)}")
     if len(affected) > 1:
         parts.append(f"{listing(affected)} are all affected")
-    working += [label for label, reaches in evidence.elsewhere.items() if reaches]
+    working += sorted(label for label, reaches in evidence.elsewhere.items() if reaches)
     if working:
         parts.append(f"this connection works from {listing(working)}")
     elif evidence.elsewhere:
-        parts.append(f"{listing(list(evidence.elsewhere))} cannot reach it either")
+        parts.append(f"{listing(sorted(evidence.elsewhere))} cannot reach it either")
     return "; ".join(parts)
 
 

@@ -149,7 +149,7 @@ def _misaddressed(pair: Pair, id: str) -> NetworkFault | None:
     if any(result != "refused" and pings.get(caller) == "ok" for caller, result in calls.items()):
         return None
     detail = f"{address}, port {GOSSIP_PORT}: {listing(sorted(set(calls.values())))}"
-    fault = peers.wrong_advertise_address(view, id, listing(list(calls)), detail)
+    fault = peers.wrong_advertise_address(view, id, listing(sorted(calls)), detail)
     return replace(fault, where=pair.where(view.name(id)), scope=(id,))
 
 

@@ -295,3 +295,9 @@ def test_failed_lookup_claims_no_shared_network(target: str, shares: bool) -> No
     hops = repr(report(replace(evidence_for("web", target), lookups=lookups)).paths[0].hops)
     assert "does not resolve" in hops
     assert ("on a shared network" in hops) is shares
+
+
+@pytest.mark.parametrize("reaches", [True, False])
+def test_other_clients_are_listed_by_name_not_by_response_time(reaches: bool) -> None:
+    evidence = replace(evidence_for("web", "db", result="timed out"), elsewhere={"y": reaches, "x": reaches})
+    assert "x and y" in report(evidence).impact
