@@ -93,7 +93,7 @@ def _check_answer(view: NetworkState, task_id: str, answer: responses.LookupResu
     if answer.result == "no such name" or (answer.result == "ok" and not answer.addresses):
         return FaultCause.NAME_NOT_FOUND, ""
     own = {ip.address.partition("/")[0] for ip in service.virtual_ips} | view.task_addresses(service.id)
-    for address in answer.addresses if answer.result == "ok" else ():
+    for address in sorted(answer.addresses) if answer.result == "ok" else ():  # Docker shuffles them
         if address not in own:
             cause, other = unexpected_address(view, address, networks)
             if cause is FaultCause.STALE_ENDPOINT and (owner := unlisted_owner(view, service, address)):

@@ -196,7 +196,7 @@ def _stale_ports(view: NetworkState, node_id: str, chains: Sequence[Chain]) -> I
                 fault,
                 port=int(first) if first.isdecimal() else 0,
                 protocol=protocols.pop() if len(protocols) == 1 else "",
-                item=f"{chain.program} {chain.name} {rule.text}",
+                item=f"{chain.program} {chain.family} {chain.table} {chain.name} {rule.text}",
             )
 
 

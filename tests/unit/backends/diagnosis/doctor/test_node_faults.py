@@ -8,15 +8,16 @@ from itertools import permutations
 import pytest
 from msgspec import structs
 
+from backends.diagnosis.doctor import names
 from backends.diagnosis.doctor.connectivity import faults
 from backends.diagnosis.doctor.measure import Measurements
 from backends.diagnosis.faults.between import open_ports, undecrypted
 from backends.diagnosis.faults.causes import FaultCause
-from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
+from backends.diagnosis.faults.fault import FaultLocation, NetworkFault, distinct
 from backends.diagnosis.faults.node import faults as node_faults
 from backends.diagnosis.faults.view import NetworkState
 from backends.diagnosis.fix import Fix
-from backends.model import EngineInfo, Network, Node, Snapshot
+from backends.model import EngineInfo, Network, Node, Service, Snapshot, Task, TaskAttachment
 from backends.nodes.probe import responses
 
 DATA, GOSSIP = "4789 udp", ("7946 udp", "7946 tcp")
@@ -197,3 +198,30 @@ def test_undecrypted_packets_are_due_to_esp4_or_keys(missing: tuple[str, ...], c
         state, NODES, NetworkFault(FaultCause.ENCRYPTION, "No keys.", fix=Fix(node="two")), "no traffic"
     )
     assert (fault.cause, str(fault.fix), fault.fix.node) == (cause, fix, "two" if fix else "")
+
+
+def test_equal_stale_rules_in_two_tables_each_keep_their_fix() -> None:
+    chain = "chain pre {\ntype nat hook prerouting priority -100;\ntcp dport 80 dnat to 172.17.0.9:80 # handle 2\n}"
+    node = responses.NodeNetState(
+        interfaces=(responses.NetInterface(name="docker0", addresses=("172.17.0.1/16",)),),
+        held=(("container", "172.17.0.2", 0),),
+        firewall=responses.Rules(nftables="".join(f"table ip {name} {{\n{chain}\n}}\n" for name in "ab")),
+    )
+    stale = [one for one in node_faults(replace(view(), nodes={"two": node})) if one.port == 80]
+    assert len({one.fix for one in stale}) == 2
+    assert distinct(stale) == stale
+
+
+def test_order_of_a_dns_answer_does_not_change_the_fault() -> None:
+    attached = TaskAttachment(network_id="back", network_name="back", addresses=("10.0.1.5/24",))
+    task = Task(
+        id="t", service_id="db", node_id="one", state="running", desired_state="running", since=1, networks=(attached,)
+    )
+    snapshot = replace(view().snapshot, services={"db": Service(id="db", name="db")}, tasks={"t": task})
+
+    def fault_for(*addresses: str) -> NetworkFault:
+        answer = responses.LookupResult(name="tasks.db", result="ok", addresses=addresses)
+        (fault,) = names.faults(NetworkState(snapshot, at=1000), Measurements(names={("one", "t"): (answer,)}))
+        return fault
+
+    assert fault_for("10.0.1.8", "10.0.1.9").identity == fault_for("10.0.1.9", "10.0.1.8").identity
