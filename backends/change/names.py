@@ -116,7 +116,7 @@ def node_of(snapshot: Snapshot, kind: Kind, names: Sequence[str]) -> str | None:
     exists on several nodes. It is also ambiguous if it might exist on a node that could not be queried.
     """
     locations: dict[str, str] = {}
-    unlisted = listing(unlisted_nodes(snapshot, kind))
+    unlisted = unlisted_nodes(snapshot, kind)
     article = "an" if kind is Kind.IMAGE else "a"
     for name in names:
         matches = _named(getattr(snapshot, f"{kind}s").values(), name)
@@ -134,8 +134,9 @@ def node_of(snapshot: Snapshot, kind: Kind, names: Sequence[str]) -> str | None:
             hint = (
                 f"use --node {hosts[0]} for the {kind} on that node" if hosts else "check the connection and the name"
             )
-            message = f"{unlisted} could not be queried and may have {article} {kind} {name}{' too' if hosts else ''}"
-            raise BadCommand(FlagError(message, kind.upper(), suggestion=hint, miss=Miss.UNKNOWN))
+            too = " too" if hosts else ""
+            message = f"{listing(unlisted)} could not be queried and may have {article} {kind} {name}{too}"
+            raise BadCommand(FlagError(message, kind.upper(), suggestion=hint, miss=Miss.UNKNOWN), nodes=unlisted)
         locations[nodes.pop()] = f"{name} is on {hosts[0]}"
     if len(locations) > 1:
         raise refuse(listing(list(locations.values())), kind.upper(), "run one command per node")

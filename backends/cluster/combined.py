@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import random
-import re
 from collections import Counter
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AbstractAsyncContextManager
@@ -327,8 +326,10 @@ class EngineCluster:
         try:
             return await engine.exec(id, request)
         except (TimedOut, Disconnected) as error:
-            # The error names an API path. Replace that with the container's name, which the API client does not know.
-            message = re.sub(r"(GET|POST) /\S*[^\s.]", lambda _: f"docker exec in {self._describe(key)}", str(error))
+            if not error.request:
+                raise
+            # Name the container, which the API client does not know, instead of the API path.
+            message = str(error).replace(error.request, f"docker exec in {self._describe(key)}")
             raise type(error)(message, hint=error.hint, original=error.original) from error
 
     def _describe(self, key: Key) -> str:
@@ -404,6 +405,7 @@ class EngineCluster:
             raise Unreachable(
                 f"This object is on {name}, whose engine is not connected.",
                 hint=f"Run dnet-tui on {name}, or connect to its engine.",
+                nodes=(name,),
             )
         self.raise_if_wrong_engine(node_id)
         return feed.engine

@@ -335,6 +335,7 @@ class SwarmCluster(EngineCluster):
             return
         if node_id not in self._links:
             self._connect(snapshot.nodes[node_id])
+        name = snapshot.nodes[node_id].name
         while True:
             try:
                 async with asyncio.timeout(CONNECT_TIMEOUT):
@@ -343,11 +344,10 @@ class SwarmCluster(EngineCluster):
             except TimeoutError:
                 if self._is_pending(node_id):
                     continue  # the user may take hours; callers cancel if they do not want to wait
-                name = snapshot.nodes[node_id].name
-                raise Unreachable(f"{name} has not responded yet.", hint="Press t to retry.") from None
+                raise Unreachable(f"{name} has not responded yet.", hint="Press t to retry.", nodes=(name,)) from None
         link = self.snapshot.links.get(node_id)
         if link is not None and link.state is not LinkState.LIVE:
-            raise Unreachable(f"{snapshot.nodes[node_id].name}: {link.problem}", hint=link.hint)
+            raise Unreachable(f"{name}: {link.problem}", hint=link.hint, nodes=(name,))
 
     def _is_pending(self, node_id: str) -> bool:
         """Returns whether the connection to a node is held up for a known reason, and so should not time out.

@@ -301,6 +301,7 @@ class DemoCluster(EngineCluster):
     async def _ensure_connected(self, node_id: str) -> None:
         self.connect_all()
         if self._refuses(node_id):
-            raise Unreachable(f"{self.snapshot.node_name(node_id)}: there is no SSH key for it (simulated).")
+            name = self.snapshot.node_name(node_id)
+            raise Unreachable(f"{name}: there is no SSH key for it (simulated).", nodes=(name,))
         if node_id in self._others:
             await self._wait_for_link(node_id)

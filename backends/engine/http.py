@@ -165,4 +165,6 @@ class HttpClient:
         except TimeoutError as error:
             raise timeout_error(what, limit, error) from error
         except (OSError, ValueError, zlib.error) as error:
-            raise Disconnected(f"The connection to the engine closed during {what}.", original=str(error)) from error
+            raise Disconnected(
+                f"The connection to the engine closed during {what}.", original=str(error), request=what
+            ) from error

@@ -72,7 +72,7 @@ class CallPool:
         finally:
             job.cancel()  # at once, so that a queued call never starts
             future.cancel()
-        raise TimedOut(f"The engine did not respond to {what} within {limit:.3g} s.")
+        raise TimedOut(f"The engine did not respond to {what} within {limit:.3g} s.", request=what)
 
     async def compute(self, function: Callable[[], _T]) -> _T:
         """Runs a slow function on a thread, so that it does not stall the event loop, and returns its result."""

@@ -43,6 +43,7 @@ def timeout_error(what: str, limit: float, error: Exception) -> TimedOut:
         f"The engine did not respond to {what} within {limit:.3g} s.",
         hint="It may be overloaded or hung: check its log.",
         original=str(error),
+        request=what,
     )
 
 

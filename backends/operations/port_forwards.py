@@ -165,7 +165,8 @@ class Dialer:
         """Returns the container's inspect data and PID. Raises ``NotFound`` or ``Unreachable``."""
         snapshot, node_id = self._cluster.snapshot, self.container.node_id
         if (link := snapshot.links.get(node_id)) is not None and link.state is not LinkState.LIVE:
-            raise Unreachable(f"{snapshot.node_name(node_id)} is not connected.", hint=link.problem)
+            name = snapshot.node_name(node_id)
+            raise Unreachable(f"{name} is not connected.", hint=link.problem, nodes=(name,))
         try:
             inspected = await self._cluster.inspect(self.container.key)
         except TimedOut as error:

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from enum import StrEnum
 from typing import Any, NamedTuple
 
@@ -30,14 +31,22 @@ START_ENGINE = SuggestedCommand(SuggestedAction.START_ENGINE, "systemctl start d
 class BackendError(Exception):
     """Base class of backend errors.
 
-    ``hint`` is optional advice for the user; ``original`` is the engine's unedited error message.
+    ``hint`` is optional advice for the user; ``original`` is the engine's unedited error message. ``nodes``
+    names the nodes that were needed, and ``request`` is the API request that the message quotes.
     """
 
     def __init__(
-        self, message: str, *, hint: str = "", original: str = "", suggestion: SuggestedCommand | None = None
+        self,
+        message: str,
+        *,
+        hint: str = "",
+        original: str = "",
+        suggestion: SuggestedCommand | None = None,
+        nodes: Sequence[str] = (),
+        request: str = "",
     ) -> None:
         super().__init__(message)
-        self.hint, self.suggestion = hint, suggestion
+        self.hint, self.suggestion, self.nodes, self.request = hint, suggestion, nodes, request
         self.original = original or message
 
     @property
@@ -83,8 +92,10 @@ class BadResponse(BackendError):
 class ApiError(BackendError):
     """The engine rejected the request with the HTTP status ``status``."""
 
-    def __init__(self, message: str, *, status: int, hint: str = "", original: str = "") -> None:
-        super().__init__(message, hint=hint, original=original)
+    def __init__(
+        self, message: str, *, status: int, hint: str = "", original: str = "", nodes: Sequence[str] = ()
+    ) -> None:
+        super().__init__(message, hint=hint, original=original, nodes=nodes)
         self.status = status
 
 

@@ -21,13 +21,18 @@ EXIT_MEANINGS = {
 }
 
 
+def spelled_out(words: Sequence[str], max_items: int = 4) -> Sequence[str]:
+    """Returns the words that ``listing`` shows instead of counting them."""
+    return words[: max_items - 1] if len(words) > max_items else words
+
+
 def listing(words: Sequence[str], max_items: int = 4) -> str:
     """Joins words into an English list, such as ``a, b and c``.
 
     A list of more than ``max_items`` words is shortened, as in ``a, b, c and 7 more``.
     """
     if len(words) > max_items:
-        words = [*words[: max_items - 1], f"{len(words) - max_items + 1} more"]
+        words = [*spelled_out(words, max_items), f"{len(words) - max_items + 1} more"]
     if len(words) < 2:
         return "".join(words)
     return f"{', '.join(words[:-1])} and {words[-1]}"

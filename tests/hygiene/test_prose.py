@@ -34,7 +34,7 @@ ALLOWED = {
     "our own text, only to fit it into a sentence or a row": """
         diagnostic.py:with_suggestion contexts.py:_capitalize_origin run/batch.py:_title help_rows.py:_shared_row_of
         screens/helper_consent header.py:_replay_header""",
-    "our own text, only to put a name in place of an ID": "cluster/combined trace/pair ssh/problems.py:_auth_error",
+    "our own text, only to put a name in place of an ID": "trace/pair ssh/problems.py:_auth_error",
 }
 _MESSAGE = re.compile(
     r"(^|_)(message|hint|note|title|reason|label|summary|suggestion|problem|cause|warning|detail|what|why|origin|fix"

@@ -44,6 +44,18 @@ class NoReplica(str):
     """The refusal for a service without a running task."""
 
 
+class OutOfReach(str):
+    """The refusal for containers on nodes that cannot be reached."""
+
+    nodes: Sequence[str] = ()
+
+
+def _runs_on(name: str, where: str, *nodes: str) -> OutOfReach:
+    refusal = OutOfReach(f"{name} runs on {where}")
+    refusal.nodes = nodes
+    return refusal
+
+
 def exec_targets(
     snapshot: Snapshot, key: Key, *, can_connect: bool, needs: str = "this needs"
 ) -> tuple[ExecTarget, ...] | str:
@@ -127,7 +139,7 @@ def _of_container(
 ) -> ExecTarget | str:
     why = unreachable_reason(snapshot, container.node_id, can_connect)
     if why:
-        return f"{name} runs on {why}"
+        return _runs_on(name, why, snapshot.node_name(container.node_id))
     if container.state != "running":
         return f"{name} is {container.state}; {needs} a running container"
     task = relations(snapshot).task_of(container)
@@ -145,7 +157,7 @@ def _of_task(snapshot: Snapshot, key: Key, name: str, can_connect: bool, needs: 
         return _of_container(snapshot, container, name, can_connect, needs)
     why = unreachable_reason(snapshot, task.node_id, can_connect)
     if why:
-        return f"{name} runs on {why}"
+        return _runs_on(name, why, snapshot.node_name(task.node_id))
     if task.state != "running":
         return f"{name} is {task.state}; {needs} a running task"
     return _exec_target(snapshot, task, None, name)
@@ -176,10 +188,10 @@ def _of_service(snapshot: Snapshot, key: Key, name: str, can_connect: bool) -> t
     if targets:
         return tuple(sorted(targets.values(), key=lambda target: _rank(snapshot, target)))
     if unreachable:
-        if len(unreachable) == 1:
-            return f"{name} runs on {unreachable_reason(snapshot, unreachable.pop(), False)}"
-        where = listing(sorted(snapshot.node_name(node_id) for node_id in unreachable))
-        return f"{name} runs on {where}, which are unreachable from here"
+        nodes = sorted(map(snapshot.node_name, unreachable))
+        if len(nodes) == 1:
+            return _runs_on(name, unreachable_reason(snapshot, unreachable.pop(), False), *nodes)
+        return _runs_on(name, f"{listing(nodes)}, which are unreachable from here", *nodes)
     if service.running and tasks_unlisted(snapshot, key):
         return f"the tasks of {name} are not loaded yet; select it in Services and try again"
     if service.running:

@@ -12,7 +12,7 @@ from backends.nodes.cluster_api import Cluster
 from backends.state.relations import relations
 from backends.util.errors import BackendError, NotFound
 from backends.util.wording import listing
-from tui.actions.exec_targets import exec_targets
+from tui.actions.exec_targets import OutOfReach, exec_targets
 from tui.actions.shell import container_for
 from tui.config.options import UsageError
 from tui.headless.plain import SkippedNode
@@ -63,7 +63,7 @@ class Finder:
                 # Load the service's tasks to find replicas on other nodes.
                 result = container_for(await self._with_tasks(key, node, first_only=first_only), key, needs)
         if isinstance(result, str):
-            raise _refused(result)
+            raise _refused(result, result.nodes if isinstance(result, OutOfReach) else ())
         return result
 
     async def find_all(self, name: str, node: str) -> Replicas:
@@ -86,7 +86,7 @@ class Finder:
             if t.desired_state not in ("shutdown", "remove")
         )
         if not reachable and not unreachable:
-            raise _refused(f"no replica of {name} is running" + (f" on {node}" if node else ""))
+            raise _refused(f"no replica of {name} is running" + (f" on {node}" if node else ""), [node] if node else ())
         return Replicas(tuple(sorted(reachable, key=lambda c: (container_name(c, snapshot), c.id))), unreachable)
 
     def name(self, container: Container) -> str:
@@ -197,7 +197,7 @@ def resolve_name(
         nodes = [skipped.node for skipped in missing if skipped.node]
         hint = f"{listing(nodes)} could not be searched." if nodes else snapshot.manager_problem
         hint = f"Only {node} was searched." if node else hint
-        raise NotFound(str(find(snapshot, name, kinds)), status=404, hint=hint)
+        raise NotFound(str(find(snapshot, name, kinds)), status=404, hint=hint, nodes=[node] if node else nodes)
     return keys[0]
 
 
@@ -271,6 +271,6 @@ def _unreachable_replica(snapshot: Snapshot, task: Task, *, ssh: bool) -> Skippe
     return SkippedNode(node, task.node_id, f"{name} runs on that node; {reason}")
 
 
-def _refused(message: str) -> BackendError:
+def _refused(message: str, nodes: Sequence[str]) -> BackendError:
     # Not capitalised: it may begin with a name.
-    return BackendError(f"{message}.")
+    return BackendError(f"{message}.", nodes=nodes)

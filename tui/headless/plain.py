@@ -8,16 +8,15 @@ from __future__ import annotations
 import asyncio
 import json
 import os
-import re
 import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from backends.model.api import Json
-from backends.util.errors import ApiError, BackendError
+from backends.util.errors import BackendError
 from backends.util.quoting import command_line
-from backends.util.wording import listing
+from backends.util.wording import listing, spelled_out
 from tui.text.clean import clean
 from tui.text.fit import cut_line, width
 from tui.text.span import Line, Span, plain
@@ -188,22 +187,21 @@ def print_skipped(nodes: Sequence[SkippedNode], as_json: bool, cluster: Cluster)
         record({"unasked": skipped, "skipped": skipped})
 
 
-def access_hint(cluster: Cluster, message: str) -> str:
-    """Returns advice on how to connect to the nodes whose names appear in the error ``message``.
+def access_hint(cluster: Cluster, names: Sequence[str]) -> str:
+    """Returns advice on how to connect to the nodes that an error names.
 
     The result is empty unless SSH to one of those nodes fails for a reason that the user must fix.
     """
-    return " ".join(_skipped_messages(_blocked_in(cluster, message), cluster))
+    return " ".join(_skipped_messages(_blocked_in(cluster, names), cluster))
 
 
 def explain_access(cluster: Cluster, error: BackendError) -> None:
-    """If ``error`` mentions nodes that SSH cannot reach, edits it to give the root cause and the fix for each node.
+    """If ``error`` is about nodes that SSH cannot reach, edits it to give the root cause and the fix for each node.
 
     The last SSH error is not always the root cause. For example, it may be about an unknown host key, but accepting
     that key would not help if the user has no private key to log in with.
     """
-    # Do not search an Engine API message for node names: it may mention a service with the same name as a node.
-    nodes = _blocked_in(cluster, error.hint if isinstance(error, ApiError) else error.with_hint)
+    nodes = _blocked_in(cluster, error.nodes)
     message, explained = str(error), False
     if len(nodes) == 1 and (obstacle := _obstacle(cluster, nodes[0].node_id)):
         link = cluster.snapshot.links.get(nodes[0].node_id)
@@ -214,9 +212,9 @@ def explain_access(cluster: Cluster, error: BackendError) -> None:
     error.hint = " ".join(_skipped_messages(nodes, cluster, fix_only=explained)) or error.hint
 
 
-def _blocked_in(cluster: Cluster, message: str) -> list[SkippedNode]:
-    words = {word.rstrip(".") for word in re.findall(r"[\w.-]+", message)}
-    named = (node for node in cluster.snapshot.nodes.values() if node.name in words and _obstacle(cluster, node.id))
+def _blocked_in(cluster: Cluster, names: Sequence[str]) -> list[SkippedNode]:
+    shown = spelled_out(names)
+    named = (node for node in cluster.snapshot.nodes.values() if node.name in shown and _obstacle(cluster, node.id))
     return [SkippedNode(node.name, node.id, "") for node in sorted(named, key=lambda node: node.name)]
 
 

@@ -101,7 +101,7 @@ async def prepare(
         changer = await changer.for_request(request)
     except BadCommand as refused:
         _print_errors(refused.errors, args)
-        if hint := plain.access_hint(connection.cluster, str(refused)):
+        if hint := plain.access_hint(connection.cluster, refused.nodes):
             plain.print_message(hint)
         return None
     prepared = await changer.prepare(request, environment, expected=())

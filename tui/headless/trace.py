@@ -56,7 +56,7 @@ async def run(connection: ConnectedCluster, args: TraceCommand) -> int:
     except LookupError as error:
         raise UsageError(str(error.args[0])) from None
     except NotFound as error:
-        error.hint = plain.access_hint(cluster, error.hint) or error.hint
+        error.hint = plain.access_hint(cluster, error.nodes) or error.hint
         plain.print_error(error)
         return 3 if error.hint else 2  # with a hint, the object may exist on a node that was not searched
     except BackendError as error:

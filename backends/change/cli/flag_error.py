@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from difflib import get_close_matches
@@ -85,11 +85,14 @@ def part_of_value(part: str) -> Iterator[None]:
 
 
 class BadCommand(Exception):
-    """Raised for an invalid docker command. ``errors`` has one ``FlagError`` for each problem."""
+    """Raised for an invalid docker command. ``errors`` has one ``FlagError`` for each problem.
 
-    def __init__(self, *errors: FlagError) -> None:
+    ``nodes`` names the nodes that could not be searched for the command's objects.
+    """
+
+    def __init__(self, *errors: FlagError, nodes: Sequence[str] = ()) -> None:
         super().__init__(errors[0].message if errors else "")
-        self.errors = errors
+        self.errors, self.nodes = errors, nodes
 
 
 def refuse(message: str, flag: str = "", suggestion: str = "") -> BadCommand:

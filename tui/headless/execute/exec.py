@@ -111,6 +111,9 @@ async def run(connection: ConnectedCluster, args: ExecCommand) -> int:
         return exit_code_for(error)
     try:
         return await attach(session, exec_request, name)
+    except Disconnected as error:
+        error.nodes = (cluster.snapshot.node_name(container.node_id),)
+        raise
     finally:
         await session.close()
         warn_of_unread_input(args)

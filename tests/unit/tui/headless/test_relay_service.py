@@ -89,7 +89,7 @@ async def test_hinted_options_work(setting: str, context: ContextSettings) -> No
     settings = {"via_swarm": setting, "contexts": {"default": context}}
     policy, _ = await decide("ps", **settings)
     cluster = cluster_with({"n2": NodeAccessStatus(obstacle=NO_KEY)}, confirmation=policy.confirmation)
-    (options,) = re.findall(r"add (.*), which starts", plain.access_hint(cluster, "web.1 runs on w1."))
+    (options,) = re.findall(r"add (.*), which starts", plain.access_hint(cluster, ["w1"]))
     # WHEN its options are added THEN the link may start
     assert (await decide(f"ps {options}", **settings))[0].mode == "always"
 
@@ -150,8 +150,11 @@ def test_one_hint_for_all_nodes(refusal: str, capfd: pytest.CaptureFixture[str])
     assert ("--via-swarm" in ways, "-H ssh://USER@mgr" in ways) == (not refusal, True)
     assert '"reason":"w1 refused"' in out
     # An error gets the hint only if it is about such a node.
-    assert "ssh -A" in plain.access_hint(cluster, "web.1 runs on w1.")
-    assert plain.access_hint(cluster, "No such container on w10 or w2.") == ""
+    assert "ssh -A" in plain.access_hint(cluster, ["w1"])
+    assert plain.access_hint(cluster, ["w10", "w2"]) == ""
+    error = BackendError("no replica of w1 is running.")  # a service with the name of a node
+    plain.explain_access(cluster, error)
+    assert error.hint == ""
 
 
 async def test_starting_link_is_awaited_although_ssh_has_failed() -> None:
