@@ -11,9 +11,9 @@ from tests.hygiene.test_rules import PACKAGES, ROOT
 
 #: The folders, modules and definitions that match text, by what they read.
 ALLOWED = {
-    "errors and output of the docker CLI and Compose, and our own errors in their format": """
-        change/compose/load change/compose/variables change/compose/stack_meaning change/deploy/compile.py:_located
-        change/stack/compose_ change/stack/compile.py:intercept change/stack/hints change/service/ports.py:_long_number
+    "errors and output of the docker CLI and Compose, and our exact copies of Go's number errors": """
+        change/compose/load change/compose/variables change/compose/stack_meaning
+        change/stack/compose_ change/stack/compile.py:intercept change/service/ports.py:_long_number
         forms/validation.py:_short""",
     "messages of the engine": """
         engine/responses model/wire/ change/run/progress change/run/one_off.py operations/files/writing

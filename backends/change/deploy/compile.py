@@ -18,7 +18,7 @@ from backends.change.deploy.other_project import other_project_warnings
 from backends.change.deploy.requests import ComposeDeploy
 from backends.change.deploy.rotation import Rotation
 from backends.change.stack.compile import intercept, record_writes
-from backends.change.stack.compose_file import locate_cli_error
+from backends.change.stack.compose_file import MISSING_DATA, Culprit, locate_cli_error
 from backends.change.stack.fingerprints import add_fingerprints
 from backends.change.stack.history import plan_revision
 from backends.change.stack.loopback import loopback_ports
@@ -100,16 +100,18 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
     )
 
 
-def _located(project: LoadedProject, message: str, key: str = "", *, has_other_content: bool = False) -> FlagError:
+def _located(project: LoadedProject, message: str, culprit: Culprit | None = None) -> FlagError:
     """Converts an error message about a deploy to a ``FlagError`` that points at a line in the Compose files.
 
-    The line is found from the service or other object that the message names. ``key`` narrows the position to one
-    setting of that object, such as ``ports``.
+    Without a ``culprit``, the line is found from the object that the docker CLI's message names.
     """
     error = locate_cli_error(message, ())
-    words = [word.strip('":,') for word in re.sub(r".*(secret|config) not found:", r"\1", error.message).split()]
+    if missing := re.search(MISSING_DATA, message):
+        culprit = Culprit(missing["kind"], missing["object"].strip('":,'))
+    words = [] if culprit else [word.strip('":,') for word in error.message.split()]
+    key = culprit.key if culprit else ""
     path: tuple[str | int, ...] = ()
-    for kind, name in pairwise(words):
+    for kind, name in [(culprit.kind, culprit.name)] if culprit else pairwise(words):
         for own, entry in as_object(project.model.get(f"{kind}s")).items():
             if not path and name in (own, f"{project.name}_{own}", as_object(entry).get("name")):
                 path = (f"{kind}s", own, *(int(part) if part.isdecimal() else part for part in key.split(".") if part))

@@ -26,6 +26,7 @@ from backends.change.request import render
 from backends.change.service.check import taken_ports
 from backends.change.service.logins import has_login
 from backends.change.service.registry import LookupFailure, failure_fix, failure_reason, look_up
+from backends.change.stack.compose_file import Culprit
 from backends.change.stack.hints import DeployHints
 from backends.change.stack.history import declared_by, plan_revision
 from backends.change.stack.intercept import LOG_LINE, CliRequest, docker_cli, run_docker
@@ -64,11 +65,10 @@ _NO_CLI = (
 
 
 class Locate(Protocol):
-    def __call__(self, message: str, key: str = "", *, has_other_content: bool = False) -> FlagError:
+    def __call__(self, message: str, culprit: Culprit | None = None) -> FlagError:
         """Finds the Compose file line that an error message is about, and returns an error that points at that line.
 
-        ``message`` comes from the docker CLI or the engine. ``key`` is the path of the offending setting within its
-        service, such as ``deploy.resources.limits.memory``. It is empty if unknown.
+        Only a message of the docker CLI comes without a ``culprit``.
         """
 
 
@@ -428,9 +428,10 @@ def _update_error(request: StackDeploy, kind: str, body: Spec, rejection: str, l
     name = str(body.get("Name", ""))
     if kind != "service":
         problem = " already exists with different content" if OTHER_CONTENT in rejection else f": {rejection}"
-        located = locate(f"{kind} {name}{problem}", has_other_content=OTHER_CONTENT in rejection)
+        located = locate(f"{kind} {name}{problem}", Culprit(kind, name, has_other_content=OTHER_CONTENT in rejection))
         return replace(located, suggestion=located.suggestion or "give it a new name in the file")
-    located = locate(f"service {name.removeprefix(f'{request.name}_')}: {rejection}")
+    short = name.removeprefix(f"{request.name}_")
+    located = locate(f"service {short}: {rejection}", Culprit(kind, short))
     if "mode change is not allowed" not in rejection:
         return located
     mode = "a job" if is_job(body) else "global" if replicas(body) is None else "replicated"
@@ -482,9 +483,8 @@ def _check_values(
         kind, body = call.collection.removesuffix("s"), as_object(call.body)
         name = str(body.get("Name")).removeprefix(f"{request.name}_" if kind == "service" else "")
         for each in violations(kind, body, api_version, ingress):
-            errors.append(
-                replace(locate(f"{kind} {name}: {each.message}", each.key), suggestion=each.suggestion, alternative="")
-            )
+            located = locate(f"{kind} {name}: {each.message}", Culprit(kind, name, each.key))
+            errors.append(replace(located, suggestion=each.suggestion, alternative=""))
     if errors:
         raise BadCommand(*sorted(errors, key=lambda error: error.file.line if error.file else 0))
 
@@ -497,8 +497,9 @@ def _check_ports(request: StackDeploy, body: Spec, services: Mapping[str, Spec],
     if not nested(body, "EndpointSpec", "Ports"):
         return
     name = str(body["Name"]).removeprefix(f"{request.name}_")
+    culprit = Culprit("service", name, "ports")
     errors = [
-        replace(locate(f"service {name}: {conflict.message}", "ports"), suggestion=conflict.suggestion, alternative="")
+        replace(locate(f"service {name}: {conflict.message}", culprit), suggestion=conflict.suggestion, alternative="")
         for conflict in taken_ports(body, services)
     ]
     if errors:

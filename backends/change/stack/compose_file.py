@@ -20,6 +20,7 @@ from backends.util.quoting import command_line
 from backends.util.redaction import HIDDEN, is_secret_name, redacted_arguments, redacted_text, redacted_value
 from backends.util.wording import listing
 
+MISSING_DATA = r"(?P<kind>secret|config) not found: (?P<object>\S+)"
 #: Error patterns. ``path`` is a dotted path, ``key`` and ``value`` are located below it, and ``field`` is the path of a
 #: Go field below any service.
 _MESSAGES = (
@@ -31,8 +32,8 @@ _MESSAGES = (
     r"ompose file contains unsupported options:\s+(?P<field>\w+)",
     r'service "?(?P<service>[^\s"]+?)"?: undefined \w+ "(?P<value>.+?)"',
     r"(?P<kind>network|secret|config) \"(?P<object>.+?)\" is declared as external",
-    r"(?P<kind>secret|config) not found: (?P<object>\S+)",
-    r"^(?P<kind>network|secret|config) (?P<object>\S+?)(?::| already exists with different content)",
+    MISSING_DATA,
+    r"^(?P<kind>network|secret|config) (?P<object>\S+?):",
     r"(?:open|stat) (?P<file>.+?): ",
     r"error decoding '(?P<field>[\w.]+)'|'(?P<field2>[\w.]+)' invalid",
     r"service (?P<service>\S+): ",
@@ -70,6 +71,18 @@ SERVICE_KEYS = (
 #: Maximum characters shown of a line or a CLI message, which may quote a whole value.
 _MAX_SHOWN = 1000
 _MAX_WARNINGS = 50
+
+
+@dataclass(frozen=True, slots=True)
+class Culprit:
+    """The service, network, secret or config that an error is about."""
+
+    kind: str
+    name: str
+    """A service's name in the file, or another object's name in the swarm."""
+    key: str = ""
+    """The offending setting, such as ``deploy.resources.limits.memory``; empty if unknown."""
+    has_other_content: bool = False
 
 
 @dataclass(frozen=True)
@@ -126,7 +139,9 @@ def _without_secret_blocks(lines: Sequence[str]) -> Iterator[str]:
         yield line
 
 
-def locate_cli_error(message: str, files: Sequence[ComposeFile], environ: Mapping[str, str] | None = None) -> FlagError:
+def locate_cli_error(
+    message: str, files: Sequence[ComposeFile], environ: Mapping[str, str] | None = None, culprit: Culprit | None = None
+) -> FlagError:
     """Converts a docker CLI error message to a ``FlagError`` that points at the offending line of a compose file, if
     that line can be found.
     """
@@ -150,17 +165,24 @@ def locate_cli_error(message: str, files: Sequence[ComposeFile], environ: Mappin
             return bad_dollar
         if volume := _bad_volume(text, root, environ or {}):
             return FlagError(_clean_message(text), "compose-file", file=file.position(volume))
-        for pattern in _MESSAGES:
-            match = re.search(pattern, text)
-            if match is None or root is None:
-                continue
-            named = {name: value for name, value in match.groupdict().items() if value is not None}
+        if root is None:
+            continue
+        for named in _places(text, culprit):
             node = _node(root, named, file)
             if node is not None:
                 return file_error(_clean_message(text), _hint(named, text), file.position(node))
             if "line" in named:
                 return FlagError(_clean_message(text), "compose-file", file=file.at(int(named["line"])))
     return FlagError(_clean_message(text), "compose-file", suggestion=_hint({}, text))
+
+
+def _places(text: str, culprit: Culprit | None) -> Iterator[dict[str, str]]:
+    """Yields what an error may be about, most specific first, as the groups of ``_MESSAGES``."""
+    for pattern in (MISSING_DATA,) if culprit else _MESSAGES:
+        if match := re.search(pattern, text):
+            yield {name: value for name, value in match.groupdict().items() if value is not None}
+    if culprit:
+        yield {"service": culprit.name} if culprit.kind == "service" else {"kind": culprit.kind, "object": culprit.name}
 
 
 def _mentions(message: str, file: ComposeFile) -> bool:
@@ -299,7 +321,7 @@ def _creation_hint(message: str) -> str:
     if network := re.search(r'network "(.+?)" is declared as external', message):
         create = command_line("docker network create --driver overlay --attachable", network[1])
         return f"use another name, or remove it and run {create}" if "right scope" in message else f"run {create}"
-    if missing := re.search(r"(secret|config) not found: (\S+)", message):
+    if missing := re.search(MISSING_DATA, message):
         return f"run {command_line('docker', missing[1], 'create', missing[2], 'FILE')}"
     return ""
 
@@ -310,7 +332,7 @@ def _hint(named: Mapping[str, str], text: str) -> str:
     if "key" in named and "Additional property" in text:
         near = did_you_mean(named["key"], SERVICE_KEYS if "path" in named else TOP_KEYS)
         return near if near.startswith("did") else "remove it: docker stack does not support it"
-    if "undefined" in text:
+    if "value" in named:
         return f"declare {named['value']} in the top-level networks, volumes, secrets or configs"
     if "Does not match format 'ports'" in text:
         return "write PUBLISHED:TARGET with ports up to 65535, such as 8080:80"

@@ -134,15 +134,18 @@ def _form(path: str, node: yaml.Node, expected: str) -> tuple[str, str] | None:
     return None
 
 
-def unbuilt_image(message: str, files: Sequence[ComposeFile]) -> FlagError | None:
+def unbuilt_image(message: str, files: Sequence[ComposeFile], service: str) -> FlagError | None:
     """Rewrites the docker CLI's error about a service that has a ``build`` key but no ``image`` key.
 
-    ``message`` is the CLI's error text. Returns ``None`` for any other error.
+    ``message`` is the CLI's error text, or the engine's about ``service``. Returns ``None`` for any other error.
     """
-    named = re.search(r"service (\S+): (?:no image specified|.*image reference must be provided)", message)
+    if not re.search("no image specified|image reference must be provided", message):
+        return None
+    if not service and (named := re.search(r"service (\S+): ", message)):
+        service = named[1]
     for file in files:
-        if named and (entry := entry_at(file.root, f"services.{named[1]}.build")):
-            text = f"service {named[1]} has build but no image, and Swarm does not build images"
+        if service and (entry := entry_at(file.root, f"services.{service}.build")):
+            text = f"service {service} has build but no image, and Swarm does not build images"
             fix = "add image: REGISTRY/NAME, then run docker compose build --push"
             return file_error(text, fix, file.position(entry.key))
     return None

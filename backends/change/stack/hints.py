@@ -5,7 +5,6 @@ compose``. Suggests ``dnet-tui deploy``, which reads the file as Compose does.
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
@@ -14,6 +13,7 @@ from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.network.driver_options import encrypts_anyway
 from backends.change.stack.compose_file import (
     ComposeFile,
+    Culprit,
     blame_missing_variables,
     empty_variables,
     locate_cli_error,
@@ -38,24 +38,22 @@ class DeployHints:
     files: Sequence[ComposeFile]
     env: CommandEnvironment
 
-    def error(self, message: str, key: str = "", *, has_other_content: bool = False) -> FlagError:
+    def error(self, message: str, culprit: Culprit | None = None) -> FlagError:
         """Turns an error message from the docker CLI or the engine into a more helpful error.
 
         Where possible, the result gives the line in the Compose file, the cause and a suggested fix.
-
-        ``key`` is the service setting that caused the error, such as ``ports``. If the message names the service
-        ``web``, the result then points at ``services.web.ports``.
         """
         message = " ".join(message.split())
+        service = culprit.name if culprit and culprit.kind == "service" else ""
         if error := compose_only_error(message, self.files, self._offer()):
             error = replace(error, alternative=self._alternative())
-        elif (error := unbuilt_image(message, self.files)) is None:
+        elif (error := unbuilt_image(message, self.files, service)) is None:
             environ = self.env.environ
-            error = blame_missing_variables(locate_cli_error(message, self.files, environ), environ)
-            if key and (service := re.match(r"service (\S+):", message)):
-                for index, entry in nearest([file.root for file in self.files], f"services.{service[1]}.{key}")[:1]:
+            error = blame_missing_variables(locate_cli_error(message, self.files, environ, culprit), environ)
+            if service and culprit and (key := culprit.key):
+                for index, entry in nearest([file.root for file in self.files], f"services.{service}.{key}")[:1]:
                     error = replace(error, file=self.files[index].position(entry.key))
-            if has_other_content:
+            if culprit and culprit.has_other_content:
                 fix = f"to rotate it, {self._offer()}, or give it a new name in the file"
                 error = replace(
                     error,

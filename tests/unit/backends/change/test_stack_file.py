@@ -12,7 +12,13 @@ import pytest
 import yaml
 
 from backends.change.service.changes import changes
-from backends.change.stack.compose_file import ComposeFile, blame_missing_variables, locate_cli_error, variable_warnings
+from backends.change.stack.compose_file import (
+    ComposeFile,
+    Culprit,
+    blame_missing_variables,
+    locate_cli_error,
+    variable_warnings,
+)
 from backends.change.stack.export import ExportedStack, export_stack
 from backends.change.stack.last_deploy import deploy_record, load_deploy, save_deploy
 from backends.change.stack.reconcile import reconciled_spec
@@ -52,7 +58,6 @@ secrets:
         ("error decoding 'Deploy.Resources.Limits.memory': invalid size: 'lots'", 7, ""),
         ("services.db.ports must be a list", 11, ""),
         ("services.spare.ports must be a list", 11, ""),
-        ("secret shop_key already exists with different content", 14, ""),
         ("service db: port '80' is already in use by service 'edge' (x) as an ingress port", 9, ""),
         ("yaml: line 3: mapping values are not allowed", 3, ""),
         ("unsupported Compose file version: 1.0", 0, 'this docker CLI requires version: "3.8" at the top'),
@@ -64,6 +69,12 @@ def test_cli_error_is_mapped_to_its_line(cli_error: str, line: int, instead: str
     # THEN the error has its line and a suggestion
     assert (error.file.line if error.file is not None else 0) == line
     assert error.suggestion == instead
+
+
+@pytest.mark.parametrize("message", ["reworded", "service web: services.web.ports is wrong", '"undefined:" is invalid'])
+@pytest.mark.parametrize(("culprit", "line"), [(Culprit("secret", "shop_key"), 14), (Culprit("service", "db"), 9)])
+def test_our_own_error_is_located_whatever_it_says(message: str, culprit: Culprit, line: int) -> None:
+    assert locate_cli_error(message, [FILE], culprit=culprit).file.line == line
 
 
 def test_tab_is_reported_and_values_are_redacted() -> None:

@@ -6,7 +6,7 @@ import pytest
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.line import parse_line
-from backends.change.stack.compose_file import ComposeFile
+from backends.change.stack.compose_file import ComposeFile, Culprit
 from backends.change.stack.hints import DeployHints
 from backends.change.stack.validity import violations
 
@@ -119,7 +119,8 @@ def test_what_docker_misreads_is_a_warning(tmp_path, line):
 )
 def test_a_declared_object_gets_its_line_and_a_command(tmp_path, message, line, fix):
     text = f"{SERVICE}\nnetworks:\n  edge: {{external: true}}\nsecrets:\n  key: {{file: k}}\n  b: {{name: real}}"
-    error = hints(tmp_path, text).error(message, has_other_content=fix == OFFER)
+    culprit = Culprit("secret", "shop_key", has_other_content=True) if fix == OFFER else None
+    error = hints(tmp_path, text).error(message, culprit)
     assert fix in error.suggestion
     assert error.alternative == ("dnet-tui deploy -c s.yml shop" if fix == OFFER else "")
     assert error.file.line == line
