@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from backends.change.cli.environment import requires_newer_api
-from backends.change.cli.flag_error import BadValue
+from backends.change.cli.flag_error import BadValue, Example
 from backends.change.cli.flags import FlagTable, OptionSet
 from backends.change.diagnostic import Diagnostic, choose_from, error, warning
 
@@ -55,10 +55,10 @@ def check_values(options: OptionSet, table: FlagTable, api_version: str) -> Iter
         for name in map(capability, options.values(flag)):
             if name not in ("ALL", "RESET") and name.removeprefix("CAP_") not in CAPABILITIES:
                 message = f'unknown capability: "{name}": every task of the service would be rejected.'
-                yield error(message, flag, "such as NET_ADMIN, SYS_TIME or ALL")
+                yield error(message, flag, Example("such as NET_ADMIN, SYS_TIME or ALL"))
     signal = options.text("stop-signal")
     if signal and signal.upper().removeprefix("SIG") not in SIGNALS and not _SIGNAL.match(signal):
-        yield error(f"Invalid signal: {signal}", "stop-signal", "such as SIGTERM, SIGINT or 9")
+        yield error(f"Invalid signal: {signal}", "stop-signal", Example("such as SIGTERM, SIGINT or 9"))
     for flag in ("sysctl", "sysctl-add"):
         for text in options.values(flag):
             name, _, value = text.partition("=")
@@ -137,7 +137,7 @@ def _ranges(options: OptionSet, table: FlagTable) -> Iterator[Diagnostic]:
             message = f"Invalid value {value:.0f}, range for oom score adj is [-1000, 1000]"
             yield error(message, name, "use a value from -1000 to 1000")
         elif name.endswith("-max-failure-ratio") and not 0 <= value <= 1:
-            yield error(f"{plain} must be between 0 and 1", name, "such as 0.25")
+            yield error(f"{plain} must be between 0 and 1", name, Example("such as 0.25"))
         elif name == "health-retries" and value < 0:
             yield error(
                 "Retries in healthcheck cannot be negative",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import IntEnum
 
-from backends.change.cli.flag_error import FlagError, Miss
+from backends.change.cli.flag_error import Example, FlagError, Miss
 
 
 class DiagnosticLevel(IntEnum):
@@ -60,7 +60,7 @@ def with_suggestion(text: str, suggestion: str) -> str:
 
     A suggestion that is only an example is completed to a clause: ``such as 5s`` becomes ``use a value such as 5s``.
     """
-    lead_in = "use a value " if suggestion.startswith("such as ") else ""
+    lead_in = "use a value " if isinstance(suggestion, Example) else ""
     return f"{text}; {lead_in}{suggestion}" if suggestion else text
 
 
@@ -69,7 +69,7 @@ def format_diagnostic(problem: Diagnostic | FlagError) -> str:
     text = problem.message.rstrip(".")
     if isinstance(problem, FlagError) and problem.file is not None:
         text = f"{problem.file}: {text}"
-    text = with_suggestion(text, problem.suggestion.rstrip("."))
+    text = with_suggestion(text, problem.suggestion).rstrip(".")
     return text if text.endswith("?") else f"{text}."
 
 

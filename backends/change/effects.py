@@ -136,6 +136,8 @@ class PredictedEffect:
     Such an effect saves or deletes a revision, or deletes an old version of a secret or config that no stored revision
     uses.
     """
+    scaled_to_zero: bool = False
+    """True if a service stops because it is to have no replicas."""
     note: str = ""
     container: str = ""
     """ID of the container that this effect removes together with its anonymous volumes; empty if there is none."""

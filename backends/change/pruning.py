@@ -18,7 +18,7 @@ from typing import Any, ClassVar, TypeVar
 
 from backends.change.cli import value_types as types
 from backends.change.cli.environment import CommandEnvironment
-from backends.change.cli.flag_error import BadCommand, refuse
+from backends.change.cli.flag_error import BadCommand, Example, refuse
 from backends.change.cli.flags import Flag, FlagTable, Section, force_flag
 from backends.change.cli.numbers import parse_duration
 from backends.change.diagnostic import Diagnostic, error, warning
@@ -132,7 +132,9 @@ def parse_until(text: str, snapshot: Snapshot) -> float:
     except ValueError:
         message = f'failed to parse value as time or duration: "{text}"'
         raise refuse(
-            message, "filter", "such as until=168h (7 days; the unit d is not supported) or until=2025-01-31T12:00"
+            message,
+            "filter",
+            Example("such as until=168h (7 days; the unit d is not supported) or until=2025-01-31T12:00"),
         ) from None
 
 

@@ -190,7 +190,7 @@ def parse_host(text: str, origin: str, *, port: int = 2375) -> str:
 
 
 def _capitalize_origin(origin: str) -> str:
-    return origin[:1].upper() + origin[1:] if origin.startswith(("context", "the")) else origin
+    return origin[:1].upper() + origin[1:]
 
 
 def _from_host(text: str, origin: str, env: Mapping[str, str], home: Path) -> EndpointSpec:

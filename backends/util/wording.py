@@ -49,9 +49,14 @@ def count_of(count: int, desired: int, what: str) -> str:
     If the actual count is the higher one, the format is ``4 running (3 desired)``. If both counts are zero, the format
     is ``0 running``.
     """
+    return "".join(count_parts(count, desired, what))
+
+
+def count_parts(count: int, desired: int, what: str) -> tuple[str, str]:
+    """Returns the leading numbers of ``count_of``, and the rest."""
     if count > desired:
-        return f"{count:,} {what} ({desired:,} desired)"
-    return f"{count:,} of {desired:,} {what}" if desired else f"0 {what}"
+        return f"{count:,}", f" {what} ({desired:,} desired)"
+    return f"{count:,} of {desired:,}" if desired else "0", f" {what}"
 
 
 def times(count: int) -> str:

@@ -18,10 +18,10 @@ ALLOWED = {
     "messages of the engine": """
         engine/responses model/wire/ change/run/progress change/run/one_off.py operations/files/writing
         timeline/deploys.py:_status_steps timeline/nodes.py:_add_current_state state/placement.py:_cluster_volumes
-        change/network_connect pages/layers details/why.py:_has_run logs/feed""",
+        pages/layers details/why.py:_has_run logs/feed""",
     "the kernel, firewalls and tools on a node": """
         on_node/ diagnosis/firewall/ trace/suspects.py:length_filtered ip_routes_text
-        files/swarm_files joining/ports ssh/engine_access""",
+        files/swarm_files joining/ports ssh/engine_access trace/pair.py:Pair""",
     "logs, and the labels of proxies": """
         timeline/host_logs timeline/log_messages timeline/failures url/gather url/logged url/scheme""",
     "exceptions of Python and of libraries": """
@@ -31,10 +31,7 @@ ALLOWED = {
         headless/do.py:_show_secrets headless/completion backends/demo/""",
     "any text, to hide secrets": "util/redaction/ recording/redacting",
     "stored files": "run/journal.py:_migrated stack/revisions.py:_migrated recording/lock",
-    "our own text, only to fit it into a sentence or a row": """
-        diagnostic.py:with_suggestion contexts.py:_capitalize_origin run/batch.py:_title help_rows.py:_shared_row_of
-        screens/helper_consent header.py:_replay_header""",
-    "our own text, only to put a name in place of an ID": "trace/pair ssh/problems.py:_auth_error",
+    "our own text, only to fit it into a sentence or a row": "run/batch.py:_title screens/helper_consent",
 }
 _MESSAGE = re.compile(
     r"(^|_)(message|hint|note|title|reason|label|summary|suggestion|problem|cause|warning|detail|what|why|origin|fix"

@@ -116,6 +116,7 @@ def _sort_action(table: TableSpec[Any], column: Column[Any]) -> ActionSpec:
     return ActionSpec(
         id=f"sort.{table.id}.{column.id}",
         title=f"sort by {label}",
+        sorts_by=label,
         help=f"Sorts {table.title} by {label}; repeat to reverse the order.",
         keys=(column.sort_key.upper(),),
         views=frozenset({table.id}),

@@ -201,6 +201,8 @@ class ActionSpec:
     """
     shared: str = ""
     """Label of a footer hint shared with other actions, such as ``choose`` for both the up and the down key."""
+    sorts_by: str = ""
+    """The name of the column, for the help row that a list's sort keys share."""
     low_priority: bool = False
     """Whether the user's configuration takes precedence over this action, instead of causing a conflict error.
 

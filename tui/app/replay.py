@@ -99,6 +99,7 @@ async def open_replay(live: Workspace, at: float, key: Key | None, *, settle: bo
         cluster=cluster,
         replay=cluster,
         context=f"{session.context} (replay)",
+        replay_of=session.context,
         name=f"replay of {session.id}",
         endpoint=session.endpoint,
         mark=session.mark,

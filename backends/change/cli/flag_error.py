@@ -24,6 +24,10 @@ class FilePosition:
         return f"{os.path.basename(self.path) if self.path != '-' else 'the input'}, line {self.line}"
 
 
+class Example(str):
+    """A suggestion that only shows valid values, and so is not a clause: ``such as 5s``."""
+
+
 class Miss(Enum):
     """Why looking up a Docker object by name failed."""
 

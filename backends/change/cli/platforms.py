@@ -7,7 +7,7 @@ import platform
 import re
 from collections.abc import Mapping
 
-from backends.change.cli.flag_error import BadCommand, refuse
+from backends.change.cli.flag_error import BadCommand, Example, refuse
 
 _PART = re.compile(r"[a-z0-9_.-]+")
 _SYSTEMS = ("linux", "windows", "darwin", "freebsd")
@@ -35,7 +35,9 @@ def platform_json(text: str) -> str:
     else:
         readable = len(parts) <= 3 and all(map(_PART.fullmatch, parts))
     if not readable:
-        raise refuse(f'"{text}": cannot parse platform specifier', "platform", "such as linux/amd64 or linux/arm/v7")
+        raise refuse(
+            f'"{text}": cannot parse platform specifier', "platform", Example("such as linux/amd64 or linux/arm/v7")
+        )
     architecture, variant = _ALIASES.get(parts[1], (parts[1], ""))
     if len(parts) == 3:
         variant = variant or (f"v{parts[2]}" if parts[2].isdigit() and architecture.startswith("arm") else parts[2])

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from backends.change.cli import numbers
-from backends.change.cli.flag_error import BadValue
+from backends.change.cli.flag_error import BadValue, Example
 from backends.change.cli.numbers import quoted
 from backends.change.cli.words import command_words
 from backends.model.spec import Spec
@@ -232,14 +232,17 @@ UINT = ValueType("uint", numbers.parse_uint, str, "a number, 0 or greater")
 UINT32 = ValueType("uint32", lambda value: numbers.parse_uint(value, 32), str, "a number, 0 or greater")
 INT = ValueType("int", numbers.parse_int, str, "a whole number")
 FLOAT = ValueType("float", numbers.parse_float32, "{:g}".format, "a ratio between 0 and 1, such as 0.25")
-DURATION = ValueType("duration", numbers.parse_duration, numbers.show_duration, "such as 10s, 1m30s or 2h")
+DURATION = ValueType("duration", numbers.parse_duration, numbers.show_duration, Example("such as 10s, 1m30s or 2h"))
 NON_NEGATIVE_DURATION = ValueType(
-    "duration", numbers.parse_non_negative_duration, numbers.show_duration, "such as 10s, 1m30s or 2h"
+    "duration", numbers.parse_non_negative_duration, numbers.show_duration, Example("such as 10s, 1m30s or 2h")
 )
-CPUS = ValueType("decimal", numbers.parse_cpus, numbers.show_cpus, "such as 0.5 or 2")
-BYTES = ValueType("bytes", numbers.parse_size, numbers.show_size, "such as 64m or 1.5g")
+CPUS = ValueType("decimal", numbers.parse_cpus, numbers.show_cpus, Example("such as 0.5 or 2"))
+BYTES = ValueType("bytes", numbers.parse_size, numbers.show_size, Example("such as 64m or 1.5g"))
 SWAP = ValueType(
-    "bytes", lambda text: -1 if text == "-1" else numbers.parse_size(text), numbers.show_size, "such as 1g, or -1"
+    "bytes",
+    lambda text: -1 if text == "-1" else numbers.parse_size(text),
+    numbers.show_size,
+    Example("such as 1g, or -1"),
 )
 LIST = ValueType("list", str)
 LABEL = ValueType("list", _label, str, "KEY=VALUE")
@@ -269,7 +272,7 @@ CREDENTIAL = ValueType(
 COMMAND = ValueType(
     "command", command_words, lambda value: " ".join(map(_quote, value)), "a command with balanced quotes"
 )
-ULIMIT = ValueType("ulimit", _ulimit, _show_ulimit, "such as nofile=1024:2048")
+ULIMIT = ValueType("ulimit", _ulimit, _show_ulimit, Example("such as nofile=1024:2048"))
 LINK = ValueType("list", _link, str, "CONTAINER or CONTAINER:ALIAS")
 MAP = ValueType("map", cut, lambda value: f"{value[0]}={value[1]}", "KEY=VALUE")
 STRINGS = ValueType("strings", _strings, write_record, "values, separated by commas")

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
-from backends.change.cli.flag_error import refuse
+from backends.change.cli.flag_error import Example, refuse
 from backends.change.cli.flags import OptionSet
 from backends.change.container.requests import ContainerRemove, ContainerRename, ContainerUpdate
 from backends.change.container.run_flags import CREATE
@@ -94,7 +94,7 @@ async def update(request: ContainerUpdate, recorder: Recorder, env: CommandEnvir
     Also records each container's current limits, so that the update can be previewed and undone.
     """
     if not request.options.items:
-        raise refuse("you must provide one or more flags when using this command", "", "such as --memory 512m")
+        raise refuse("you must provide one or more flags when using this command", "", Example("such as --memory 512m"))
     body = limits(request.options)
     for name in request.names:
         path = path_of(name)
@@ -113,7 +113,7 @@ def limits(options: OptionSet) -> Spec:
     policy, colon, count = str(flag_values.get("restart", "")).partition(":")
     if colon and not re.fullmatch(r"[+-]?\d+", count):
         message = "invalid restart policy format: maximum retry count must be an integer"
-        raise refuse(message, "restart", "such as on-failure:3")
+        raise refuse(message, "restart", Example("such as on-failure:3"))
     retries = int(count or 0)
     pids = {"PidsLimit": flag_values.get("pids-limit") or None}
     return {**body, **_UNUSED, **pids, "RestartPolicy": {"Name": policy, "MaximumRetryCount": retries}}

@@ -14,7 +14,7 @@ from typing import Any
 
 from backends.change.check_values import capability
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
-from backends.change.cli.flag_error import BadCommand, FlagError, refuse
+from backends.change.cli.flag_error import BadCommand, Example, FlagError, refuse
 from backends.change.cli.image_reference import name_and_tag, reference_error
 from backends.change.cli.value_types import cut
 from backends.change.container import compile
@@ -93,7 +93,7 @@ def new_container(request: ContainerCreate, env: CommandEnvironment) -> Spec:
     """Builds the body of ``POST /containers/create``. Raises ``BadCommand`` with every error found."""
     image_error = reference_error(request.image)
     if image_error:
-        raise refuse(image_error, "IMAGE", "such as nginx:1.27")
+        raise refuse(image_error, "IMAGE", Example("such as nginx:1.27"))
     flag_values = request.options.parsed(request.flags)
     body = copy.deepcopy(_CONTAINER)
     host = body["HostConfig"]
@@ -207,7 +207,7 @@ def _security_option(text: str, env: CommandEnvironment) -> str:
     if key == "no-new-privileges":
         return text
     if not separator or not value:
-        raise refuse(f'invalid --security-opt: "{text}"', "security-opt", "such as no-new-privileges")
+        raise refuse(f'invalid --security-opt: "{text}"', "security-opt", Example("such as no-new-privileges"))
     if key != "seccomp" or value in ("builtin", "unconfined"):
         return text
     try:

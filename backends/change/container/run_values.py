@@ -12,7 +12,7 @@ from functools import partial
 
 from backends.change.check_values import SYSCTLS
 from backends.change.cli import numbers
-from backends.change.cli.flag_error import BadValue
+from backends.change.cli.flag_error import BadValue, Example
 from backends.change.cli.value_types import ValueType, cut, matching, read_record
 from backends.change.service.ports import short_port
 from backends.change.service.references import parse_attachment, show_attachment
@@ -204,9 +204,9 @@ RATE = ValueType("list", partial(_device_limit, "Rate", partial(numbers.parse_ui
 RESTART = ValueType("string", _restart, str, "no, always, unless-stopped, on-failure or on-failure:3")
 TMPFS = ValueType("list", _pair(":"), str, "/PATH or /PATH:size=64m")
 STORAGE = ValueType("list", _pair("=", "invalid storage option"), "=".join, "KEY=VALUE")
-SYSCTL = ValueType("map", _sysctl, "=".join, "such as net.core.somaxconn=1024")
-MAC = ValueType("string", _mac, str, "such as 92:d0:c6:0a:29:33")
-RULE = ValueType("list", matching(_RULE, "invalid device cgroup format '{}'"), str, "such as c 13:* rmw")
+SYSCTL = ValueType("map", _sysctl, "=".join, Example("such as net.core.somaxconn=1024"))
+MAC = ValueType("string", _mac, str, Example("such as 92:d0:c6:0a:29:33"))
+RULE = ValueType("list", matching(_RULE, "invalid device cgroup format '{}'"), str, Example("such as c 13:* rmw"))
 NETWORK = ValueType(
     "network",
     partial(parse_attachment, for_container=True),

@@ -9,7 +9,7 @@ from typing import Any, ClassVar, Self
 
 from backends.change.cli import value_types as types
 from backends.change.cli.environment import CommandEnvironment
-from backends.change.cli.flag_error import refuse
+from backends.change.cli.flag_error import Example, refuse
 from backends.change.cli.flags import Flag, FlagTable, OptionSet, Section, Source
 from backends.change.diagnostic import Diagnostic, error
 from backends.change.names import check_data_name, find, not_found
@@ -103,7 +103,7 @@ def content_of(request: DataCreate, env: CommandEnvironment) -> bytes:
 
 async def _create(request: DataCreate, recorder: Recorder, env: CommandEnvironment) -> None:
     if not request.name:
-        raise refuse("A name is required.", request.noun.upper(), "such as app_key")
+        raise refuse("A name is required.", request.noun.upper(), Example("such as app_key"))
     body: Spec = {"Name": request.name, "Labels": mapping(request.options.values("label"))}
     if request.file:
         assign(body, "Data", base64.b64encode(content_of(request, env)).decode())

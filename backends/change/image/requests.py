@@ -11,7 +11,7 @@ from urllib.parse import urlencode
 
 from backends.change.cli import value_types as types
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
-from backends.change.cli.flag_error import refuse
+from backends.change.cli.flag_error import Example, refuse
 from backends.change.cli.flags import CONTENT_TRUST, QUIET, Flag, FlagTable, Section, force_flag
 from backends.change.cli.image_reference import name_and_tag, reference_error
 from backends.change.cli.numbers import parse_duration
@@ -109,7 +109,7 @@ class ImagePrune(Prune):
 async def pull(request: ImagePull, recorder: Recorder, env: CommandEnvironment) -> None:
     """Queues the API request for ``docker pull``. The request includes the user's registry credentials."""
     if problem := reference_error(request.name):
-        raise refuse(problem, "NAME", "such as nginx:1.28")
+        raise refuse(problem, "NAME", Example("such as nginx:1.28"))
     name, tag = name_and_tag(request.name)
     all_tags = request.options.flag("all-tags")
     if all_tags and request.name != repository(request.name):
@@ -166,7 +166,9 @@ class BuilderPrune(Prune):
                 try:
                     parse_duration(age)
                 except ValueError:
-                    raise refuse(f'this engine accepts only a duration, not "{age}"', "filter", "such as 24h") from None
+                    raise refuse(
+                        f'this engine accepts only a duration, not "{age}"', "filter", Example("such as 24h")
+                    ) from None
         return checked
 
 

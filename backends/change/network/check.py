@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from backends.change.cli.flag_error import Example
 from backends.change.diagnostic import Diagnostic, DiagnosticLevel, choose_from, error, note, warning
 from backends.change.names import check_name, find_container, find_network, matching, not_found, unknown
 from backends.change.network import subnets
@@ -66,7 +67,7 @@ def is_valid_name(name: str) -> bool:
 
 def _name(name: str, swarm_scope: bool, snapshot: Snapshot) -> Iterator[Diagnostic]:
     if not name.strip():
-        yield error("invalid name: name is empty", "NETWORK", "such as front")
+        yield error("invalid name: name is empty", "NETWORK", Example("such as front"))
     elif name in PREDEFINED:
         yield error(f"operation is not permitted on predefined {name} network", "NETWORK", "use another name")
     elif any(n.name == name and n.node_id in ("", snapshot.node_id) for n in snapshot.networks.values()):
@@ -121,7 +122,7 @@ def _subnets(
     for text in requested:
         subnet = subnets.read(text)
         if subnet is None:
-            yield error(f"invalid subnet {text}: it is not in CIDR form", "subnet", "such as 10.20.0.0/24")
+            yield error(f"invalid subnet {text}: it is not in CIDR form", "subnet", Example("such as 10.20.0.0/24"))
             continue
         if str(subnet) != text and subnet.version == 4:
             yield error(f"invalid subnet {text}: it should be {subnet}", "subnet", f"use {subnet}")
@@ -143,7 +144,7 @@ def _subnets(
     for flag, example in (("gateway", "10.20.0.1"), ("ip-range", "10.20.0.128/25")):
         for text in request.list_values(flag):
             if subnets.read_address(text.partition("/")[0]) is None:
-                yield error(f"{text} is not an IP address.", flag, f"such as {example}")
+                yield error(f"{text} is not an IP address.", flag, Example(f"such as {example}"))
     if options.flag("ipv6") and requested and all(":" not in text for text in requested):
         message = "IPv6 is enabled without an IPv6 subnet: older engines reject that."
         yield warning(message, "ipv6", "add --subnet 2001:db8:1::/64")
@@ -261,7 +262,9 @@ def _options(request: NetworkCreate, driver: str) -> Iterator[Diagnostic]:
         elif known_options:
             message = f"The driver {driver} has no known option {key}."
             close = next((known.key for known in known_options if key and key.lower() in known.key), "")
-            yield warning(message, "opt", f"did you mean {close}?" if close else f"such as {known_options[0].key}", key)
+            yield warning(
+                message, "opt", f"did you mean {close}?" if close else Example(f"such as {known_options[0].key}"), key
+            )
     if driver in LAN_DRIVERS and PARENT not in driver_opts and not request.options.text("config-from"):
         message = "Without a parent interface, containers on this network cannot reach anything outside the node."
         yield warning(message, "opt", f"set it, such as parent=eth0 for {driver}", PARENT)
@@ -368,7 +371,7 @@ def _addresses(request: NetworkConnect, network: Network, snapshot: Snapshot) ->
             yield error("On the default bridge network, the engine assigns the addresses.", flag, "leave it empty")
     for text in request.list_values("link-local-ip"):
         if subnets.read_address(text) is None:
-            yield error(f"{text} is not an IP address.", "link-local-ip", "such as 169.254.34.68")
+            yield error(f"{text} is not an IP address.", "link-local-ip", Example("such as 169.254.34.68"))
     if default and options.values("alias"):
         yield error("Aliases only work on user-defined networks, not on bridge.", "alias", "leave it empty")
     use = relations(snapshot).addresses(network)

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
-from backends.change.cli.flag_error import refuse
+from backends.change.cli.flag_error import Example, refuse
 from backends.change.network.requests import (
     NetworkConnect,
     NetworkCreate,
@@ -101,12 +101,14 @@ def _within(inner: str, subnet: str) -> bool:
     """
     network = read_subnet(subnet) if subnet == subnet.strip() else None
     if network is None:
-        raise refuse(f"invalid subnet: invalid CIDR address: {subnet}".strip(), "subnet", "such as 10.20.0.0/24")
+        raise refuse(
+            f"invalid subnet: invalid CIDR address: {subnet}".strip(), "subnet", Example("such as 10.20.0.0/24")
+        )
     try:
         return ipaddress.ip_interface(inner).ip in network
     except ValueError:
         if "/" in inner:
-            raise refuse(f"invalid CIDR address: {inner}", "ip-range", "such as 10.20.0.128/25") from None
+            raise refuse(f"invalid CIDR address: {inner}", "ip-range", Example("such as 10.20.0.128/25")) from None
         return False
 
 

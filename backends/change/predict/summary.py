@@ -103,7 +103,7 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True) -> Itera
             )
         elif effect.missing:
             yield f"There is no {effect.kind} {effect.name}; --force ignores that."
-        elif (effect.action, effect.kind) == (Action.STOP, "service") and effect.note:
+        elif (effect.action, effect.kind) == (Action.STOP, "service") and not effect.scaled_to_zero:
             yield f"The service {effect.name} stops: {effect.note}."
         elif effect.action is Action.UNMOUNT:
             yield f"{effect.owner} no longer mounts {effect.name}: it runs without the data that was in {effect.path}."

@@ -366,7 +366,7 @@ def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) 
             if holder(slot) is None:
                 yield from _as_uncertain(_deleted(slot.tasks, old, snapshot))
         if old.replicas and not replicas:
-            yield PredictedEffect(Action.STOP, "service", old.name, old.id)
+            yield PredictedEffect(Action.STOP, "service", old.name, old.id, scaled_to_zero=True)
 
 
 def scaled_down(service: Service, replicas: int, snapshot: Snapshot) -> list[Task] | None:

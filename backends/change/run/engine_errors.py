@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 
+from backends.change.cli.flag_error import Example
 from backends.change.diagnostic import Diagnostic, error
 from backends.util.errors import BackendError, Unreachable
 
@@ -46,7 +47,7 @@ _TABLE: tuple[tuple[str, str, str, str], ...] = (
     (r"expanding hostname failed", "hostname", "", "use a name, or a template such as {{.Node.Hostname}}"),
     (r"expanding env failed", "env", "", "use a template such as NAME={{.Node.Hostname}}"),
     (r"expanding mounts failed", "mount", "", "use a template such as {{.Service.Name}}"),
-    (r"constraint expected one operator", "constraint", "", "such as node.role==worker"),
+    (r"constraint expected one operator", "constraint", "", Example("such as node.role==worker")),
     (r"invalid memory value", "limit-memory", "", "use 4m or more"),
     (r"memory swap provided, but no memory-limit", "memory-swap", "", "add --limit-memory"),
     (r"invalid cpu value", "limit-cpu", "", "use 0.001 or more"),

@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 
-from backends.change.cli.flag_error import BadCommand
+from backends.change.cli.flag_error import BadCommand, Example
 from backends.change.cli.image_reference import reference_error
 from backends.change.diagnostic import Diagnostic, DiagnosticLevel, as_diagnostic, choose_from, error, note, warning
 from backends.change.names import check_name, find_service, found, unknown
@@ -109,7 +109,7 @@ def _ports(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnostic]:
         key = (port.published, port.protocol, port.mode)
         shown = f"{port.published}/{port.protocol}" if port.protocol != "tcp" else str(port.published)
         if not port.target:
-            yield error("A published port needs a target port.", flag, "such as 8080:80")
+            yield error("A published port needs a target port.", flag, Example("such as 8080:80"))
         if port.mode == "ingress" and checked.service.endpoint_mode == "dnsrr":
             message = "port published with ingress mode can't be used with dnsrr mode"
             yield error(message, flag, f"use published={port.published},target={port.target},mode=host")
@@ -257,7 +257,7 @@ def _placement(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnost
     constraints = {text: parse_constraint(text) for text in checked.service.constraints}
     for text, constraint in constraints.items():
         if constraint is None or not constraint.key:
-            yield error("constraint expected one operator from ==, !=", flag, "such as node.role==worker")
+            yield error("constraint expected one operator from ==, !=", flag, Example("such as node.role==worker"))
             continue
         key = constraint.key.lower()
         if key not in _CONSTRAINT_KEYS and not key.startswith(("node.labels.", "engine.labels.")):

@@ -7,7 +7,7 @@ import copy
 from typing import Any
 
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
-from backends.change.cli.flag_error import BadCommand, FlagError, refuse
+from backends.change.cli.flag_error import BadCommand, Example, FlagError, refuse
 from backends.change.cli.flags import FlagTable, OptionSet
 from backends.change.cli.image_reference import with_digest, with_tag
 from backends.change.diagnostic import warning
@@ -66,7 +66,7 @@ def updated_spec(before: Spec, options: OptionSet, env: CommandEnvironment) -> B
 
 def _require_image(image: str, flag: str) -> None:
     if not image.strip():
-        raise refuse("An image is required.", flag, "such as nginx:1.27")
+        raise refuse("An image is required.", flag, Example("such as nginx:1.27"))
 
 
 def _apply(build: Build, table: FlagTable, options: OptionSet) -> None:

@@ -10,7 +10,7 @@ from typing import Any
 
 from backends.change.check_values import check_api_version
 from backends.change.cli import numbers
-from backends.change.cli.flag_error import BadValue, part_of_value, refuse
+from backends.change.cli.flag_error import BadValue, Example, part_of_value, refuse
 from backends.change.cli.value_types import ValueType, read_record, write_record
 from backends.change.diagnostic import Diagnostic
 from backends.change.service.parts import CONTAINER, Build, FlagTexts, FlagValues, Path, parent
@@ -169,7 +169,7 @@ def show_mount(mount: Any) -> str:
     return write_record(fields)
 
 
-MOUNT = ValueType("mount", parse_mount, show_mount, "such as type=volume,source=data,target=/data")
+MOUNT = ValueType("mount", parse_mount, show_mount, Example("such as type=volume,source=data,target=/data"))
 
 
 class MountPart:

@@ -78,7 +78,7 @@ def summary(
     stops = sum(outcome.stops for outcome in outcomes)
     verbs = "stops or restarts" if stops == 1 else "stop or restart"
     otherwise = "Tasks may stop or restart." if may_stop(compiled.effects) else "No running task is affected."
-    scaled_to_0 = [e.name for e in compiled.effects if (e.action, e.kind, e.note) == (Action.STOP, "service", "")]
+    scaled_to_0 = [e.name for e in compiled.effects if e.scaled_to_zero]
     outage = f" No tasks of {listing(scaled_to_0)} remain." if scaled_to_0 else ""
     return PlanSummary(
         title,

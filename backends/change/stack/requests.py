@@ -7,6 +7,7 @@ from typing import Self
 
 from backends.change.cli import value_types as types
 from backends.change.cli.file_types import COMPOSE_FILE
+from backends.change.cli.flag_error import Example
 from backends.change.cli.flags import QUIET, Flag, FlagTable, OptionSet, Section, Source, detach_flag
 from backends.change.request import MultiTargetRequest, SingleTargetRequest
 
@@ -17,7 +18,7 @@ class StackDeploy(SingleTargetRequest):
         (
             Flag(
                 "compose-file",
-                replace(types.STRINGS, hint="such as compose.yaml; the stack name goes last"),
+                replace(types.STRINGS, hint=Example("such as compose.yaml; the stack name goes last")),
                 'Path to a Compose file, or "-" to read from stdin',
                 Section.BASIC,
                 short="c",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
+from backends.change.cli.flag_error import Example
 from backends.change.diagnostic import Diagnostic, error, note, warning
 from backends.change.network import subnets
 from backends.change.swarm.requests import SwarmInit, SwarmJoin, SwarmLeave, SwarmUpdate
@@ -75,9 +76,11 @@ def settings(request: SwarmInit | SwarmUpdate, snapshot: Snapshot, context: Chec
         yield error("minimum certificate expiry time is 1h0m0s", "cert-expiry", "use 1h or more")
     beat = request.value("dispatcher-heartbeat", _SECOND)
     if beat < 0:
-        yield error("heartbeat time period cannot be a negative duration", "dispatcher-heartbeat", "such as 5s")
+        yield error(
+            "heartbeat time period cannot be a negative duration", "dispatcher-heartbeat", Example("such as 5s")
+        )
     elif beat < _SECOND:
-        yield warning("Heartbeats this frequent keep managers busy.", "dispatcher-heartbeat", "such as 5s")
+        yield warning("Heartbeats this frequent keep managers busy.", "dispatcher-heartbeat", Example("such as 5s"))
 
 
 def join(request: SwarmJoin, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import copy
 
 from backends.change.cli.environment import CommandEnvironment
-from backends.change.cli.flag_error import refuse
+from backends.change.cli.flag_error import Example, refuse
 from backends.change.cli.flags import OptionSet
 from backends.change.request import Request
 from backends.change.steps import ApiCall, Lookup, Recorder, WriteResult
@@ -113,7 +113,9 @@ async def leave(request: SwarmLeave, recorder: Recorder, env: CommandEnvironment
 
 async def update(request: SwarmUpdate, recorder: Recorder, env: CommandEnvironment) -> None:
     if not request.options.items:
-        raise refuse("docker swarm update changes nothing without a flag.", "", "such as --task-history-limit 3")
+        raise refuse(
+            "docker swarm update changes nothing without a flag.", "", Example("such as --task-history-limit 3")
+        )
     swarm = await recorder.get("/swarm")
     spec = copy.deepcopy(swarm.get("Spec") or {})
     _merge(spec, request, env, nested(swarm, "TLSInfo", "TrustRoot") or "")

@@ -47,6 +47,8 @@ _NO_SERVER = SshObstacle(
     "If the node is up, start sshd on it and open its port to this machine, "
     f"or set another host, port or jump host ({_SETTINGS}).",
 )
+#: Stands for the host in a fix, so that nodes with the same obstacle share one message.
+AT_ANY_NODE = "@NODE"
 
 
 class NoServer(Unreachable):
@@ -244,7 +246,7 @@ def _key_fix(target: SshTarget, record: LoginRecord, environment: Environment, o
             *(("-p", str(target.port)) if target.port != 22 else ()),
             *(("-o", f"ProxyJump={','.join(map(str, target.jump))}") if target.jump else ()),
         ]
-        install = f"install your key: {command_line('ssh-copy-id', *options, f'{target.user}@NODE')}"
+        install = f"install your key: {command_line('ssh-copy-id', *options, target.user + AT_ANY_NODE)}"
     if not record.tried:
         return agent or f"Set the path of your key ({_SETTINGS}), or create one with ssh-keygen and {install}"
     settings = f"another key, or a user other than {target.user} ({_SETTINGS})"

@@ -137,7 +137,7 @@ def _auth_error(target: SshTarget, login: Login | None, original: str) -> AuthRe
             notes.append(f"Login methods that the server allows: {', '.join(offered)}.")
     if tried or not locked:
         notes.append("Not retried automatically, so that the server does not block your address.")
-    fix = obstacle.fix.replace("@NODE", f"@{target.host}")
+    fix = obstacle.fix.replace(obstacles.AT_ANY_NODE, f"@{target.host}")
     hints = [fix, *(note for note in notes if note not in fix)]
     if not fix.endswith("."):  # the fix ends with a command, so put it last, where it is easy to copy
         hints.append(hints.pop(0))

@@ -189,9 +189,9 @@ def _shared_row_of(action: ActionSpec, actions: Sequence[ActionSpec]) -> tuple[l
             other for other in actions if other.id.startswith("view.") and other.keys and other.keys[0] in "123456789"
         ]
         return views, f"{views[0].title} … {views[-1].title}"
-    if action.id.startswith("sort.") and action.id.count(".") == 2:
-        sorts = [other for other in actions if other.id.startswith("sort.") and other.id.count(".") == 2]
-        columns = ", ".join(other.title.removeprefix("sort by ") for other in sorts)
+    if action.sorts_by:
+        sorts = [other for other in actions if other.sorts_by]
+        columns = ", ".join(other.sorts_by for other in sorts)
         return sorts, f"sort by {columns}"
     together = [
         other for other in actions if other.shared and other.shared == action.shared and other.mode == action.mode

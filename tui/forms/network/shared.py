@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from backends.change.cli import value_types as types
-from backends.change.cli.flag_error import FlagError
+from backends.change.cli.flag_error import Example, FlagError
 from backends.change.cli.flags import Flag, Section
 from backends.change.diagnostic import Diagnostic, choose_from, error
 from backends.change.names import check_name, find_node
@@ -132,7 +132,9 @@ def _part(view: FormView, field: str, subnet: Subnet, part: Subnet) -> tuple[Nod
     )
     share = NodeAllocation(name, parent, ip_range or part, "excluded" if excluded else "" if parent else why)
     if len(interfaces) > 1 or len(words) > len(interfaces) + 1:
-        return share, error("Enter at most one interface and one range.", field, "such as eth0 10.30.130.16/28")
+        return share, error(
+            "Enter at most one interface and one range.", field, Example("such as eth0 10.30.130.16/28")
+        )
     if ip_range is None or not _within(ip_range, subnet):
         return share, error(f"{chosen} is not within {subnet}.", field, f"use {part}")
     return share, _parent_problem(view, field, share, machine) if not share.skip_reason else None
@@ -177,7 +179,7 @@ def _checks(view: FormView) -> Sequence[Diagnostic]:
                 errors.append(error(f"{text} is not within {subnet}.", name, example.removesuffix(ending)))
     if subnet is None and not texts and view.fetched.extra is not None:
         whose = f"VLAN {vlan}" if vlan else "the LAN"
-        errors.append(error(f"The subnet of {whose} is unknown.", "subnet", "such as 10.30.130.0/24"))
+        errors.append(error(f"The subnet of {whose} is unknown.", "subnet", Example("such as 10.30.130.0/24")))
     if pool is not None and not split_pool(pool, len(rows)):
         errors.append(error(f"{pool} is too small for {plural(len(rows), 'node')}.", "ip-range", "use a larger one"))
     errors += [row.problem for row in rows if row.problem is not None]

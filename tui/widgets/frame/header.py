@@ -43,6 +43,7 @@ class Banner(Struct, frozen=True):
     readonly: bool | str
     demo: bool = False
     replay: None = None
+    replay_of: str = ""
     marked_by: str = ""
 
 
@@ -120,7 +121,7 @@ def _replay_header(ctx: RenderContext, session: Session | Banner, counts: Counts
     cluster.
     """
     badge = line((f" << REPLAY  {date_time(ctx.now)} ", "onaccent on_chg bold"), " ")
-    name = cut_text(session.context.removesuffix(" (replay)"), _MAX_NAME if wide else 12, "m")
+    name = cut_text(session.replay_of or session.context, _MAX_NAME if wide else 12, "m")
     left = [BarItem(badge), *map(BarItem, chips(session, short=not wide))]
     if wide or not session.demo:
         left.append(BarItem(line((name, "strong bold"), "   " if wide else "  ")))

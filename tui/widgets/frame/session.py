@@ -78,6 +78,8 @@ class Session:
     """The settings for recording the cluster's history while it is open; ``None`` if it is not to be recorded."""
     replay: ReplayCluster | None = None
     """If the session replays a recording, the same object as ``cluster``. ``None`` for a live cluster."""
+    replay_of: str = ""
+    """The display name of the live session from which this replay was opened."""
 
     @property
     def id(self) -> str:

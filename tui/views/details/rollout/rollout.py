@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 
 from backends.change.rollouts.rollout import Phase, Replica, ReplicaStep, Rollout
-from backends.util.wording import count_of, listing, short_image
+from backends.util.wording import count_parts, listing, short_image
 from tui.text.ago import ago, clock, duration, plural
 from tui.text.fit import cut_line, fit, fit_image, image_line, line_width
 from tui.text.span import BLANK, Line, Span, line
@@ -139,8 +139,8 @@ def counts_line(run: Rollout, *, short: bool = False) -> Line:
         label = "running"
     else:
         label = "new" if short else "on the new image" if run.sides.images_differ else "replaced"
-    counts, _, rest = count_of(run.done, run.desired, label).partition(f" {label}")
-    return line((counts, "strong bold"), f" {label}{rest}")
+    counts, rest = count_parts(run.done, run.desired, label)
+    return line((counts, "strong bold"), rest)
 
 
 _ENDS = MappingProxyType({"pause": ("pause", "pauses the update"), "rollback": ("rollback", "triggers a rollback")})
