@@ -36,8 +36,9 @@ async def choose_node(cluster: Cluster, snapshot: Snapshot, service: Service, wa
     nodes = [node for node in where.fitting if wanted in ("", node.id)]
     if not nodes:
         why = next((", ".join(entry.reasons) for entry in where.nodes if entry.node.id == wanted), where.summary)
-        subject = f"{snapshot.node_name(wanted)} cannot" if wanted else "No node can"
-        raise BackendError(f"{subject} run a copy of {service.name}: {why}.")
+        names = [snapshot.node_name(wanted)] if wanted else []
+        subject = f"{names[0]} cannot" if wanted else "No node can"
+        raise BackendError(f"{subject} run a copy of {service.name}: {why}.", nodes=names)
 
     def distance(node_id: str) -> int:
         link = snapshot.links.get(node_id)

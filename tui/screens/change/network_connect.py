@@ -293,7 +293,8 @@ class ConnectDialog(Dialog):
 
         def refused(message: str, flag: str, original: str) -> None:
             form.refuse(message, flag, f"engine error: {original}" if original and original not in message else "")
-            in_use = "already in use" in original.lower()
+            # The form accepted the address, so our own check refuses it only after seeing newer endpoints.
+            in_use = "already in use" in original.lower() if original else flag == "ip"
             ui.prompts.offer(ConnectDialog(ui, key, form, taken if in_use else self._taken))
 
         name = network.name if network is not None else validation.request.network
