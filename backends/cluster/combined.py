@@ -14,6 +14,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
+from backends.cluster.failover import switched
 from backends.model import (
     Changes,
     EngineInfo,
@@ -39,7 +40,6 @@ from backends.model.api import (
 )
 from backends.nodes.cluster_api import Cluster, Nodes
 from backends.state.feed.clock import Clock, SystemClock
-from backends.state.feed.failover import switched
 from backends.state.feed.feed import Feed
 from backends.state.fold.inputs import ClockChanged, NodeLeft
 from backends.state.relations import node_of, relations

@@ -13,13 +13,13 @@ from collections.abc import Callable, Coroutine, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from backends.cluster.combined import FIRST_INTEREST, EngineCluster
+from backends.cluster.failover import Failover
 from backends.engine.contexts import EndpointSpec
 from backends.model import Changes, EngineInfo, Key, Kind, LinkState, Node
 from backends.model.access.relay_service import RelayPolicy
 from backends.model.api import Capability, Engine, ExecRequest, ExecSession, Interest, LinkProvider, NodeLink
 from backends.nodes.relay.provider import RelayProvider
 from backends.nodes.ssh_provider import Machines
-from backends.state.feed.failover import Failover
 from backends.state.relations import node_of
 from backends.util.errors import BackendError, Unreachable
 

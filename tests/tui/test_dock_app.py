@@ -13,7 +13,7 @@ from backends.model.api import ExecRequest, LogBatch, LogLine
 from backends.util.errors import Unreachable
 from tests.tui.stage import SlowTypingClock, screen_text
 from tests.tui.test_changing_app import Stage, stage
-from tui.app.dock import Focus
+from tui.app.dock.dock import Focus
 from tui.screens.yes_no import YesNo
 from tui.views.locations import Location
 from tui.widgets.frame.dock import News

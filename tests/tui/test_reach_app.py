@@ -32,7 +32,7 @@ from tests.unit.tui.actions.support import by_id, swarm
 from tui.actions.exec_targets import tasks_unlisted
 from tui.app import reaching
 from tui.app.app import DnetApp
-from tui.app.shell_targets import _following_tasks
+from tui.app.dock.shell_targets import _following_tasks
 from tui.screens.copies import Copy
 from tui.screens.helper_consent import prepare_node_access
 from tui.text.span import plain

@@ -17,7 +17,7 @@ from backends.model.api import ExecRequest
 from backends.util.errors import Disconnected, Unreachable
 from tests.tui.stage import screen_text
 from tests.tui.test_changing_app import Stage, stage
-from tui.app import shell as opening
+from tui.app.dock import shell as opening
 from tui.terminal.emulation.emulator import FEED_SLICE
 from tui.terminal.emulation.shell import Shell, ShellTarget
 from tui.terminal.handover import HandoverEnd

@@ -210,7 +210,7 @@ def _finish_startup() -> None:
 
     The objects created during startup are frozen first, so that the collector does not scan them again and again.
     """
-    for module in ("tui.app.shell", "backends.engine.exec"):
+    for module in ("tui.app.dock.shell", "backends.engine.exec"):
         import_module(module)
     gc.freeze()
     gc.enable()

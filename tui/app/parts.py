@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from backends.operations.port_forwards import Forwards
     from tui.app.alarms import AlarmWatcher
-    from tui.app.dock import Dock
+    from tui.app.dock.dock import Dock
     from tui.app.reaching import NodeReach
     from tui.app.replay import ReplayControls
     from tui.app.workspace import Workspace
@@ -82,7 +82,7 @@ class Parts:
 
     @property
     def dock(self) -> Dock:
-        from tui.app.dock import Dock
+        from tui.app.dock.dock import Dock
 
         self.existing_dock = self.existing_dock or Dock(self._workspace)
         return self.existing_dock

@@ -23,11 +23,11 @@ from tui.actions.replay.refusals import NO_CHANGES, VIEWS_REFUSED
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.app import dispatch
 from tui.app.command.pane import CommandPane
+from tui.app.dock.shells import Shells
 from tui.app.filtering import FilterInput
 from tui.app.pages import PageHost
 from tui.app.parts import Parts
 from tui.app.prompting import PromptScheduler
-from tui.app.shells import Shells
 from tui.app.subscriptions import Subscriptions
 from tui.screens.change.active import ActiveChanges
 from tui.screens.dialog import Dialog, DialogWidget

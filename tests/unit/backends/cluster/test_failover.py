@@ -16,6 +16,7 @@ from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.change.run.outcome import OutcomeState
+from backends.cluster import failover
 from backends.cluster.swarm import SwarmCluster
 from backends.demo.api import NO_LEADER
 from backends.engine.client import SdkEngine
@@ -27,7 +28,6 @@ from backends.model.api import Interest, LinkListener
 from backends.nodes.ssh.config import SshConfig
 from backends.nodes.ssh.resolve import TargetResolver
 from backends.nodes.ssh_provider import Machines
-from backends.state.feed import failover
 from backends.util.errors import BackendError
 from tests.contract.test_link_contract import ToyLink, Toys
 from tests.fake import FakeServer

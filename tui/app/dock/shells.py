@@ -28,7 +28,7 @@ _RETRY_DELAYS = (1.0, 10.0, 60.0)
 class Shells:
     """Opens, tracks and closes the interactive shells of one cluster. Only one shell can be in the process of opening.
 
-    The code that opens them, ``tui.app.shell``, is imported on first use.
+    The code that opens them, ``tui.app.dock.shell``, is imported on first use.
     """
 
     def __init__(self, workspace: Workspace) -> None:
@@ -53,18 +53,18 @@ class Shells:
         return task is not None and not task.done() and task is not asyncio.current_task()
 
     def run(self, key: Key, request: ExecRequest, *, one_off: bool = False) -> None:
-        from tui.app.shell import run_shell
+        from tui.app.dock.shell import run_shell
 
         docked = self._workspace.settings.dock
         self._start(partial(run_shell, self._workspace, key, request, one_off=one_off, docked=docked))
 
     def reopen(self, shell: Shell) -> None:
-        from tui.app.shell import reopen
+        from tui.app.dock.shell import reopen
 
         self._start(partial(reopen, self._workspace, shell))
 
     def hand_terminal_to(self, shell: Shell) -> None:
-        from tui.app.shell import return_to_terminal
+        from tui.app.dock.shell import return_to_terminal
 
         self._start(partial(return_to_terminal, self._workspace, shell))
 

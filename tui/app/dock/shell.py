@@ -18,7 +18,7 @@ from backends.model import Key, Kind
 from backends.model.api import ExecRequest, ExecSession
 from backends.util.errors import BackendError, Conflict, NotFound, Unreachable
 from backends.util.quoting import join
-from tui.app.shell_targets import load_replicas, shell_target, successor
+from tui.app.dock.shell_targets import load_replicas, shell_target, successor
 from tui.terminal.emulation.shell import Shell, ShellEnd, ShellTarget
 from tui.terminal.handover import discard_input, hand_over, raw, wait_for_enter, window
 from tui.terminal.pipes import write_all

@@ -1,0 +1,1 @@
+"""A workspace's dock, and the shells in it."""
