@@ -17,8 +17,7 @@ from backends.change.verbs import verb_of
 from backends.model.api import Json
 from tui.config.options import UsageError
 from tui.headless import plain
-from tui.headless.commands.changes import DoCommand
-from tui.headless.commands.spec import ChangeCommand, SwarmCommand, WithConfirmation
+from tui.headless.commands.spec import ChangeCommand, SwarmCommand, VerbCommand, WithConfirmation
 from tui.headless.commands.stacks import StackCommand
 from tui.headless.failure import record_error
 from tui.headless.plan import USAGE_ERROR, file_report, is_for_stack, plan_rows, prepare, print_usage
@@ -35,7 +34,7 @@ _CODES = {
 }
 
 
-async def run(connection: ConnectedCluster, args: DoCommand | StackCommand) -> int:
+async def run(connection: ConnectedCluster, args: VerbCommand) -> int:
     """Runs ``dnet-tui do``, which previews a docker command, asks for confirmation and runs it.
 
     Returns the exit code. Raises ``UsageError`` and ``BackendError``.

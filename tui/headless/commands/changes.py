@@ -7,6 +7,7 @@ from tui.config.options import UsageError
 from tui.headless.commands.spec import (
     ChangeCommand,
     PlannedCommand,
+    VerbCommand,
     WithNode,
 )
 
@@ -42,11 +43,9 @@ class PlanCommand(DockerCommand):
     notes = "Sends no change. --help after the docker command lists its flags."
 
 
-class DoCommand(DockerCommand, ChangeCommand):
+class DoCommand(DockerCommand, VerbCommand):
     name = "do"
     summary = "run a docker command, and wait until it has converged"
-    runner = "do"
-    errors_as_json = True
     notes = "With -d in the docker command, waits only until the engine accepts it."
 
 

@@ -191,3 +191,11 @@ class PlannedCommand(WithJson):
     @property
     def words(self) -> tuple[str, ...]:
         return self.positionals
+
+
+class VerbCommand(ChangeCommand, PlannedCommand):
+    """Plans, confirms, journals and sends the command line in ``words``."""
+
+    runner = "do"
+    json_module = "do"
+    errors_as_json = True

@@ -5,9 +5,8 @@ from __future__ import annotations
 from tui.config.option_types import Option, Switch
 from tui.config.options import UsageError
 from tui.headless.commands.spec import (
-    ChangeCommand,
-    PlannedCommand,
     SwarmCommand,
+    VerbCommand,
     WithTable,
 )
 
@@ -27,12 +26,10 @@ class _VerbFlag(Option):
         args.stack_flags += (self.name if value is None else f"{self.name}={value}",)
 
 
-class StackCommand(ChangeCommand, PlannedCommand):
+class StackCommand(VerbCommand):
     usage = ("STACK",)
     runner = "stack"
-    json_module = "do"
     names_targets = True
-    errors_as_json = True
     stack_flags: tuple[str, ...] = ()
     plan = Switch("change nothing; output and exit codes as for plan")
 

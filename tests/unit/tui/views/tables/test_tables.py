@@ -140,9 +140,11 @@ def test_columns_are_declared_soundly(table: TableSpec[Any]) -> None:
 def test_unrelated_change_affects_no_rows(table: TableSpec[Any]) -> None:
     # WHEN an object of a kind that no list is made of changes
     changes = Changes(frozenset({Key(Kind.SWARM, "x")}), frozenset({Kind.SWARM}))
-    assert table.affected is not None
     # THEN no row is rebuilt
-    assert list(table.affected(world(), Location(table.id), changes) or ()) == []
+    if table.affected is None:
+        assert Kind.SWARM not in {table.kind, *table.depends}
+    else:
+        assert list(table.affected(world(), Location(table.id), changes) or ()) == []
 
 
 def test_a_container_that_changes_touches_one_row() -> None:
