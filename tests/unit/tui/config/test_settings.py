@@ -525,7 +525,7 @@ def test_examples_in_the_manual_are_valid(tmp_path: Path) -> None:
     text = (Path(__file__).parents[4] / "docs" / "configuration.md").read_text(encoding="utf-8")
     config, problems = read(tmp_path, "".join(re.findall(r"```toml\n(.*?)```", text, re.DOTALL)))
     assert (problems, keymap_of(config)[1]) == ([], [])
-    assert config.contexts["prod"].readonly
+    assert config.swarms["k3w9q1x7mz0vbn2c5t8d4r6hs"].readonly
 
 
 _VALUES = st.recursive(
