@@ -114,7 +114,8 @@ class Swarm(FakeNodes):
         """Makes the login to a node wait for a prompt like ``kind``."""
         host = f"10.0.0.{node_id[1:]}"
         self.set(node_id, LinkState.CONNECTING, link=world.access_status(host, LinkPhase.ASKING).link)
-        return asyncio.create_task(self.questions.ask(replace(kind, what=kind.what.replace("10.0.0.6", host))))
+        fields = {name: getattr(kind, name).replace("10.0.0.6", host) for name in ("what", "wanted_by", "host")}
+        return asyncio.create_task(self.questions.ask(replace(kind, **fields)))
 
     @contextlib.asynccontextmanager
     async def running(self, size: tuple[int, int] = (80, 24)) -> AsyncIterator[Pilot[Any]]:

@@ -131,7 +131,7 @@ async def test_other_node_is_not_started_by_the_first_attempt(
 
 
 async def test_relay_opens_no_stream_after_the_engine_hung_up(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("backends.nodes.relay.link.channel_options", lambda *_: {})
+    monkeypatch.setattr("backends.nodes.relay.link.tunnel_options", lambda *_: {})
     link = RelayNodeLink(Mock(), Mock(create_unix_connection=lambda *_: asyncio.sleep(0)), Mock(), {})
     stream: Any = await link.dial()
     stream.rest()
