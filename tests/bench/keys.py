@@ -21,8 +21,8 @@ from tests.bench.engine import BenchEngine
 from tests.bench.measure import first_containers, ms
 from tests.bench.terminal import TerminalProgram, visible
 from tests.lab.slow_link import RATE, ROUND_TRIP
+from tui.actions.keys.input_guard import IDLE_TIME
 from tui.config.settings import Settings, keymap_of
-from tui.widgets.frame.input_guard import IDLE_TIME
 
 _VIEWS = {"containers": b"6", "services": b"3", "networks": b"5", "nodes": b"2"}
 _OTHER_VIEWS = {"Overview": b"1", "tasks": b"4", "stacks": b"7", "topology": b"8", "events": b"9"}

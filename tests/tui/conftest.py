@@ -12,7 +12,7 @@ from textual.pilot import Pilot
 
 from tests.tui.idle import wait_for_idle, wait_for_screen
 from tests.tui.stage import SlowTypingClock
-from tui.widgets.frame import input_guard
+from tui.actions.keys import input_guard
 
 _PARSED_CSS: dict[object, list[RuleSet]] = {}
 

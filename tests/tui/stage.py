@@ -20,6 +20,7 @@ from backends.nodes.cluster_api import Nodes, RouteSource
 from backends.state.traffic.connections import ConnectionTable
 from backends.util.errors import Unreachable
 from tests.unit.tui.actions.support import swarm
+from tui.actions.keys.input_guard import KeyClock, ScheduledCall
 from tui.actions.keys.keymap import Keymap
 from tui.actions.line.history import CommandHistory
 from tui.actions.registry import actions_for
@@ -28,7 +29,6 @@ from tui.config.settings import AlarmSettings
 from tui.text.look.tokens import ColorMode, detect
 from tui.views.locations import Location
 from tui.views.tables.registry import TABLES
-from tui.widgets.frame.input_guard import KeyClock, ScheduledCall
 from tui.widgets.frame.session import ContextRow, Session
 
 NOW = 1_700_000_000.0

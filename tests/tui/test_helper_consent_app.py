@@ -11,10 +11,10 @@ import pytest
 from backends.nodes.probe.probes import NodeAccess, PrivilegeMethod
 from tests.tui.stage import ManualClock, cluster_of, make_app, screen_text
 from tests.tui.test_app_start import shows, until
+from tui.actions.keys import input_guard
 from tui.app.app import DnetApp
 from tui.headless.probes import start_probes
 from tui.screens.helper_consent import prepare_node_access
-from tui.widgets.frame import input_guard
 
 
 @dataclass

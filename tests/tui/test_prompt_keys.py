@@ -14,9 +14,9 @@ from backends.change.run.changer import Changer
 from backends.util.errors import Unreachable
 from tests.tui.stage import ManualClock, screen_text
 from tests.tui.test_changing_app import Stage, stage
+from tui.actions.keys import input_guard
 from tui.app.dock import shell
 from tui.screens.change.prompts import ConfirmPrompt
-from tui.widgets.frame import input_guard
 
 RESTART = "Restart webapp1?"
 

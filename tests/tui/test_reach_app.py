@@ -30,6 +30,7 @@ from tests.tui.test_ssh_prompts_app import FakeNodes, until
 from tests.unit.backends.nodes.ssh import reach_world as world
 from tests.unit.tui.actions.support import by_id, swarm
 from tui.actions.exec_targets import tasks_unlisted
+from tui.actions.keys import input_guard
 from tui.app import reaching
 from tui.app.app import DnetApp
 from tui.app.dock.shell_targets import _following_tasks
@@ -39,7 +40,6 @@ from tui.text.span import plain
 from tui.views.details.events import event_line
 from tui.views.details.objects import NODE_LOCAL
 from tui.views.locations import Location
-from tui.widgets.frame import input_guard
 from tui.widgets.frame.questions import QuestionQueue
 
 NO_KEY = SshObstacle(SshStep.KEY, "no SSH key or agent", "Log in with ssh -A.")

@@ -5,8 +5,8 @@ from __future__ import annotations
 from tests.tui.stage import screen_text
 from tests.tui.test_app_start import shows, until
 from tests.tui.test_trace_app import app_at
+from tui.actions.keys.input_guard import IDLE_TIME
 from tui.views.locations import Location
-from tui.widgets.frame.input_guard import IDLE_TIME
 
 
 async def test_broken_route_is_listed_and_traced() -> None:

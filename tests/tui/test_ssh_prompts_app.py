@@ -21,10 +21,10 @@ from backends.nodes.cluster_api import HostConnector
 from backends.util.errors import Unreachable
 from tests.tui.stage import ManualClock, cluster_of, live, make_app, screen_text
 from tests.unit.backends.nodes.ssh import reach_world as world
+from tui.actions.keys import input_guard
 from tui.app.app import DnetApp
 from tui.config.saving import NodeMappings
 from tui.views.locations import Location
-from tui.widgets.frame import input_guard
 from tui.widgets.frame.questions import QuestionQueue
 
 

@@ -397,7 +397,7 @@ def test_changes_are_refused_while_the_screen_lags(tmp_path: Path) -> None:
         "from pathlib import Path; from tui.terminal.textual_internals.frame_driver import Backlog\n"
         "from tui.app.cli import main\n"
         f"Backlog.is_long = lambda self: Path({str(taken)!r}).exists() and not Path({str(asked)!r}).touch()\n"
-        "from tui.widgets.frame.input_guard import InputGuard\n"
+        "from tui.actions.keys.input_guard import InputGuard\n"
         f"InputGuard.interrupt = lambda self: Path({str(taken)!r}).unlink(missing_ok=True)\n"
         f"main({_RUN[3:]!r})"
     )

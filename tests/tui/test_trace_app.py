@@ -13,13 +13,13 @@ from backends.diagnosis.trace.report import TracedPath, TraceReport
 from backends.engine.client import SdkEngine
 from tests.tui.stage import FakeSessionFactory, screen_text
 from tests.tui.test_app_start import shows, until
+from tui.actions.keys.input_guard import IDLE_TIME
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
 from tui.app.app import DnetApp
 from tui.screens.pages.network import trace as trace_page
 from tui.views.locations import Location
 from tui.views.tables.registry import TABLES
-from tui.widgets.frame.input_guard import IDLE_TIME
 from tui.widgets.frame.session import Session
 
 

@@ -9,6 +9,7 @@ from textual.app import ComposeResult
 from textual.widget import Widget
 
 from backends.util import own_container
+from tui.actions.keys.input_guard import InputGuard
 from tui.actions.keys.keymap import Keymap
 from tui.actions.keys.names import display
 from tui.actions.keys.remapped import remapped
@@ -20,7 +21,6 @@ from tui.views import tabs
 from tui.views.catalog import VIEWS
 from tui.views.locations import Location
 from tui.widgets.bar import Bar
-from tui.widgets.frame.input_guard import InputGuard
 from tui.widgets.frame.layout import DETAIL_SIZES, layout
 
 if TYPE_CHECKING:

@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
+from tui.actions.keys.input_guard import KEY_ORIGIN, KeyOrigin
 from tui.screens.dialog import Dialog
 from tui.views.details.machines.access import blocked_nodes, held_questions, question_of
 from tui.views.details.objects import is_connected
 from tui.views.render import RenderContext
-from tui.widgets.frame.input_guard import KEY_ORIGIN, KeyOrigin
 
 if TYPE_CHECKING:
     from backends.model.access.questions import Question

@@ -10,9 +10,9 @@ from textual import events
 from textual.strip import Strip
 from textual.widget import Widget
 
+from tui.actions.keys.input_guard import IDLE_TIME, KeyClock
 from tui.text.fit import wrap
 from tui.text.span import Line
-from tui.widgets.frame.input_guard import IDLE_TIME, KeyClock
 from tui.widgets.paint import painter_of
 
 if TYPE_CHECKING:

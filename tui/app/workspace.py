@@ -19,6 +19,7 @@ from backends.model import Changes, Key, Snapshot
 from backends.model.api import ExecRequest
 from backends.util import own_container
 from backends.util.errors import BackendError
+from tui.actions.keys.input_guard import KEY_ORIGIN
 from tui.actions.replay.refusals import NO_CHANGES, VIEWS_REFUSED
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.app import dispatch
@@ -41,7 +42,6 @@ from tui.views.bridge import Bridge, Frame
 from tui.views.locations import Location
 from tui.views.render import RenderContext
 from tui.widgets.frame import states
-from tui.widgets.frame.input_guard import KEY_ORIGIN
 from tui.widgets.frame.layout import Layout
 from tui.widgets.frame.session import Session
 from tui.widgets.frame.tally import Tally

@@ -102,7 +102,7 @@ def check(options: StartOptions) -> None:
     if options.at:
         import time
 
-        from backends.state.time_input import parse_time
+        from backends.util.time_input import parse_time
 
         try:
             parse_time(options.at, time.time())

@@ -57,7 +57,7 @@ def since(text: str, now: float, option: str = "--since") -> float:
 
     A plain number of up to 8 digits means that many seconds ago. Raises ``UsageError`` if the text is not a time.
     """
-    from backends.state.time_input import parse_time
+    from backends.util.time_input import parse_time
 
     try:
         return parse_time(f"{text}s" if re.fullmatch(r"\d{1,8}", text) else text, now)

@@ -11,6 +11,7 @@ from textual.geometry import Size
 from textual.strip import Strip
 from textual.widget import Widget
 
+from tui.actions.keys.input_guard import InputGuard
 from tui.text.bar import BarItem
 from tui.text.fit import cut_line, cut_text, fit, line_width
 from tui.text.fit import width as width_of
@@ -18,7 +19,6 @@ from tui.text.hints import keys as key_line
 from tui.text.span import BLANK, Line, Span, line
 from tui.views.render import RenderContext
 from tui.widgets.bar import Bar
-from tui.widgets.frame.input_guard import InputGuard
 from tui.widgets.frame.layout import Layout
 from tui.widgets.frame.session import Session
 from tui.widgets.paint import painter_of

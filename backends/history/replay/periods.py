@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from backends.state.time_input import parse_time
+from backends.util.time_input import parse_time
 
 #: (start, end) of each period in which the recorder was running, oldest first.
 Spans = Sequence[tuple[float, float]]

@@ -15,7 +15,7 @@ def _location(context: ActionContext) -> Location:
     """Parses the arguments of ``:timeline [NAME] [--since TIME]`` into the page to open. Raises ``ValueError`` on bad
     input.
     """
-    from backends.state.time_input import parse_time
+    from backends.util.time_input import parse_time
 
     name, flag, since = f" {' '.join(context.arguments)}".partition(" --since")
     if name.strip().startswith("-"):

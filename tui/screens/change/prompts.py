@@ -15,6 +15,7 @@ from backends.util import quoting
 from backends.util.errors import BackendError
 from backends.util.wording import listing, short_image
 from tui.actions.changing import LinePreview, name_in_line, preview_line
+from tui.actions.keys.input_guard import IDLE_TIME
 from tui.actions.spec import Ui
 from tui.screens.prompt import Prompt, PromptPane
 from tui.screens.protocol import PageUi
@@ -27,7 +28,6 @@ from tui.views.details.objects import name_of, vanished
 from tui.views.details.prompts import Tag, effect, failure_policy_text, labelled, rollout_estimate, scale_rows, tags
 from tui.views.details.sheet import hanging_rows
 from tui.views.render import RenderContext
-from tui.widgets.frame.input_guard import IDLE_TIME
 
 #: Maximum number of image tags suggested at once.
 MAX_CANDIDATES = 3

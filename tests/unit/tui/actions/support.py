@@ -28,7 +28,7 @@ from backends.model import (
 )
 from backends.model.api import ExecRequest, RequestStats
 from backends.nodes.cluster_api import Cluster
-from backends.state.time_input import parse_time
+from backends.util.time_input import parse_time
 from tui.actions.exec_targets import ExecTarget
 from tui.actions.spec import ActionContext
 from tui.forms.registry import form

@@ -13,7 +13,7 @@ from textual.widget import Widget
 from backends.history.timeline.incident import Incident, IncidentKind, Lane, Timeline
 from backends.model import Key, Kind
 from backends.model.api import Interest
-from backends.state.time_input import parse_time
+from backends.util.time_input import parse_time
 from backends.util.wording import listing
 from tui.screens.pages.list import ListPage
 from tui.screens.pages.timeline.reader import TimelineUi

@@ -8,11 +8,11 @@ from collections.abc import Callable
 from typing import Protocol
 
 from backends.util.errors import BackendError
+from tui.actions.keys.input_guard import InputGuard
 from tui.screens.pages.timeline.reader import TimelineUi, readings, until_loaded
 from tui.views.details.timeline.axis import DEFAULT_SPAN, MAX_SPAN
 from tui.views.overview.last_visit import last_visit, save_visit, visit_paths
 from tui.views.overview.recap import Recap
-from tui.widgets.frame.input_guard import InputGuard
 
 _log = logging.getLogger(__name__)
 

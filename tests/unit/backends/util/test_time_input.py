@@ -5,7 +5,7 @@ from datetime import datetime
 
 import pytest
 
-from backends.state.time_input import parse_time
+from backends.util.time_input import parse_time
 
 
 @pytest.fixture
