@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import base64
+from typing import TYPE_CHECKING
 
 from backends.model import Config, Image, Secret, Volume
-from backends.model.api import Json
 from backends.model.relay import HELPER
 from backends.model.wire import rfc3339
 from backends.model.wire.common import NameOnly, Version
 from backends.model.wire.lenient import ListDecoder, ObjectDecoder, StrList, StrMap, Wire
+
+if TYPE_CHECKING:
+    from backends.model.api import Json
 
 
 class _UsageWire(Wire):

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import re
 
+from backends.util.redaction.lazy import lazy_pattern
 from backends.util.redaction.patterns import is_secret_name
 
 #: Values that would match by chance: short ones, numbers, durations, paths, variables, switches and product names.
-COMMON = re.compile(
+COMMON = lazy_pattern(
     r".{0,3}|\d{1,5}[a-z]{0,2}|\W++|-----[A-Z ]++-*+|(?-i:(?>(?:/[a-z_.-]++\d?)+)/?|\$\{?[A-Z_]++\}?)|/run/secrets/.*"
     r"|true|false|none|null|(?:en|dis)abled?|required?|optional|default|auto|always|never|strict|basic|bearer|trust"
     r"|file|local(?:host)?|https?|admin|root|user|guest|test|example|pass(?:word)?|secret|token|cookie|database"
@@ -15,23 +16,25 @@ COMMON = re.compile(
     re.IGNORECASE,
 )
 #: Names that denote a credential. The others, such as ``SORT_KEY`` and ``AUTH_ENV``, often do not.
-_STRONG_NAME = re.compile(
+_STRONG_NAME = lazy_pattern(
     r"pass|pw|secret|token|cred|authori[sz]ation|webhook|psk|jwt|salt"
     r"|(?:api|app|access|auth|private|master|root|admin|crypt(?:ion)?|signing|license|shared|redis(?:cli)?)[_.-]?"
     r"(?:key|auth)"
 )
 #: Ends of names that describe a secret without holding it. Those of ``_WEAK_SUFFIX`` do not apply to a strong name.
-_SUFFIX = re.compile(r"[_.-](?:file|path|dir|name|type|algorithm|timeout|ttl|lifetime|length|size)s?$")
-_WEAK_SUFFIX = re.compile(
+_SUFFIX = lazy_pattern(r"[_.-](?:file|path|dir|name|type|algorithm|timeout|ttl|lifetime|length|size)s?$")
+_WEAK_SUFFIX = lazy_pattern(
     r"[_.-](?:user(?:name)?|host|domain|port|ur[li]|address|endpoint|issuer|realm|mode|method|driver|provider|backend"
     r"|prefix|version|enabled|rule|service|entrypoint|middleware|certresolver)(?:e?s)?$"
 )
 _WORD = r"(?:[A-Z]?[a-z]{1,13}|[A-Z]{1,13})"
-_HOST = re.compile(r"\*?\.?(?:[a-z\d-]{1,24}\.){1,8}(?:[a-z]{2,11}|\d{1,3})(?::\d{1,5})?")
+_HOST = lazy_pattern(r"\*?\.?(?:[a-z\d-]{1,24}\.){1,8}(?:[a-z]{2,11}|\d{1,3})(?::\d{1,5})?")
 #: A part of a path, URL or identifier that is not random.
-_READABLE = re.compile(rf"{_WORD}\d{{0,3}}|\d{{1,9}}[a-z]{{0,2}}")
+_READABLE = lazy_pattern(rf"{_WORD}\d{{0,3}}|\d{{1,9}}[a-z]{{0,2}}")
 #: Messages of Docker that quote no free text.
-FIXED_MESSAGE = re.compile(r"task: non-zero exit \(\d+\)[a-z: ]*|No such (?:image|container): \S+|no suitable node .*")
+FIXED_MESSAGE = lazy_pattern(
+    r"task: non-zero exit \(\d+\)[a-z: ]*|No such (?:image|container): \S+|no suitable node .*"
+)
 #: The words by which Docker's other messages are understood.
 _VOCABULARY = (
     "accepted access address allocated already assigned attachment available bind canceled cancelled completed config "

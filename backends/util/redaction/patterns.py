@@ -10,30 +10,32 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Sequence
 
+from backends.util.redaction.lazy import lazy_pattern
+
 #: Replaces a secret.
 HIDDEN = "***"
 
 #: A name that contains one of these is secret.
-_SECRET_PART = re.compile(r"pass(?:word|wd|phrase|code)|secret(?!ar)|credential|authori[sz]ation|webhook")
+_SECRET_PART = lazy_pattern(r"pass(?:word|wd|phrase|code)|secret(?!ar)|credential|authori[sz]ation|webhook")
 #: The words of a name: ``DB_PASS``, ``apiKey``, ``APIKey``.
-_WORD_OF_NAME = re.compile(r"[A-Z]?[a-z]++|[A-Z]+(?![a-z])")
+_WORD_OF_NAME = lazy_pattern(r"[A-Z]?[a-z]++|[A-Z]+(?![a-z])")
 #: A secret word, or the end of a compound: ``apikey``, ``authtoken``, ``keydata``.
-_SECRET_WORD = re.compile(
+_SECRET_WORD = lazy_pattern(
     r"(?:passw?|pwd|token|key|auth|private|signature|cookie|session|salt|dsn|conn|connection(?!s$)|authentication"
     r"|^(?:pw|psk|jwt|sig|creds))"
     r"(?:s|id|data|value|str|string|hash|hex|base|pem|json|code|header|pair|ring|store|url|uri)?$"
 )
 #: Ordinary words that end like such a compound.
-_ORDINARY_WORD = re.compile(
+_ORDINARY_WORD = lazy_pattern(
     r"(?:(?:mon|don|tur|hoc|joc|whis|hot|lac|mic)key|(?:by|com|encom|sur|tres|over|under|low|high|multi)pass"
     r"|basalt|(?:pos|ob)session|keycode)s?"
 )
 #: Prefixes of sysctls and placement constraints, which are never secret: ``net.core.somaxconn``, ``node.labels.key``.
 _PUBLIC_PREFIXES = ("net.", "kernel.", "node.labels.", "engine.labels.")
 #: Options that have a secret-looking name but no secret value.
-_PUBLIC_OPTION = re.compile(r"^--(?:no|with|skip|secret)-(?!key)|-(?:stdin|file|path|dir|timeout|connections)$")
+_PUBLIC_OPTION = lazy_pattern(r"^--(?:no|with|skip|secret)-(?!key)|-(?:stdin|file|path|dir|timeout|connections)$")
 #: Names that are secret before a colon. Prose has colons too, so ``secret: not found`` must not match.
-_FIELD_NAME = re.compile(
+_FIELD_NAME = lazy_pattern(
     r"(?:password|passwd|passphrase|authorization|cookie|apikey|[_.-](?:pass|pwd?|token|secret|key|auth))$"
     r"|(?-i:(?:^|\.)[A-Z0-9_]++|[a-z](?:Pass|Token|Secret|Key))$",
     re.IGNORECASE,
@@ -41,7 +43,7 @@ _FIELD_NAME = re.compile(
 #: Additional names that are secret when they are the key of an indented line or of an object literal.
 _YAML_KEYS = frozenset({"pass", "pwd", "token", "secret", "key", "psk", "salt", "credentials"})
 #: Short options that take a password, by program. Those of ``_ATTACHED`` take it without a space: ``-psecret``.
-_ATTACHED = re.compile(r"mysql(?:admin|dump|check|import|show|pump|binlog|sh|_upgrade)?|mariadb(?:-[a-z]++)?|7za?")
+_ATTACHED = lazy_pattern(r"mysql(?:admin|dump|check|import|show|pump|binlog|sh|_upgrade)?|mariadb(?:-[a-z]++)?|7za?")
 _SHORT_OPTIONS = {
     program: options.split()
     for options, programs in {
@@ -61,18 +63,20 @@ _SHORT_OPTIONS = {
     for program in programs.split()
 }
 #: Go-style long options with a single dash, which must not be mistaken for ``-p`` with an attached password.
-_WHOLE_OPTION = re.compile(r"""-(?:password(?=[\s="']|\Z)|port\b|precision\b)""")
+_WHOLE_OPTION = lazy_pattern(r"""-(?:password(?=[\s="']|\Z)|port\b|precision\b)""")
 #: Options of curl that take no value, so that another may follow in the same word: ``-fsu``.
-_CURL_SWITCHES = re.compile(r"-[0-46BGIJLNORSZafgijklnpqsv]++(?=[uUb])")
+_CURL_SWITCHES = lazy_pattern(r"-[0-46BGIJLNORSZafgijklnpqsv]++(?=[uUb])")
 #: Programs whose short options use the same letters but take no password. Such a program starts a new command.
-_OTHER_PROGRAMS = re.compile(
+_OTHER_PROGRAMS = lazy_pattern(
     r"mkdir|cp|ssh|scp|sftp|rsync|nc|netstat|ss|ps|grep|tar|ls|wc|head|cut|sort|test|sh|bash|docker|psql|pg_isready"
 )
 _SEPARATORS = (";", "&", "|", "\n")
 #: Options whose value is not a program, although it is often named after one.
 _NAME_OPTIONS = ("--name", "--network", "--hostname")
 #: Values of docker's ``-p``.
-_PORT_MAPPING = re.compile(r"(?:[\d.]{7,15}:)?[\d-]{1,11}:[\d-]{1,11}(?:/\w{3,4})?|(?:published|target|mode)=[\w=,-]++")
+_PORT_MAPPING = lazy_pattern(
+    r"(?:[\d.]{7,15}:)?[\d-]{1,11}:[\d-]{1,11}(?:/\w{3,4})?|(?:published|target|mode)=[\w=,-]++"
+)
 #: Command-line words that are followed by a positional password.
 _ARGUMENT = r"[^\s;&|]{1,256}+ ++"
 _HASH_OPTIONS = r"(?>(?:-\w{1,8}+ ++|(?:(?<=C )|(?<=-r ))\d++ ++){0,4})"
@@ -92,9 +96,9 @@ _MAX_WORDS_BEFORE = 8
 _LOGIN_CLIENTS = ("docker", "podman", "nerdctl", "buildah", "skopeo", "helm", "oras", "crane", "az", "cf", "oc")
 _OTHER_COMMANDS = ("run", "create", "update", "exec", "build", "compose", "service")
 #: One option of ``docker service create`` with its value, if it takes one. The first other word is the image.
-_SERVICE_CREATE = re.compile(r"\bservice\s++create\b")
+_SERVICE_CREATE = lazy_pattern(r"\bservice\s++create\b")
 _SHELL_WORD = r"""(?>(?:'[^']*+'?|"(?>(?:[^"\\]|\\.)*)"?|\\.|[^\s'"\\;&|])+)"""
-_SERVICE_OPTION = re.compile(
+_SERVICE_OPTION = lazy_pattern(
     r"(?>(?:\s|\\\n)+)(?P<option>"
     r"(?:-[dqt]++|--(?:detach|quiet|tty|init|read-only|no-healthcheck|no-resolve-image|with-registry-auth))(?!\S)"
     rf"|(?:--\w[\w-]*+|-\w)(?>(?:\s|\\\n)+){_SHELL_WORD}|--?\w{_SHELL_WORD})",
@@ -103,97 +107,101 @@ _SERVICE_OPTION = re.compile(
 #: Words that follow an option in a sentence: ``--token is required``.
 _PROSE = frozenset({"is", "and", "or", "needs", "requires", "must", "cannot"})
 #: The path of a secret file is not itself secret.
-_SECRETS_FOLDER = re.compile(r"/run/secrets/[\w.-]+")
+_SECRETS_FOLDER = lazy_pattern(r"/run/secrets/[\w.-]+")
 
-_NAME = re.compile(r"[\w.-]+")
-_ASSIGNMENT = re.compile(r"""[ \t]*+(?:=>|:=|\|\|=)[ \t]*+|=(?:[ \t]++(?=["']))?|[ \t]++=[ \t]*+""")
+_NAME = lazy_pattern(r"[\w.-]+")
+_ASSIGNMENT = lazy_pattern(r"""[ \t]*+(?:=>|:=|\|\|=)[ \t]*+|=(?:[ \t]++(?=["']))?|[ \t]++=[ \t]*+""")
 #: A quote, also as a shell writes it within quotes.
 _QUOTE = r"""(?:'"'"'|'\\''|\\*+["'])"""
 #: After a quoted name: ``": ``, ``'] = ``, and the ``" value=`` of XML and ``", "value": `` of JSON.
-_QUOTED_KEY = re.compile(
+_QUOTED_KEY = lazy_pattern(
     rf"{_QUOTE}(?:,?\s++|,)(?:value|{_QUOTE}value{_QUOTE})[:=]\s*+|{_QUOTE}\]?\s*+(?::|=>?|\|\|=)\s*+"
 )
 #: XML of the form ``key="Name" value="…"``. ``Name`` determines whether the value is secret, not the word ``key``.
-_KEY_ATTRIBUTE = re.compile(rf"key={_QUOTE}[\w.:-]++{_QUOTE}\s++value=", re.IGNORECASE)
+_KEY_ATTRIBUTE = lazy_pattern(rf"key={_QUOTE}[\w.:-]++{_QUOTE}\s++value=", re.IGNORECASE)
 #: Around the first argument of a call: ``define('NAME', 'value')``.
-_CALL_START = re.compile(rf"\( ?{_QUOTE}\Z")
-_NEXT_ARGUMENT = re.compile(rf"{_QUOTE},\s*+(?={_QUOTE})")
+_CALL_START = lazy_pattern(rf"\( ?{_QUOTE}\Z")
+_NEXT_ARGUMENT = lazy_pattern(rf"{_QUOTE},\s*+(?={_QUOTE})")
 #: After the name of an XML element, or a name that a ``value`` element follows.
-_XML_TEXT = re.compile(
+_XML_TEXT = lazy_pattern(
     r"(?:</\w++>\s*+<value|(?: [^<>]{0,256}+)?)>(?:<!\[CDATA\[(?P<data>.*?)(?:\]\]>|\Z)|(?P<text>[^<]*+)(?=</))",
     re.DOTALL,
 )
 #: Before the first word of a line; ``item`` is the dash of a YAML list.
-_LINE_START = re.compile(r"[ \t]*+(?P<item>- ++)?")
+_LINE_START = lazy_pattern(r"[ \t]*+(?P<item>- ++)?")
 #: Configuration file directives that are followed by a space and a password.
 _DIRECTIVES = ("requirepass", "masterauth", "auth_pass", "rootpw", "bindpw")
-_COLON = re.compile(r":[ \t]++")
-_LINE_BREAKS = re.compile(r"(?>(?:[ \r]*+\n)+)")
+_COLON = lazy_pattern(r":[ \t]++")
+_LINE_BREAKS = lazy_pattern(r"(?>(?:[ \r]*+\n)+)")
 #: A YAML value below its key: a block scalar, or indented lines that are not a mapping.
-_BELOW_KEY = re.compile(
+_BELOW_KEY = lazy_pattern(
     r":[ \t]*+(?:[!&]\S{1,64}+ *+)?(?P<block>[|>][\d+-]{0,2}+[ \t]*+)?(?:#[^\n]{0,256}+)?"
     r"(?>(?:[ \r]*+\n)+)(?P<indent> ++)"
     r"(?(block)|(?!(?:- )?[\w.-]++:\s))"
 )
 #: HTTP headers, which need no space after the colon.
-_HEADER = re.compile(r"(?:x-[\w-]++|private-token|api-?key):(?![\s/])|[\w-]*authorization:(?=[a-z]++ )", re.IGNORECASE)
+_HEADER = lazy_pattern(
+    r"(?:x-[\w-]++|private-token|api-?key):(?![\s/])|[\w-]*authorization:(?=[a-z]++ )", re.IGNORECASE
+)
 #: Between an option and its value, in a command line or in a JSON list.
-_SPACE = re.compile(r"""(?:\\*+["'],\s*+|["']?(?>(?:\s|\\\n)+))(?!--)""")
-_SCHEME = re.compile(r"(?:Bearer|Basic|Token|ApiKey|Splunk|Negotiate|NTLM) ++", re.IGNORECASE)
+_SPACE = lazy_pattern(r"""(?:\\*+["'],\s*+|["']?(?>(?:\s|\\\n)+))(?!--)""")
+_SCHEME = lazy_pattern(r"(?:Bearer|Basic|Token|ApiKey|Splunk|Negotiate|NTLM) ++", re.IGNORECASE)
 #: A quoted value; one that is never closed takes the rest of the text.
-_QUOTED = re.compile(
+_QUOTED = lazy_pattern(
     r"""(?P<quote>"{3}|'{3}|\\++["']|'"'"'|'\\'')(?P<escaped>.*?)(?:(?P=quote)|\Z)"""
     r"""|"(?P<double>(?>(?:[^"\\]|\\.?)*))"?|'(?P<single>(?>(?:'"'"'|'\\''|[^'])*))'?|\[(?P<list>[^\]]*+)\]?""",
     re.DOTALL,
 )
 #: An unquoted value ends at white space, at a closing quote, or where the next ``name=`` begins.
-_UNQUOTED = re.compile(
+_UNQUOTED = lazy_pattern(
     r"""(?>(?:(?!\\?["'](?:[\s,;)\]}]|\.?\Z)|[,;&](?:[\w.-]{1,64}=|\s|\Z))(?:"[^"]{0,256}+"|'[^']{0,256}+'|\\ |\S))+)"""
 )
 #: The start of a quoted argument, up to a name in it: ``'--env=``, ``"o=user=u,``.
-_QUOTED_START = re.compile(r"""(?<![^\s=\[,])["'](?P<lead>[^\s"']*+)\Z""")
-_BARE_START = re.compile(r"""[^\s"']*+""")
-_OPTION_WITH_EQUALS = re.compile(r"-[\w-]++=")
+_QUOTED_START = lazy_pattern(r"""(?<![^\s=\[,])["'](?P<lead>[^\s"']*+)\Z""")
+_BARE_START = lazy_pattern(r"""[^\s"']*+""")
+_OPTION_WITH_EQUALS = lazy_pattern(r"-[\w-]++=")
 #: How many characters to search backwards from a name for the start of the argument that contains it.
 _LOOK_BACK = 256
 #: Matches the rest of a field within an argument, including spaces. Keyed by the quote that ends the argument.
-_FIELD = {quote: re.compile(rf"(?>(?:(?![,;&] ?[\w.-][\w. -]{{0,64}}=| -)[^\n{quote}])*)") for quote in ("", "'", '"')}
-_WORD_WITH_AT = re.compile(r"(?<!\S)[^\s@]*+@\S*+")
-_USER = re.compile(r"[^/:]*+:")
+_FIELD = {
+    quote: lazy_pattern(rf"(?>(?:(?![,;&] ?[\w.-][\w. -]{{0,64}}=| -)[^\n{quote}])*)") for quote in ("", "'", '"')
+}
+_WORD_WITH_AT = lazy_pattern(r"(?<!\S)[^\s@]*+@\S*+")
+_USER = lazy_pattern(r"[^/:]*+:")
 #: ``user:password@host`` without a scheme; Go's MySQL driver also takes ``@(host)`` and ``@/database``.
-_BARE_LOGIN = re.compile(
+_BARE_LOGIN = lazy_pattern(
     r"""(?<![^="'(,])(?!mailto:|jdbc:)([\w.-]++:)[^\s"']{1,256}(?=@(?!sha\d{3}:)[\w\[(/$])"""
     r"""|(?<=:)((?:thin|oci):[\w.-]++/)[^\s']{1,256}(?=@)"""
 )
 #: The rules of a Redis user, up to a ``>password``: in an ACL file, after ``--user`` or ``ACL SETUSER``.
 _ACL_RULES = r"""(?i:\b(?:set)?user)["']?,? ++[^\s>]{1,256}+ ++["']?on["']?,? ++(?>(?:[^\s>;|]{1,256}+ ++){0,5})"""
-_BEFORE_ACL_PASSWORD = re.compile(rf"{_ACL_RULES}(?>(?:>\S++ ++)*)\Z")
+_BEFORE_ACL_PASSWORD = lazy_pattern(rf"{_ACL_RULES}(?>(?:>\S++ ++)*)\Z")
 #: Secrets recognised by their format; the first group is kept.
 _BY_FORMAT = (
-    re.compile(r"()SWM(?:TKN|KEY)-[\w-]++"),
-    re.compile(r"(-----BEGIN [A-Z ]{0,20}PRIVATE KEY(?: BLOCK)?-----).+?(?=-----END |\Z)", re.DOTALL),
-    re.compile(rf"""({_ACL_RULES}["'\\]?>)[^\s"']++(?>(?: ++>[^\s"']++)*)"""),
-    re.compile(
+    lazy_pattern(r"()SWM(?:TKN|KEY)-[\w-]++"),
+    lazy_pattern(r"(-----BEGIN [A-Z ]{0,20}PRIVATE KEY(?: BLOCK)?-----).+?(?=-----END |\Z)", re.DOTALL),
+    lazy_pattern(rf"""({_ACL_RULES}["'\\]?>)[^\s"']++(?>(?: ++>[^\s"']++)*)"""),
+    lazy_pattern(
         r"()(?:\$\$?(?:apr1|2[abxy]|argon2(?:id|i|d))\$|(?<=:)\$[156y]\$|\{S?SHA\})[\w$./+=]{16,}+"
     ),  # password hashes
-    re.compile(r"(\bBearer )[\w.~+/=-]++"),
-    re.compile(r"(\b(?:sqlplus|expdp|impdp) ++(?:-\w++ ++){0,4}[\w.-]++/)[^\s@']++"),
-    re.compile(r"""((?<![^\s"'=])pass:)[^\s"']++"""),
-    re.compile(r"(/hooks\.slack\.com/services/|/discord\.com/api/webhooks/)[\w/-]++"),
-    re.compile(
+    lazy_pattern(r"(\bBearer )[\w.~+/=-]++"),
+    lazy_pattern(r"(\b(?:sqlplus|expdp|impdp) ++(?:-\w++ ++){0,4}[\w.-]++/)[^\s@']++"),
+    lazy_pattern(r"""((?<![^\s"'=])pass:)[^\s"']++"""),
+    lazy_pattern(r"(/hooks\.slack\.com/services/|/discord\.com/api/webhooks/)[\w/-]++"),
+    lazy_pattern(
         r"""(\becho ++(?:-n ++)?["']?)[^|\n]{1,256}?(?=["']? *\| *"""
         r"""(?:chpasswd|[^|\n]{0,256}--password-stdin))"""
     ),
 )
 #: Text that precedes a password: command words, SQL, and MongoDB's ``db.auth``.
-_BEFORE_SECRET = re.compile(
+_BEFORE_SECRET = lazy_pattern(
     rf"{_BEFORE_ARGUMENT}"
     rf"|(?i:\bidentified ++(?:with ++\w++ ++)?by ++|\b(?:with|encrypted|login) ++password ++)(?={_QUOTE})"
     rf"|\bPASSWORD[ (](?={_QUOTE})|\.auth\([^,()]{{1,256}}+, ?(?={_QUOTE})"
 )
 
 #: A single word or path that no pattern can match.
-_PLAIN = re.compile(r"(?!.*(?:SWM|\.com/))[\w./][\w.]*+(?>(?:(?:/(?!-)|(?<!/)-)[\w.]*+)*)")
+_PLAIN = lazy_pattern(r"(?!.*(?:SWM|\.com/))[\w./][\w.]*+(?>(?:(?:/(?!-)|(?<!/)-)[\w.]*+)*)")
 
 
 def is_secret_name(name: str) -> bool:
