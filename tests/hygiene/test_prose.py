@@ -27,7 +27,7 @@ ALLOWED = {
     "exceptions of Python and of libraries": """
         util/errors ssh/attempt ssh/keys transport/tls url/http stack/limits config/settings.py:load""",
     "command lines and their syntax, and what the user supplies": """
-        cli/words actions/line/ actions/copy_line state/time_input swarm/compile.py:_pem tables/journal.py:_change
+        cli/words actions/line/ actions/copy_line util/time_input swarm/compile.py:_pem tables/journal.py:_change
         headless/do.py:_show_secrets headless/completion backends/demo/""",
     "any text, to hide secrets": "util/redaction/ recording/redacting",
     "stored files": "run/journal.py:_migrated stack/revisions.py:_migrated recording/lock",
@@ -51,7 +51,7 @@ def _literals(node: ast.AST, constants: dict[str, ast.expr]) -> list[str]:
             return [text]
         case ast.JoinedStr(parts) | ast.Tuple(parts) | ast.Set(parts) | ast.List(parts):
             return [text for part in parts for text in _literals(part, constants)]
-        case ast.Call(ast.Attribute(attr="compile"), [pattern, *_]):
+        case ast.Call(ast.Attribute(attr="compile") | ast.Name("lazy_pattern"), [pattern, *_]):
             return _literals(pattern, constants)
         case ast.Name(name) if name in constants:
             return _literals(constants[name], {})
