@@ -99,7 +99,7 @@ class RevisionsCommand(WithTable):
     }
     notes = (
         "Lists oldest first, then any drift: manual changes since the newest. With N, compares that revision's "
-        "service specs with the running ones; with M too, with revision M's. Stops and restarts are no difference; "
+        "service specs with the running ones; with M too, with revision M's. Stops and restarts are ignored; "
         "secrets are masked."
     )
 
