@@ -201,14 +201,17 @@ async def _no_capacity(trial):
         plan = await trial.run("", f"service update -d {options} pinned")
         assert plan.verdict is verdict, options
         assert text in " ".join(warnings(plan.effects)), options
-    # WHEN an update brings its own order THEN the plan names that one
+    # WHEN only a pending task is left THEN the plan promises no restart
     plan = await trial.run("", "service update -d --reserve-memory 0 --update-order start-first pinned")
-    assert "starting the new one first" in plan.main[0]
-    # WHEN the old tasks make no room for those with a reservation THEN the update may wait
+    assert plan.main[0] == "Replaces 1 pending task of pinned."
     commands = Commands(trial.lab, 0, None)
     commands.state = trial.state
     options = "--publish-rm mode=host,target=80 --update-order stop-first --replicas 2"
     await trial.run("", f"service update -d {options} pinned")
+    # WHEN an update brings its own order THEN the plan names that one
+    plan = await trial.run("", "service update -d --force --update-order start-first pinned")
+    assert "starting the new one first" in plan.main[0]
+    # WHEN the old tasks make no room for those with a reservation THEN the update may wait
     plan = await trial.run("", f"service update -d {commands.half()} --update-order start-first pinned")
     assert "there is capacity for 1 of 2 tasks" in " ".join(warnings(plan.effects))
     await trial.run("", "service rm pinned")
