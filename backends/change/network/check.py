@@ -438,10 +438,11 @@ def remove(request: NetworkRemove, snapshot: Snapshot, context: CheckContext) ->
         users = index.users(network.key)
         if users.services:
             services = listing([s.name for s in users.services])
+            detach = f"run {command_line('docker service update --network-rm', network.name)} for each, or remove them"
             yield error(
                 f"{network.name} is in use by {plural(len(users.services), 'service')}: {services}.",
                 "NETWORK",
-                f"run {command_line('docker service update --network-rm', network.name)} for each, or remove them",
+                "remove their published ports, or replace the network with :ingress" if network.ingress else detach,
             )
         standalone = [c for c in users.containers if not c.task_id]
         running = [c.name for c in standalone if c.state in RUNNING]

@@ -22,7 +22,7 @@ class ListCommand(WithFilter, WithTable):
 
 
 class WithPast(ListCommand):
-    all = Switch("include stopped containers or past tasks, as a state= filter does", "-a")
+    all = Switch("include those that have stopped, as a state= filter does", "-a")
 
 
 class PsCommand(WithPast):

@@ -8,6 +8,7 @@ from typing import Any
 
 import msgspec
 import pytest
+from msgspec.structs import replace as changed
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.diagnostic import DiagnosticLevel
@@ -17,6 +18,7 @@ from backends.change.plan import check
 from backends.change.request import Request
 from backends.model import EngineInfo, Kind, Snapshot, SwarmMembership
 from backends.model.ip_routes import SubnetRoute
+from tests.unit.backends.change.planned import planned
 from tests.unit.backends.change.world import by_id, network, node, world
 
 ROUTES = (
@@ -374,3 +376,8 @@ def test_subnet_of_the_nodes_is_noticed_without_their_routes(flags: str, warns: 
     snapshot = world(nodes=by_id(node("w1", address="192.0.2.7"), node("w2", address="198.51.100.7")))
     findings = _findings(f"network create {flags} --subnet 192.0.2.0/24 lan", snapshot)
     assert any("address of w1," in message for _, _, message in findings) is warns
+
+
+def test_services_leave_the_ingress_network_by_unpublishing_their_ports():
+    networks = (changed(each, ingress=True) for each in world().networks.values() if each.name == "app")
+    assert "published ports" in planned("network rm app", world(networks=by_id(*networks))).errors[0].suggestion
