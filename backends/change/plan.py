@@ -254,7 +254,7 @@ def preview(
     cautions = (*summary.warnings(effects, moves=description.drain is None), *description.cautions)
     full_description = replace(description, facts=tuple(facts), cautions=cautions)
     return Plan(
-        *(getattr(full_description, part.name) for part in fields(full_description)),
+        **{part.name: getattr(full_description, part.name) for part in fields(full_description)},
         request=request,
         command=render(request),
         findings=tuple(dict.fromkeys(findings)),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
 
 from backends.change.predict.drain import Drain
@@ -120,6 +120,8 @@ class PlanSummary:
 
     title: str
     """The action and its object, such as ``Drain worker-1``."""
+    action: str = field(default="", kw_only=True)
+    """The title without its object, such as ``Drain``; empty if several such plans have no common title."""
     main: tuple[str, ...]
     """Sentences that describe the change, most important first. Changed values are not included."""
     refusal: PlanRefusal | None = None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 
 from backends.change.cli.flags import OptionSet
 from backends.change.cli.numbers import show_cpus, show_size
@@ -86,7 +87,7 @@ def action_planner(
             lines.append(
                 f"{listing(idle)} {'is already running' if needs_running is False else 'is not running'}: no change."
             )
-        return PlanSummary(title(verb, request.names, snapshot), tuple(lines))
+        return PlanSummary(title(verb, request.names, snapshot), tuple(lines), action=verb)
 
     return plan
 
@@ -114,7 +115,7 @@ def kill(request: ContainerKill, snapshot: Snapshot, compiled: Compiled | None) 
 def remove(request: ContainerRemove, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     """Describes what ``docker rm`` will do, including which data is lost."""
     if compiled is not None and compiled.effects and all(effect.missing for effect in compiled.effects):
-        return PlanSummary(title("Remove container", request.names, snapshot), ("Removes nothing.",))
+        return PlanSummary(title("Remove container", request.names, snapshot), ("Removes nothing.",), action="Remove")
     targets = found(find_container, request.names, snapshot)
     running = [container.name for container in targets if container.state in RUNNING]
     lines = [*_task_notes(targets, REPLACED, snapshot)]
@@ -138,7 +139,9 @@ def remove(request: ContainerRemove, snapshot: Snapshot, compiled: Compiled | No
         m.destination for c in targets if c.service_id for m in c.mounts if m.name in names and is_generated(m.name)
     ]
     notes = (f"A replacement task gets a new, empty volume at {listing(orphaned)}.",) if orphaned else ()
-    return PlanSummary(title("Remove container", request.names, snapshot), tuple(lines), cautions=notes, facts=facts)
+    return PlanSummary(
+        title("Remove container", request.names, snapshot), tuple(lines), cautions=notes, facts=facts, action="Remove"
+    )
 
 
 def rename(request: ContainerRename, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
@@ -146,7 +149,7 @@ def rename(request: ContainerRename, snapshot: Snapshot, compiled: Compiled | No
     lines = (f"{request.name} is renamed to {request.new_name}, on its networks too; nothing restarts.",)
     service = container.service_name if container is not None else ""
     notes = (f"It is a task of {service}: a replacement task gets a generated name again.",) if service else ()
-    return PlanSummary(f"Rename {request.name} to {request.new_name}", lines, cautions=notes)
+    return PlanSummary(f"Rename {request.name} to {request.new_name}", lines, cautions=notes, action="Rename")
 
 
 def update(request: ContainerUpdate, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
@@ -163,7 +166,9 @@ def update(request: ContainerUpdate, snapshot: Snapshot, compiled: Compiled | No
     targets = found(find_container, names, snapshot)
     notes = [*_task_notes(targets, "a replacement task gets the service's limits again", snapshot)]
     lines.append(f"The limits apply to {listing(names)} immediately; nothing restarts.")
-    return PlanSummary(title("Update limits of", names, snapshot), tuple(lines), cautions=tuple(notes))
+    return PlanSummary(
+        title("Update limits of", names, snapshot), tuple(lines), cautions=tuple(notes), action="Update limits of"
+    )
 
 
 def _current_value(before: object, name: str) -> str:
@@ -259,7 +264,8 @@ def run(request: ContainerRun, snapshot: Snapshot, compiled: Compiled | None) ->
 
 
 def create(request: ContainerCreate, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
-    return _summary("Create container", request, snapshot, compiled, ["It does not run until you use docker start."])
+    lines = ["It does not run until you use docker start."]
+    return replace(_summary("Create container", request, snapshot, compiled, lines), action="Create")
 
 
 def _summary(
@@ -271,7 +277,7 @@ def _summary(
         lines = [*lines, f"Writes its ID to {path} on this machine."]
     ports = request.options.values("publish")
     facts = (("publishes", listing(ports)),) if ports else ()
-    return PlanSummary(title(verb, request.subjects, snapshot), (*first, *lines), facts=facts)
+    return PlanSummary(title(verb, request.subjects, snapshot), (*first, *lines), facts=facts, action=verb)
 
 
 def undo_create(request: ContainerCreate, compiled: Compiled, snapshot: Snapshot) -> Undo:

@@ -122,7 +122,7 @@ def _check_name(request: DataCreate, snapshot: Snapshot, context: CheckContext) 
 
 
 def _plan_create(request: DataCreate, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
-    return PlanSummary(f"Create {request.noun} {request.name}", ())
+    return PlanSummary(f"Create {request.noun} {request.name}", (), action="Create")
 
 
 def _check_removable(request: DataRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
@@ -150,7 +150,7 @@ def _plan_remove(request: DataRemove, snapshot: Snapshot, compiled: Compiled | N
             users = [service.name for service in relations(snapshot).users(item.key).services]
             lines.append(f"{item.name} is used by {listing(users)}." if users else f"No service uses {item.name}.")
     lines.append("Its content is lost, and no service can roll back to a version that used it.")
-    return PlanSummary(f"Remove {request.noun} {listing(request.names)}", tuple(lines))
+    return PlanSummary(f"Remove {request.noun} {listing(request.names)}", tuple(lines), action="Remove")
 
 
 def _verbs(create: type[DataCreate], remove: type[DataRemove], since: str) -> tuple[Verb[Any], ...]:

@@ -54,7 +54,7 @@ def pull(request: ImagePull, snapshot: Snapshot, compiled: Compiled | None) -> P
             "Already present. If the registry has a different image with this tag, the local tag moves to that image; "
             "running containers are not affected."
         )
-    return PlanSummary(f"Pull {name}{on_node(snapshot)}", (line,))
+    return PlanSummary(f"Pull {name}{on_node(snapshot)}", (line,), action="Pull")
 
 
 def undo_pull(request: ImagePull, compiled: Compiled, snapshot: Snapshot) -> Undo:
@@ -76,7 +76,7 @@ def tag(request: ImageTag, snapshot: Snapshot, compiled: Compiled | None) -> Pla
         lines.append(
             f"Another image loses that tag and {f'remains as {listing(rest)}' if rest else 'becomes untagged'}."
         )
-    return PlanSummary(f"Tag {request.source} as {target}{on_node(snapshot)}", tuple(lines))
+    return PlanSummary(f"Tag {request.source} as {target}{on_node(snapshot)}", tuple(lines), action="Tag")
 
 
 def undo_tag(request: ImageTag, compiled: Compiled, snapshot: Snapshot) -> Undo:
@@ -155,13 +155,13 @@ def remove(request: ImageRemove, snapshot: Snapshot, compiled: Compiled | None) 
         lines.append(f"Also removes {plural(intermediate, 'untagged parent image')}.")
     if listed:
         lines.append(_freed(listed, snapshot))
-    return PlanSummary(title, tuple(dict.fromkeys(lines)))
+    return PlanSummary(title, tuple(dict.fromkeys(lines)), action="Remove")
 
 
 def _remove_platforms(title: str, request: ImageRemove, snapshot: Snapshot) -> PlanSummary:
     images = _named_images(request, snapshot)
     if not images and (Kind.IMAGE, snapshot.node_id) in snapshot.listed_on:
-        return PlanSummary(title, ())
+        return PlanSummary(title, (), action="Remove")
     variants, platforms = _variants(request, snapshot), set(map(platform_name, request.platforms))
     lines = (
         f"Removes the image data for {variants}, also from other images that share it. The tags are kept.",
@@ -175,7 +175,7 @@ def _remove_platforms(title: str, request: ImageRemove, snapshot: Snapshot) -> P
             notes.append(f"{image.name} has no other platform: it stays listed, but cannot be run.")
             notes += [f"{image.name} is still needed: {reason}."] if reason else []
             notes += [] if can_be_pulled(image, snapshot) else [_no_registry(image)]
-    return PlanSummary(title, lines, cautions=tuple(dict.fromkeys(notes)))
+    return PlanSummary(title, lines, cautions=tuple(dict.fromkeys(notes)), action="Remove")
 
 
 def _named_images(request: ImageRemove, snapshot: Snapshot) -> dict[str, Image]:

@@ -32,7 +32,7 @@ from backends.util.wording import listing, plural
 def create(request: NetworkCreate, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     if request.options.flag("config-only"):
         message = "Stores this node's settings for a swarm-scoped network that you create with --config-from."
-        return PlanSummary(f"Create config-only network {request.name}", (message,))
+        return PlanSummary(f"Create config-only network {request.name}", (message,), action="Create config-only")
     driver = request.options.text("driver", "bridge")
     lines = [f"{driver}: {DRIVERS[driver]}."] if driver in DRIVERS else []
     requested = request.options.values("subnet")
@@ -47,7 +47,7 @@ def create(request: NetworkCreate, snapshot: Snapshot, compiled: Compiled | None
         lines.append("Its containers have no external access.")
     if any(text.partition("=")[0] == "encrypted" for text in request.options.values("opt")):
         lines.append("Traffic between nodes is encrypted, which reduces throughput.")
-    return PlanSummary(f"Create {driver} network {request.name}", tuple(lines))
+    return PlanSummary(f"Create {driver} network {request.name}", tuple(lines), action=f"Create {driver}")
 
 
 def after_create(request: NetworkCreate, snapshot: Snapshot) -> Snapshot:
@@ -98,7 +98,7 @@ def connect(request: NetworkConnect, snapshot: Snapshot, compiled: Compiled | No
     aliases = request.options.values("alias")
     if aliases:
         lines.append(f"Aliases on that network: {listing(aliases)}.")
-    return PlanSummary(f"Connect {name} to {network_name}", tuple(lines))
+    return PlanSummary(f"Connect {name} to {network_name}", tuple(lines), action="Connect")
 
 
 def disconnect(request: NetworkDisconnect, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
@@ -106,7 +106,7 @@ def disconnect(request: NetworkDisconnect, snapshot: Snapshot, compiled: Compile
     network_name = network.name if network is not None else request.network
     if network is None or container is None:
         line = f"{request.container} leaves {network_name}; open connections break."
-        return PlanSummary(f"Disconnect {request.container} from {network_name}", (line,))
+        return PlanSummary(f"Disconnect {request.container} from {network_name}", (line,), action="Disconnect")
     attached = relations(snapshot).attachment(container, network)
     address = attached.ipv4.partition("/")[0] if attached is not None else ""
     names = (
@@ -129,7 +129,13 @@ def disconnect(request: NetworkDisconnect, snapshot: Snapshot, compiled: Compile
             f"the next one joins {network_name} again.",
         )
     facts = tuple(disconnect_facts(container, network, snapshot))
-    return PlanSummary(f"Disconnect {container.name} from {network_name}", tuple(lines), cautions=notes, facts=facts)
+    return PlanSummary(
+        f"Disconnect {container.name} from {network_name}",
+        tuple(lines),
+        cautions=notes,
+        facts=facts,
+        action="Disconnect",
+    )
 
 
 def remove(request: NetworkRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
@@ -137,7 +143,7 @@ def remove(request: NetworkRemove, snapshot: Snapshot, compiled: Compiled | None
     names = [n.name if n is not None else name for n, name in zip(networks, request.names, strict=True)]
     nodes = {snapshot.node_name(n.node_id) if n is not None and n.node_id else "" for n in networks}
     on_node = f" on {nodes.pop()}" if len(nodes) == 1 and len(snapshot.nodes) > 1 and nodes != {""} else ""
-    return PlanSummary(f"Remove network {listing(names)}{on_node}", _removed(request.names, snapshot))
+    return PlanSummary(f"Remove network {listing(names)}{on_node}", _removed(request.names, snapshot), action="Remove")
 
 
 def _removed(names: Sequence[str], snapshot: Snapshot) -> tuple[str, ...]:

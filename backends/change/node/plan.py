@@ -31,7 +31,7 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
     options, nodes = request.options, found(find_node, (request.name,), snapshot)
     name = nodes[0].name if nodes else request.name
     role, availability = options.text("role"), options.text("availability")
-    description = PlanSummary(f"Update {name}", ())
+    description = PlanSummary(f"Update {name}", (), action="Update")
     if role and nodes and is_manager(nodes[0]) is not (role == "manager"):
         description = demote((request.name,), snapshot) if role == "worker" else promote((request.name,), snapshot)
     if availability:
@@ -51,7 +51,7 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
             outdated = " or because some tasks still use an older service spec" if Action.REPLACE in actions else ""
             unaffected = "Tasks may start or be replaced." if actions else "No task is affected."
             lines.append(f"Because of placement constraints{outdated}, {summary}." if summary else unaffected)
-        description = _merge(name, description, PlanSummary(f"Label {name}", tuple(lines)))
+        description = _merge(name, description, PlanSummary(f"Label {name}", tuple(lines), action="Label"))
     return description
 
 
@@ -62,6 +62,7 @@ def _merge(name: str, first: PlanSummary, second: PlanSummary) -> PlanSummary:
     return replace(
         first,
         title=f"Update {name}",
+        action="Update",
         main=(*first.main, *second.main),
         cautions=(*first.cautions, *second.cautions),
         facts=(*first.facts, *second.facts),
@@ -72,10 +73,10 @@ def _merge(name: str, first: PlanSummary, second: PlanSummary) -> PlanSummary:
 def _availability_summary(availability: str, name: str, nodes: Sequence[Node], snapshot: Snapshot) -> PlanSummary:
     if availability == "pause":
         message = f"Schedules no new tasks on {name}; running tasks stay."
-        return PlanSummary(f"Pause {name}", (message,))
+        return PlanSummary(f"Pause {name}", (message,), action="Pause")
     if availability != "drain":
         message = f"Allows new tasks on {name} again; running tasks are not rebalanced."
-        return PlanSummary(f"Activate {name}", (message,))
+        return PlanSummary(f"Activate {name}", (message,), action="Activate")
     effects = drain(nodes, snapshot)
     kind = "a manager" if any(is_manager(node) for node in nodes) else "a worker"
     quorum = f"unchanged: {name} stays {kind}; {votes(snapshot)}"
@@ -85,6 +86,7 @@ def _availability_summary(availability: str, name: str, nodes: Sequence[Node], s
         drain=effects,
         cautions=tuple(effects.warnings()),
         facts=(("quorum", quorum), *effects.facts()),
+        action="Drain",
     )
 
 
@@ -93,7 +95,7 @@ def promote(names: Sequence[str], snapshot: Snapshot) -> PlanSummary:
     nodes = [node for node in found(find_node, names, snapshot) if not is_manager(node)]
     change = promoting(nodes, snapshot)
     message = f"Makes {_display_names(names, snapshot)} {'a manager' if len(names) == 1 else 'managers'}."
-    return _role_summary(f"Promote {_display_names(names, snapshot)}", message, change, ())
+    return _role_summary("Promote", _display_names(names, snapshot), message, change, ())
 
 
 def demote(names: Sequence[str], snapshot: Snapshot) -> PlanSummary:
@@ -105,7 +107,7 @@ def demote(names: Sequence[str], snapshot: Snapshot) -> PlanSummary:
     change = demoting(nodes, snapshot)
     message = f"Makes {_display_names(names, snapshot)} {'a worker' if len(names) == 1 else 'workers'}."
     return _role_summary(
-        f"Demote {_display_names(names, snapshot)}", message, change, _demotion_warnings(nodes, change, snapshot)
+        "Demote", _display_names(names, snapshot), message, change, _demotion_warnings(nodes, change, snapshot)
     )
 
 
@@ -130,6 +132,7 @@ def remove(request: NodeRemove, snapshot: Snapshot, compiled: Compiled | None = 
         quorum=change,
         drain=effects if effects.moved else None,
         cautions=tuple(effects.warnings()) if effects.moved else (),
+        action="Remove",
     )
 
 
@@ -150,11 +153,18 @@ def leader_warning(nodes: Sequence[Node], change: QuorumChange) -> list[str]:
     return ["The leader steps down: another manager is elected."] if elected else []
 
 
-def _role_summary(title: str, message: str, change: QuorumChange, cautions: Sequence[str]) -> PlanSummary:
+def _role_summary(action: str, names: str, message: str, change: QuorumChange, cautions: Sequence[str]) -> PlanSummary:
     refusal = quorum_refusal(change)
     # A refusal already lists the safer alternatives.
     advice = [] if refusal is not None else [f"{step[:1].upper()}{step[1:]}." for step in change.alternatives]
-    return PlanSummary(title, (message, change.message), refusal=refusal, quorum=change, cautions=(*cautions, *advice))
+    return PlanSummary(
+        f"{action} {names}",
+        (message, change.message),
+        refusal=refusal,
+        quorum=change,
+        cautions=(*cautions, *advice),
+        action=action,
+    )
 
 
 def quorum_refusal(change: QuorumChange) -> PlanRefusal | None:

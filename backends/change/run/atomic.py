@@ -193,7 +193,7 @@ async def prepare_atomic(
         for finding in part.plan.findings
     ]
     plan = Plan(
-        *(getattr(summary, part.name) for part in fields(summary)),
+        **{part.name: getattr(summary, part.name) for part in fields(summary)},
         request=request,
         command=render(request),
         findings=tuple(dict.fromkeys(findings)),

@@ -253,11 +253,7 @@ def _title(plans: Sequence[Plan], nodes: str = "") -> str:
         return f"{plans[0].title} and {then[0].lower()}{then[1:]}"
     if all(verb_of(plan.request).words[-1] == "prune" for plan in plans):
         return f"Clean up {nodes}"
-    verbs, noun = set(), verb_of(plans[0].request).words[0]
-    for plan in plans:
-        names = plan.request.subjects
-        # ``Remove image nginx on worker-1``
-        verbs.add(plan.title.partition(f" {names[0]}")[0].removesuffix(f" {noun}") if names else plan.title)
+    verbs, noun = {plan.action for plan in plans}, verb_of(plans[0].request).words[0]
     count = sum(len(plan.request.subjects) or 1 for plan in plans)
-    action = f"{verbs.pop()} {plural(count, noun)}" if len(verbs) == 1 else f"{len(plans)} changes"
+    action = f"{verbs.pop()} {plural(count, noun)}" if len(verbs) == 1 and all(verbs) else f"{len(plans)} changes"
     return f"{action} on {nodes}" if nodes else action

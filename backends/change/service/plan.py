@@ -46,10 +46,12 @@ def create(request: ServiceCreate, snapshot: Snapshot, compiled: Compiled | None
     try:
         build = new_spec(request, CommandEnvironment(environ={}, read_file=lambda _: b""))
     except BadCommand:
-        return PlanSummary(title, ())
+        return PlanSummary(title, (), action="Create")
     build.task["Networks"] = build.networks
     service = checked_service(build.spec).service
-    return PlanSummary(title, tuple(_describe_start(service, snapshot)), facts=_eligible_nodes(service, snapshot))
+    return PlanSummary(
+        title, tuple(_describe_start(service, snapshot)), facts=_eligible_nodes(service, snapshot), action="Create"
+    )
 
 
 def _describe_start(service: Service, snapshot: Snapshot) -> Iterator[str]:
@@ -89,16 +91,15 @@ def update(request: ServiceUpdate, snapshot: Snapshot, compiled: Compiled | None
     if request.options.flag("rollback"):
         return rollback(request, snapshot, compiled)
     service = find_service(snapshot, request.name)
-    title = f"Update {request.name}"
     if compiled is None or not compiled.targets:
-        return _preliminary_plan(request, service, snapshot, title)
+        return _preliminary_plan(request, service, snapshot)
     target = compiled.targets[0]
     field_changes = changes(as_object(target.before), as_object(target.after))
     lines = _task_lines(service, target.name or request.name, compiled, snapshot)
     if not field_changes and not lines:
-        return PlanSummary(title, ("Nothing changes.", "No task restarts."))
+        return PlanSummary(f"Update {request.name}", ("Nothing changes.", "No task restarts."), action="Update")
     only_restarts = request.options.flag("force") and len(field_changes) == 1
-    title = f"Restart {request.name}" if only_restarts else title
+    action = "Restart" if only_restarts else "Update"
     rolls_out = bool(lines)
     lines = lines or [f"Changes {request.name} without restarting it."]
     if (count := replicas(target.after)) is not None and count != replicas(target.before):
@@ -108,7 +109,7 @@ def update(request: ServiceUpdate, snapshot: Snapshot, compiled: Compiled | None
         facts += (("stack", f"the next deploy of {service.stack} can revert this: edit its Compose file too"),)
     values = changed_values(field_changes, network_names(snapshot))
     values += reordered_values(as_object(target.before), as_object(target.after))
-    return PlanSummary(title, tuple(lines), facts=facts, values=values)
+    return PlanSummary(f"{action} {request.name}", tuple(lines), facts=facts, values=values, action=action)
 
 
 def _task_lines(service: Service | None, name: str, compiled: Compiled, snapshot: Snapshot) -> list[str]:
@@ -195,7 +196,7 @@ _NO_RESTART = ("label-", "update-", "rollback-", "replicas", *SENDING)
 _NOT_LISTED = frozenset({"image", "replicas", "force", *SENDING})
 
 
-def _preliminary_plan(request: ServiceUpdate, service: Service | None, snapshot: Snapshot, title: str) -> PlanSummary:
+def _preliminary_plan(request: ServiceUpdate, service: Service | None, snapshot: Snapshot) -> PlanSummary:
     """Describes what ``docker service update`` will do, based only on the command's flags.
 
     The user sees this description until the service's spec has been fetched.
@@ -226,8 +227,8 @@ def _preliminary_plan(request: ServiceUpdate, service: Service | None, snapshot:
     count, previous = _replicas(options), service.replicas if service is not None else None
     if count is not None:
         lines.append(_scaled(name, previous, count, dirty))
-    title = f"Restart {name}" if forced and not details and count is None else title
-    return PlanSummary(title, tuple(lines))
+    action = "Restart" if forced and not details and count is None else "Update"
+    return PlanSummary(f"{action} {name}", tuple(lines), action=action)
 
 
 def _replicas(options: OptionSet) -> int | None:
@@ -258,7 +259,7 @@ def scale(request: ServiceScale, snapshot: Snapshot, compiled: Compiled | None =
         if service is not None and previous is not None and count > previous:
             facts += _eligible_nodes(service, snapshot)
     names = listing([name for name, _ in request.replicas])
-    return PlanSummary(f"Scale {names}", tuple(lines), facts=tuple(facts))
+    return PlanSummary(f"Scale {names}", tuple(lines), facts=tuple(facts), action="Scale")
 
 
 def _scaled(name: str, previous: int | None, count: int, restarting: bool) -> str:
@@ -300,7 +301,7 @@ def rollback(
     # The engine swaps the two specs: a second rollback undoes the first one.
     rolled = service is not None and service.is_rolled_back
     notes = (f"{name} was already rolled back; a second rollback undoes the first.",) if rolled else ()
-    return PlanSummary(f"Roll back {name}", tuple(lines), cautions=notes, facts=tuple(facts))
+    return PlanSummary(f"Roll back {name}", tuple(lines), cautions=notes, facts=tuple(facts), action="Roll back")
 
 
 def remove(request: ServiceRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
@@ -317,7 +318,7 @@ def remove(request: ServiceRemove, snapshot: Snapshot, compiled: Compiled | None
         for service in services
         if service.stack
     ]
-    return PlanSummary(f"Remove {names}", tuple(lines), cautions=tuple(notes), facts=tuple(facts))
+    return PlanSummary(f"Remove {names}", tuple(lines), cautions=tuple(notes), facts=tuple(facts), action="Remove")
 
 
 def _freed(services: Sequence[Service]) -> str:

@@ -213,4 +213,4 @@ def remove(request: StackRemove, snapshot: Snapshot, compiled: Compiled | None =
         ("keeps", f"volume {listing(volumes)}, on the nodes" if volumes else "objects created outside this stack")
     )
     notes = ("To recreate the stack's secrets, you need their original values.",) if removed["secrets"] else ()
-    return PlanSummary(f"Remove {names}", tuple(lines), cautions=notes, facts=tuple(facts))
+    return PlanSummary(f"Remove {names}", tuple(lines), cautions=notes, facts=tuple(facts), action="Remove")

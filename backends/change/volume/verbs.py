@@ -99,10 +99,14 @@ def _check_create(request: VolumeCreate, snapshot: Snapshot, context: CheckConte
 
 def _plan_create(request: VolumeCreate, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     if cluster_spec(request.options) is not None:
-        return PlanSummary(f"Create cluster volume {request.name}", ("The swarm requests it from its CSI driver.",))
+        return PlanSummary(
+            f"Create cluster volume {request.name}",
+            ("The swarm requests it from its CSI driver.",),
+            action="Create cluster",
+        )
     line = "Only tasks on this node can use it; tasks on other nodes get a separate volume."
     lines = (line,) if on_node(snapshot) else ()
-    return PlanSummary(f"Create volume {request.name}{on_node(snapshot)}", lines)
+    return PlanSummary(f"Create volume {request.name}{on_node(snapshot)}", lines, action="Create")
 
 
 def _check_remove(request: VolumeRemove, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
@@ -124,7 +128,7 @@ def _check_remove(request: VolumeRemove, snapshot: Snapshot, context: CheckConte
 
 def _plan_remove(request: VolumeRemove, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     lines = [f"The data in {listing(request.names, 100)} is lost."]
-    return PlanSummary(f"Remove volume {listing(request.names)}{on_node(snapshot)}", tuple(lines))
+    return PlanSummary(f"Remove volume {listing(request.names)}{on_node(snapshot)}", tuple(lines), action="Remove")
 
 
 def _undo_remove(request: VolumeRemove, compiled: Compiled, snapshot: Snapshot) -> Undo:

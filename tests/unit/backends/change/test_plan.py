@@ -13,6 +13,7 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.effects import RiskLevel
 from backends.change.plan import ConfirmationLevel, plan, preview
 from backends.change.request import render
+from backends.change.run.batch import _title
 from backends.model import UpdateStatus
 from tests.unit.backends.change.planned import planned, request_of
 from tests.unit.backends.change.support import StandIn, command_environment
@@ -240,3 +241,17 @@ def test_network_rm_plan_shows_purpose_and_node() -> None:
     change_plan = planned("network rm far", snapshot)
     assert change_plan.title == "Remove network far on w2"
     assert "It is local to w2: networks with the same name on other nodes are not affected." in change_plan.lines
+
+
+@pytest.mark.parametrize(
+    ("line", "title"),
+    [
+        ("service update --force web", "Restart 2 services"),
+        ("node update --availability drain w2", "Drain 2 nodes"),
+        ("node promote w2", "Promote 2 nodes"),
+        ("network rm lonely", "Remove 2 networks"),
+        ("swarm update --autolock", "2 changes"),
+    ],
+)
+def test_title_of_a_batch_does_not_depend_on_its_parts_titles(line, title):
+    assert _title([replace(planned(line), title="reworded")] * 2) == title
