@@ -182,6 +182,16 @@ class ActionSpec:
     """Panes (``list``, ``detail``) in which the action is available; empty means any."""
     group: str = ""
     """Heading in help; defaults to ``Object`` for row actions, else ``Everywhere``."""
+    section: str = ""
+    """Heading in the action menu: ``Look``, ``Change``, ``Edit``, ``Network`` or ``View``.
+
+    An action on an object defaults to ``Change`` or ``Look``. Any other action is only found by typing, unless it has a
+    section or belongs to certain ``views``.
+    """
+    synonyms: str = ""
+    """Further words that find the action in the menu, separated by spaces."""
+    value: Callable[[ActionContext], str] | None = None
+    """Returns the short current value that the menu shows, such as the number of replicas."""
     verb: str = ""
     """The ``:`` command that runs the action, such as ``scale``; empty if there is none."""
     aliases: tuple[str, ...] = ()
