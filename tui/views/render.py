@@ -68,6 +68,8 @@ class RenderContext:
     commands: Mapping[Key, tuple[str, str]] = field(default_factory=dict)
     """Maps an object's key to the Docker command that recreates it, without secrets, and a note on omitted settings."""
 
+    stack_scope: str = ""
+    """The stack or Compose project to which the views are limited; empty for all."""
     replay: bool = False
     """Whether a recorded past state is shown. Missing data will then never load, so it must not be shown as loading."""
 
