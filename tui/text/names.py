@@ -1,0 +1,163 @@
+"""Shortens the names of Docker objects so that they stay recognizable, and distinct from each other."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Container, Iterable, Sequence
+from itertools import count, groupby, pairwise
+from os.path import commonprefix
+
+from tui.text.clean import clean
+from tui.text.fit import ELLIPSIS, cut_text, head, width
+from tui.text.span import Line, plain
+
+#: A task's ID after its slot, or a digest after a tag. The groups are the text to keep.
+_RANDOM = re.compile(r"(\.\w+)\.[a-z0-9]{25}\b|(\.\d+)\.(?!\d+\b)[a-z0-9]{4,12}(?!\S)|(:[\w.-]+)@sha256:\w+")
+#: These split a name into an owner (path or stack), a base (repository or service) and an instance (tag or slot).
+_IMAGE = re.compile(r"(.*/(?=.)|)([^:@]*)(.*)")
+_OBJECT = re.compile(r"([^_]+_(?=.)|)(.*?)(\.\d.*|[-_]\d+|)")
+_HOST = re.compile(r"[a-zA-Z][^._/:]*(\.[^._/:]+)*\.[a-z]{2,}")
+_WORD = re.compile(r"[^\W_]+")
+#: Cells in which a part of a name is still recognizable, as in ``…prod…_``.
+_LEGIBLE = 7
+
+
+def shorten_names(names: Iterable[str], cells: int, taken: Container[str] = ()) -> dict[str, str]:
+    """Maps each name to sanitized text of at most ``cells`` columns. A name that fits is unchanged.
+
+    Task IDs and digests go first, then the registry, stack or domain, then the repository or service, and last the tag
+    or slot. Each part keeps the word that sets it apart. In text with spaces, the longest words are shortened.
+
+    Names that would still look alike, or like one in ``taken``, are numbered, as in ``web…#2``. The results are thus
+    distinct if ``cells`` is at least 2 more than the digits in the number of names: 7 cells for 99,999 names.
+    """
+    texts = {name: clean(name) for name in sorted(set(names))}
+    short = {name: name for name, text in texts.items() if text == name and width(text) <= cells}
+    used = set(short)
+    for attempt in (_without_random, _by_parts, _by_difference):
+        if len(short) == len(texts):
+            break
+        proposed = dict(zip(texts, attempt(list(texts.values()), cells), strict=True))
+        uses = Counter(proposed.values())
+        for name, text in proposed.items():
+            if name not in short and uses[text] == 1 and text not in used and text not in taken:
+                short[name] = text
+                used.add(text)
+    marks = (f"{ELLIPSIS}#{number}" for number in count(1))
+    for name, text in texts.items():
+        while name not in short:
+            mark = next(marks)
+            numbered = _by_parts([text], cells - len(mark) + 1)[0].rstrip(ELLIPSIS)
+            numbered += mark[1:] if width(numbered + mark) > cells else mark
+            if numbered not in used and numbered not in taken:
+                short[name] = head(numbered, cells)
+    return short
+
+
+def shorten_name(name: str, cells: int, among: Iterable[str] = ()) -> str:
+    """Shortens one name so that it cannot be mistaken for any of ``among``."""
+    return text if width(text := clean(name)) <= cells else shorten_names((name, *among), cells)[name]
+
+
+def shorten_line(row: Line, cells: int) -> Line:
+    """Shortens the names in a styled line, such as a title, and keeps its end."""
+    return styled_like(row, shorten_name(plain(row), cells))
+
+
+def styled_like(row: Line, short: str) -> Line:
+    """Returns ``short``, the shortened text of ``row``, in the styles of ``row``."""
+    whole = "".join([clean(text) for text, _ in row])
+    if whole == short:
+        return row
+    styles = [style for text, style in row for _ in clean(text)]
+    chars: list[tuple[str, str]] = []
+    at = 0
+    for piece in re.split(f"([ {ELLIPSIS}])", short):
+        found = whole.find(piece, at)
+        at = max(at, found)
+        chars += [(char, styles[min(index, len(styles) - 1)]) for index, char in enumerate(piece, at)]
+        at += len(piece) if found >= 0 else 0
+    return tuple(("".join(char for char, _ in run), style) for style, run in groupby(chars, lambda pair: pair[1]))
+
+
+def share_width(sizes: Sequence[int], cells: int) -> list[int]:
+    """Reduces the largest of ``sizes`` until their sum is at most ``cells``."""
+    shares = list(sizes)
+    for done, at in enumerate(sorted(range(len(sizes)), key=sizes.__getitem__)):
+        shares[at] = min(sizes[at], max(0, cells) // (len(sizes) - done))
+        cells -= shares[at]
+    return shares
+
+
+def _without_random(texts: Sequence[str], cells: int) -> list[str]:
+    return _by_parts([text if width(text) <= cells else _RANDOM.sub(r"\1\2\3", text) for text in texts], cells)
+
+
+def _by_difference(texts: Sequence[str], cells: int) -> list[str]:
+    forks = _forks(texts)
+    return [_abbreviate(text, cells, forks[text]) for text in texts]
+
+
+def _by_parts(texts: Sequence[str], cells: int) -> list[str]:
+    parts = {word: _split(word) for text in texts for word in text.split(" ")}
+    forks = [_forks(column) for column in zip(*parts.values(), strict=True)]
+    namesakes = Counter(split[1:] for split in parts.values())
+
+    def shorten(word: str, room: int) -> str:
+        if width(word) <= room:
+            return word
+        owner, base, instance = parts[word]
+        if _HOST.fullmatch(word) and forks[1].get(word, 0) <= (dot := word.index(".")):
+            return _abbreviate(word[:dot], room - 1, forks[1].get(word, 0)).rstrip(ELLIPSIS) + ELLIPSIS
+        needs_owner = namesakes[base, instance] > 1
+        spare = max(room - width(base + instance), min(_LEGIBLE, room // 2) if needs_owner else 1)
+        if width(owner) > spare:
+            if owner.endswith("/") and not needs_owner:
+                ends = (ELLIPSIS + owner[at:] for at, char in enumerate(owner) if char == "/")
+                owner = next((end for end in ends if width(end) <= spare), ELLIPSIS * (width(base + instance) < room))
+            else:
+                owner = _abbreviate(owner[:-1], spare - 1, forks[0][owner]) + owner[-1] if spare > 4 else ELLIPSIS
+        room -= width(owner)
+        least = min(4, room // 2) if instance.startswith(":") else room * 2 // 3
+        base = _abbreviate(base, max(room - width(instance), least), forks[1][base])
+        instance = _abbreviate(instance, room - width(base), forks[2][instance])
+        return (owner + base + instance).replace(ELLIPSIS * 2, ELLIPSIS)
+
+    out = []
+    for text in texts:
+        words = text.split(" ")
+        shares = share_width([width(word) for word in words], cells - len(words) + 1)
+        legible = max(shares) >= (_LEGIBLE if len(words) > 1 else 2)
+        out.append(cut_text(" ".join(map(shorten, words, shares)) if legible else text, cells, "m"))
+    return out
+
+
+def _split(name: str) -> tuple[str, ...]:
+    match = (_IMAGE if re.search("[/:@]", name) and not re.fullmatch(r"[^/]+_[^/]+", name) else _OBJECT).fullmatch(name)
+    assert match is not None
+    return match.groups()
+
+
+def _forks(texts: Iterable[str]) -> dict[str, int]:
+    """Returns the index at which each text departs from the most similar other one."""
+    forks = dict.fromkeys(sorted(set(texts)), 0)
+    for first, second in pairwise(forks):
+        forks[second] = len(commonprefix((first, second)))
+        forks[first] = max(forks[first], forks[second])
+    return forks
+
+
+def _abbreviate(text: str, cells: int, fork: int) -> str:
+    """Cuts ``text`` to ``cells`` columns, keeping the word at index ``fork``."""
+    if width(text) <= cells or cells < 4:
+        return cut_text(text, cells)
+    fork = min(fork, len(text) - 1)
+    start, end = next((word.span() for word in _WORD.finditer(text) if word.end() > fork), (fork, len(text)))
+    if width(text[start : fork + 1]) > cells - 2:
+        start, end = max(0, fork - cells // 4), fork + 1
+    if not start or width(text[:end]) < cells:
+        return cut_text(text, cells)
+    rest = cut_text(text[start:], min(cells - 1, width(text[start:end]) + 1))
+    front = head(text[:start], cells - 1 - width(rest))
+    return (front if len(front) > 2 else "") + ELLIPSIS + rest
