@@ -206,6 +206,28 @@ def _container(namespace: FakeNamespace, request: Obj) -> Obj:
     }
 
 
+def _sandbox(namespace: FakeNamespace, request: Obj) -> Obj:
+    state = _container(namespace, request)
+    on_node = {nic.number: nic for nic in interfaces_of(namespace.world, namespace.host, None)}
+    for number, (nic, link) in enumerate(zip(namespace.interfaces, state["interfaces"], strict=True)):
+        packets = int(state["seconds"] * 7 / number) if number else 0
+        link.update(mac=mac(_ip_of(nic)) if nic.address and number else "")
+        link.update(received=[310 * packets, packets, 0, 0], sent=[870 * packets, packets, 0, 0])
+        if peer := on_node.get(nic.peer):
+            link["other_end"] = {"name": peer.name, "bridge": on_node[peer.master].name}
+        elif nic.kind == "veth" and nic.network:
+            link["other_end"] = {"name": f"veth{number}", "bridge": "br0", "namespace": f"1-{nic.network[:10]}"}
+    return {**state, "routes": _routing_table(namespace)}
+
+
+def _routing_table(namespace: FakeNamespace) -> list[Obj]:
+    routed = [nic for nic in namespace.interfaces if nic.address and nic is not LOOPBACK]
+    return [
+        *({"to": "0.0.0.0/0", "interface": nic.name, "gateway": nic.gateway} for nic in routed if nic.gateway),
+        *({"to": str(ip_interface(nic.address).network), "interface": nic.name, "gateway": ""} for nic in routed),
+    ]
+
+
 def _sockets(container: Obj, rows: list[FakeConnection]) -> Iterator[Obj]:
     counts = Counter((conn.local, conn.remote, conn.remote_port, _STATES[conn.state]) for conn in rows)
     for (local, remote, port, state), count in counts.items():
@@ -233,13 +255,11 @@ def _node(namespace: FakeNamespace, request: Obj) -> Obj:
             addresses.append([f"1-{key[:10]}", world.networks[key]["IPAM"]["Config"][0]["Gateway"], 0])
             if ingress:
                 addresses.append(["ingress_sbox", MESH, 18])
-    routed = [nic for nic in namespace.interfaces if nic.address and nic is not LOOPBACK]
     return {
         "interfaces": [
             nic.to_json(driver="" if nic.kind or nic is LOOPBACK else "virtio_net") for nic in namespace.interfaces
         ],
-        "routes": [{"to": "0.0.0.0/0", "interface": nic.name, "gateway": nic.gateway} for nic in routed if nic.gateway]
-        + [{"to": str(ip_interface(nic.address).network), "interface": nic.name, "gateway": ""} for nic in routed],
+        "routes": _routing_table(namespace),
         "forwards": True,
         "missing": [],
         "firewall": rules(world, host),
@@ -452,6 +472,7 @@ def _rules(namespace: FakeNamespace, request: Obj) -> Obj:
 _HANDLERS: dict[str, Callable[[FakeNamespace, Obj], Obj]] = {
     "process": lambda namespace, request: {"pid": 1},
     "container": _container,
+    "sandbox": _sandbox,
     "node": _node,
     "overlay": _overlay,
     "balancer": _balancer,

@@ -132,7 +132,7 @@ PORT_TEST = Part("port test", "protocol server ports", "json, typing, zlib", "op
 PROBE = Part(
     "network probe",
     "protocol procfs server tables ports files dockerd namespaces netlink routing sending firewall reading sniffing "
-    "following capturing web probe",
+    "following capturing web sandbox probe",
     "ctypes, json, zlib",
     "required",
 )

@@ -8,6 +8,7 @@ from typing import Any
 
 from backends.on_node import capturing, firewall, following, netlink, ports, reading, routing, sending, sniffing, web
 from backends.on_node.namespaces import PROCESSES, enter
+from backends.on_node.sandbox import describe
 from backends.on_node.server import in_parallel, serve, write_part
 
 #: Seconds without a request before exiting: the client may have vanished.
@@ -36,6 +37,7 @@ def _ping(request: "dict[str, Any]") -> "dict[str, Any]":
 HANDLERS: "dict[str, Callable[[dict[str, Any]], dict[str, Any]]]" = {
     "process": lambda request: {"pid": (PROCESSES.of(request["at"]) or [1])[0]},
     "container": lambda request: reading.container(request["at"], request.get("words", [])),
+    "sandbox": lambda request: describe(request["at"]),
     "node": lambda request: reading.node(),
     "overlay": lambda request: reading.overlay(),
     "balancer": lambda request: reading.balancer(),

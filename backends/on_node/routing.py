@@ -89,15 +89,13 @@ def _policy_rules(family: int) -> "Iterator[dict[str, Any]]":
             }
 
 
-def _covering(family: int, addresses: "list[Any]") -> "Iterator[dict[str, Any]]":
-    """Yields the routes, from all routing tables, whose destination subnet contains one of ``addresses``."""
+def all_routes(family: int) -> "Iterator[dict[str, Any]]":
+    """Yields the routes of all routing tables, as ``TableRoute`` dicts."""
     names, everything = dict(socket.if_nameindex()), "::/0" if family == socket.AF_INET6 else "0.0.0.0/0"
     for fixed, more in itertools.islice(netlink.dump_all(netlink.ROUTE, family), _MAX_ENTRIES):
-        to = _subnet(more.get(1), fixed[1]) or everything
-        subnet = ipaddress.ip_network(to, strict=False)
-        if any(address in subnet for address in addresses):
+        if fixed[0] == family:  # a kernel without IPv6 responds with all other families
             yield {
-                "to": to,
+                "to": _subnet(more.get(1), fixed[1]) or everything,
                 "table": to_number(more.get(15)) or fixed[4],
                 "kind": _KINDS.get(fixed[7], ""),
                 "interface": names.get(to_number(more.get(4)), ""),
@@ -105,6 +103,14 @@ def _covering(family: int, addresses: "list[Any]") -> "Iterator[dict[str, Any]]"
                 "metric": to_number(more.get(6)),
                 "connected": fixed[5] == 2,
             }
+
+
+def _covering(family: int, addresses: "list[Any]") -> "Iterator[dict[str, Any]]":
+    """Yields the routes whose destination subnet contains one of ``addresses``."""
+    for route in all_routes(family):
+        subnet = ipaddress.ip_network(route["to"], strict=False)
+        if any(address in subnet for address in addresses):
+            yield route
 
 
 def _ipsec_policies(family: int) -> "Iterator[dict[str, Any]]":

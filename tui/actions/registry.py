@@ -18,6 +18,7 @@ from tui.actions.navigate import EVERYWHERE, MOVES, PANES, VIEW_ACTIONS
 from tui.actions.network.capturing import CAPTURING
 from tui.actions.network.doctor import DOCTOR_ACTIONS
 from tui.actions.network.forwarding import FORWARDING
+from tui.actions.network.interfaces import INTERFACES
 from tui.actions.network.names import NAMES
 from tui.actions.network.networks import NETWORKS
 from tui.actions.network.routes import ROUTE_ACTIONS
@@ -52,6 +53,7 @@ ACTIONS: tuple[ActionSpec, ...] = (
     *DOCTOR_ACTIONS,
     *CAPTURING,
     *NAMES,
+    *INTERFACES,
     *SSH_ACTIONS,
     *SWARM,
     *CHANGING,

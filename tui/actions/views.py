@@ -16,4 +16,6 @@ PAGE_IDS = frozenset(view.id for view in PAGES)
 #: IDs of the views that can move to the dock.
 DOCKABLE_IDS = frozenset({"logs", "events", "capture", "rollout"})
 #: IDs of the text pages, searchable with ``/``, ``n`` and ``N``.
-TEXT_IDS = frozenset({"differences", "yaml", "logs", "describe", "inside", "layers", "why", "all", "trace", "terminal"})
+TEXT_IDS = frozenset(
+    {"differences", "yaml", "logs", "describe", "inside", "interfaces", "layers", "why", "all", "trace", "terminal"}
+)

@@ -23,6 +23,7 @@ PAGES: dict[str, str] = {
     "capture": "tui.screens.pages.network.capture:CapturePage",
     "routes": "tui.screens.pages.network.routes:RoutesPage",
     "names": "tui.screens.pages.network.names:NamesPage",
+    "interfaces": "tui.screens.pages.network.interfaces:InterfacesPage",
     "describe": "tui.screens.pages.describe:DescribePage",
     "trace": "tui.screens.pages.network.trace:TracePage",
     "why": "tui.screens.pages.why:WhyPage",

@@ -222,6 +222,7 @@ INNER = (
 PAGES = (
     ViewSpec("describe", "description of an object", kinds=_ALL_KINDS),
     ViewSpec("inside", "processes and changed files of a container", kinds="container"),
+    ViewSpec("interfaces", "interfaces, routes, resolver and sockets of a container", kinds="service task container"),
     ViewSpec("layers", "layers of an image", kinds="image"),
     ViewSpec("yaml", "all fields of an object", kinds=_ALL_KINDS),
     ViewSpec("logs", "log of a container, task or service", kinds="service task container"),

@@ -78,10 +78,12 @@ def end_of(snapshot: Snapshot, key: Key) -> TraceEnd:
         service = snapshot.services[key.id]
         running = [task for task in index.tasks_of(key.id) if _runs(task)]
         networks = tuple(filter(_has_addresses, index.networks_of(service)))
-        return TraceEnd(service.name, key, _distinct([_of_task(snapshot, task) for task in running]), service, networks)
+        return TraceEnd(
+            service.name, key, _distinct([task_endpoint(snapshot, task) for task in running]), service, networks
+        )
     if key.kind is Kind.TASK:
         task = snapshot.tasks[key.id]
-        endpoints = (_of_task(snapshot, task),) if task.state == "running" and task.container_id else ()
+        endpoints = (task_endpoint(snapshot, task),) if task.state == "running" and task.container_id else ()
         task_networks = [snapshot.networks.get(one.network_id) for one in task.networks]
         networks = tuple(network for network in task_networks if network is not None and _has_addresses(network))
         return TraceEnd(index.task_name(task), key, endpoints, snapshot.services.get(task.service_id), networks)
@@ -154,7 +156,7 @@ def _runs(task: Task) -> bool:
     return task.is_up and bool(task.container_id)
 
 
-def _of_task(snapshot: Snapshot, task: Task) -> TraceEndpoint:
+def task_endpoint(snapshot: Snapshot, task: Task) -> TraceEndpoint:
     name = relations(snapshot).task_name(task)
     if any(one.network_name == _HOST for one in task.networks):
         return _of_node(snapshot, name, task.node_id)

@@ -24,7 +24,7 @@ VIEWS_REFUSED = {
     "files": _FILES,
     "reach": _NODES,
     "sessions": _SHELLS,
-    **dict.fromkeys(("trace", "doctor", "capture", "names"), _TESTS),
+    **dict.fromkeys(("trace", "doctor", "capture", "names", "interfaces"), _TESTS),
     **dict.fromkeys(("form", "join", "unlock", "all"), NO_CHANGES),
     **dict.fromkeys(("inside", "layers", "tokens", "disk", "revisions", "updates", "journal", "forwards"), _LIVE),
 }
