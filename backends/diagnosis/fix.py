@@ -89,6 +89,8 @@ class Fix:
     """A risk that the effects do not tell, shown before the user confirms."""
     labels: tuple[tuple[str, str], ...] = ()
     """The service labels that ``Workload.relabel`` sets."""
+    flags: tuple[str | int, ...] = ()
+    """The arguments of ``Case.update``."""
 
     @staticmethod
     def of(effect: FixEffect, start: LiteralString, *arguments: str | int, placeholders: tuple[str, ...] = ()) -> Fix:

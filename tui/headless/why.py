@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import time
 from collections.abc import Sequence
 from dataclasses import replace
 
@@ -47,14 +46,14 @@ async def run(connection: ConnectedCluster, args: WhyCommand) -> int:
     cluster, kinds = connection.cluster, watched_kinds(args)
     snapshot = (await settle(cluster, RequiredData(kinds), args.timeout)).snapshot
     # A lost quorum is itself an answer. Any other engine that cannot list the services raises an error here.
-    if snapshot.manager_problem and (args.positionals or not why_entries(snapshot, None, time.time())):
+    if snapshot.manager_problem and (args.positionals or not why_entries(snapshot, None, cluster.clock())):
         snapshot = (await settle(cluster, RequiredData(kinds, required=kinds), args.timeout)).snapshot
     key = _resolve(snapshot, args.positionals[0]) if args.positionals else None
     limit = args.timeout if args.timeout_given else None
     if key is not None and key.id in snapshot.services and not snapshot.services[key.id].is_job:
         await _examine_exits(cluster, key.id, limit or CONNECT_LIMIT)
         snapshot = cluster.snapshot
-    diagnosing = diagnosed(cluster, why_entries(snapshot, key, time.time()), limit)
+    diagnosing = diagnosed(cluster, why_entries(snapshot, key, cluster.clock()), limit)
     if key is None:
         entries, found = await asyncio.gather(diagnosing, _with_containers(cluster, kinds, limit or CONNECT_LIMIT))
         entries = worst_first([*(each for each in entries if not each.check), *(each for each in found if each.check)])
@@ -64,7 +63,7 @@ async def run(connection: ConnectedCluster, args: WhyCommand) -> int:
         for entry in entries:
             plain.record(_record(entry))
     elif entries:
-        _print(entries, RenderContext(snapshot, time.time()), connection.style)
+        _print(entries, RenderContext(snapshot, cluster.clock()), connection.style)
     else:
         plain.line(all_fine(snapshot, key), connection.style)
     names = sorted({name for entry in entries if entry.diagnosis for name in entry.diagnosis.inaccessible})
@@ -97,7 +96,7 @@ async def _with_containers(cluster: Cluster, kinds: frozenset[Kind], limit: floa
     cluster.watch(Interest(kinds))
     with contextlib.suppress(TimedOut):
         await settle(cluster, RequiredData(kinds, everywhere=True), limit)
-    return why_entries(cluster.snapshot, None, time.time())
+    return why_entries(cluster.snapshot, None, cluster.clock())
 
 
 def _resolve(snapshot: Snapshot, name: str) -> Key:

@@ -193,7 +193,8 @@ class Case:
     def update(self, *flags: str | int, placeholders: tuple[str, ...] = ()) -> Fix:
         """Returns ``docker service update`` for this service."""
         arguments = (*flags, self.service.name)
-        return Fix.of(FixEffect.REPLACE_TASKS, "docker service update", *arguments, placeholders=placeholders)
+        fix = Fix.of(FixEffect.REPLACE_TASKS, "docker service update", *arguments, placeholders=placeholders)
+        return replace(fix, flags=flags)
 
 
 CauseRule = Callable[[Case], Explanation | None]
