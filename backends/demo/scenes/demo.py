@@ -10,6 +10,7 @@ from backends.demo.bus import REPLAY
 from backends.demo.engine_json import Obj
 from backends.demo.scenario import Scene
 from backends.demo.scenes.demo_base import add_infrastructure
+from backends.demo.scenes.demo_long_names import add_long_names
 from backends.demo.scenes.demo_night import add_night, emit_update
 from backends.demo.scenes.demo_revisions import add_revisions
 from backends.demo.scenes.demo_services import PERMISSION_DENIED, add_services, pinned
@@ -36,7 +37,8 @@ def scene(world: World, *, live: bool, faults: Iterable[NetworkFault] = (), nigh
     """Builds the simulated swarm for ``--demo``.
 
     If ``live`` is true, scripted activity keeps changing the swarm. If ``night`` is true, the swarm's history includes
-    incidents from the previous night, such as a node reboot. ``faults`` lists the network problems to inject.
+    incidents from the previous night, such as a node reboot, and two more stacks have long names. ``faults``
+    lists the network problems to inject.
     """
     clock, started = world.now, world.now()
     # Freeze the clock while building, so that the demo's replay can rebuild this swarm with identical timestamps.
@@ -50,6 +52,7 @@ def scene(world: World, *, live: bool, faults: Iterable[NetworkFault] = (), nigh
     _history(world)
     if night:
         add_night(world)
+        add_long_names(world)
     for host in world.hosts.values():
         host.bus.buffer = deque(sorted(host.bus.buffer, key=lambda event: event["timeNano"]), REPLAY)
     world.now = clock
