@@ -97,8 +97,8 @@ class InterfacesPage(FactsPage):
             if not self._replicas:
                 self.close()
             elif self._position < 0:
-                near = {snapshot.node_id, *(id for id, link in snapshot.links.items() if link.state is LinkState.LIVE)}
-                self._select(min(self._replicas, key=lambda one: one.node_id not in near))
+                live = {id for id, link in snapshot.links.items() if link.state is LinkState.LIVE}
+                self._select(max(self._replicas, key=lambda r: (r.node_id == snapshot.node_id, r.node_id in live)))
             if self.idle_actions != before:
                 self.ui.redraw_footer()
         super()._show(keep=keep)
