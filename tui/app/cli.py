@@ -13,6 +13,13 @@ import warnings
 from backends.util import folders
 from tui.config.options import VERSION, StartError, StartOptions, UsageError, check, parse_option, show
 
+#: Advice for docker's commands that are not subcommands here.
+_INSTEAD = {
+    "logs": "use docker service logs, or press l in the UI",
+    "scale": "use dnet-tui do docker service scale SERVICE=N",
+    **{noun: f"use dnet-tui {noun}s, or dnet-tui do docker {noun} ..." for noun in ("service", "stack", "node")},
+}
+
 
 def main(arguments: list[str] | None = None) -> int:
     """Runs ``dnet-tui`` and returns the exit code.
@@ -70,7 +77,8 @@ def parse(arguments: list[str]) -> StartOptions:
             from difflib import get_close_matches
 
             near = "".join(f"did you mean {match}?" for match in get_close_matches(options.command, COMMANDS, 1))
-            raise UsageError(f"unknown command {options.command}; {near or 'see dnet-tui --help'}")
+            hint = _INSTEAD.get(options.command) or near or "see dnet-tui --help"
+            raise UsageError(f"unknown command {options.command}; {hint}")
     check(options)
     return options
 

@@ -200,6 +200,8 @@ def _networks(sheet: Sheet, container: Container, extra: ContainerDetail | None)
     sheet.text(spaced(sandbox, labelled("aliases", listing(aliases, max_items=6))), hang=2)
     if sheet.full and extra is not None:
         sheet.text(labelled("namespace", extra.sandbox_key))
+    if container.state == "running" and not sheet.ctx.replay:
+        sheet.text(sheet.ctx.key_hint(":interfaces", "all interfaces, routes and listening ports"))
     if extra is not None:
         sheet.fact("dns", ", ".join(extra.dns))
         sheet.fact("search", ", ".join(extra.dns_search))

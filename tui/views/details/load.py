@@ -24,6 +24,9 @@ if TYPE_CHECKING:
 
 #: Why network metrics of containers are unavailable.
 HIDDEN = "/proc is mounted with hidepid on the node, so reading network counters requires root"
+_PARTIAL = "some nodes send no metrics"
+#: Bytes per second below which a graph is not drawn at full height.
+_QUIET_RATE = 10_000
 #: Maximum width of a metric's graph, in cells.
 _GRAPH = 60
 #: Maximum number of inbound peers, and of outbound peers, that are listed by name.
@@ -91,6 +94,7 @@ def load_block(sheet: Sheet, key: Key) -> None:
     past = ctx.history(history_key(ctx.snapshot, key))
     shown = f"last {span(STEP * len(past))}, " if len(past) > 1 else ""
     sheet.head("Load", shown + sampling_summary(node) if node is not None else "")
+    sheet.fact("", (_PARTIAL if load.partial else "", "muted"))
     of = f" of {percent(load.cpu_limit)}" if load.cpu_limit else ""
     throttled = f"throttled {percent(100 * load.throttled)} of the time" if load.throttled >= 0.01 else ""
     _series(sheet, "cpu", [sample.cpu for sample in past], line(*cpu_line(load), of), load.cpu_limit or 100.0)
@@ -109,7 +113,7 @@ def load_block(sheet: Sheet, key: Key) -> None:
         # Node history has only CPU and memory.
         values = [getattr(sample, metric) for sample in past] if key.kind is not Kind.NODE else ()
         if getattr(load, metric) >= 0:
-            _series(sheet, name, values, rate_line(getattr(load, metric)))
+            _series(sheet, name, values, rate_line(getattr(load, metric)), _QUIET_RATE)
 
 
 def _series(sheet: Sheet, name: str, values: Sequence[float], current: Line, top: float = 0.0) -> None:
@@ -142,7 +146,9 @@ def load_row(ctx: RenderContext, key: Key, cells: int) -> Line:
     disk = f"disk {rate(load.disk)}"
     if node is not None:
         disk = f"{size(node.disk_free)} disk free" if node.disk else ""
-    parts = spaced((*graph, *cpu_line(load)), line(*memory_line(load), of), f"net {rate(load.network)}", disk, gap=2)
+    limited = (" throttled" if load.throttled >= 0.01 else " near its limit") if load.cpu_pressure else ""
+    rest = line((_PARTIAL, "muted")) if load.partial else spaced(f"net {rate(load.network)}", disk, gap=2)
+    parts = spaced(line(*graph, *cpu_line(load), (limited, "warn")), line(*memory_line(load), of), rest, gap=2)
     return one_row("load", parts, cells=cells)
 
 

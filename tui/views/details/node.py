@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from operator import attrgetter
+
 from backends.model import Kind, Node, Snapshot, Task
 from backends.state.health import node_health
+from backends.state.placement import reserved
 from backends.state.relations import relations
 from backends.state.severity import rank
 from backends.util.quoting import command_line
@@ -65,6 +68,10 @@ def tasks_known(snapshot: Snapshot) -> bool:
     return Kind.TASK in snapshot.listed
 
 
+def reserved_memory(node: Node, ctx: RenderContext) -> int:
+    return reserved(node, relations(ctx.snapshot), attrgetter("reserve_memory"))
+
+
 def node_detail(node: Node, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
     """Builds a node's detail pane, or the longer full-screen view if ``full`` is set."""
     sheet = Sheet(ctx, cells, full=full)
@@ -90,11 +97,11 @@ def node_detail(node: Node, ctx: RenderContext, cells: int, *, full: bool = Fals
     if full:
         sheet.fact("id", node.id)
         sheet.fact("joined", ago(node.created, ctx.now))
-    access_block(sheet, node)
     load_block(sheet, node.key)
-    _labels(sheet, node)
-    _tasks(sheet, node)
     _reservations(sheet, node)
+    _labels(sheet, node)
+    access_block(sheet, node)
+    _tasks(sheet, node)
     _plugins(sheet, node)
     return sheet.detail(node.name, _compact(node, ctx, cells), command_line("docker node inspect --pretty", node.name))
 
@@ -157,9 +164,7 @@ def _reservations(sheet: Sheet, node: Node) -> None:
     snapshot = sheet.ctx.snapshot
     if not node.memory or not tasks_known(snapshot):
         return
-    services = snapshot.services
-    resources = [services[t.service_id].resources for t in running_on(node.id, snapshot) if t.service_id in services]
-    cpus, memory = sum(r.reserve_cpu for r in resources), sum(r.reserve_memory for r in resources)
+    cpus, memory = reserved(node, relations(snapshot), attrgetter("reserve_cpu")), reserved_memory(node, sheet.ctx)
     if not cpus and not memory:
         sheet.head("Reservations", "none")
         return
@@ -193,17 +198,21 @@ def _compact(node: Node, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     obstacle = status.obstacle if status is not None else None
     why = f"SSH: {obstacle.reason}" if obstacle and obstacle.reason not in plain(access_line(node, ctx)) else ""
     access = one_row("access", spaced(access_line(node, ctx), muted(why)), cells=cells)
+    taken = f", of which tasks reserve {size(memory)}" if (memory := reserved_memory(node, ctx)) else ""
     rows = [
         one_row("state", node_state_line(node, ctx), f", {_availability_text(node)}", cells=cells),
         one_row("", h.reason, cells=cells) if h.severity in ("err", "warn") and h.reason else (),
         access if obstacle else (),
         load_row(ctx, node.key, cells),
-        one_row("role", _role(node), cells=cells),
+        one_row("labels", labels, cells=cells) if labels else (),
+        one_row("role", _role(node), cells=cells) if node.manager and not node.is_leader else (),
         one_row("engine", spaced(node.engine_version, line(("address ", "muted"), node.address)), cells=cells),
         one_row("clock", clock, cells=cells) if (clock := _clock(node, ctx)) else (),
-        one_row("size", f"{node.nano_cpus / 1e9:g} cpu, {size(node.memory)}" if node.memory else "", cells=cells),
+        one_row(
+            "size", f"{node.nano_cpus / 1e9:g} cpu, {size(node.memory)}{taken}" if node.memory else "", cells=cells
+        ),
         one_row("tasks", spaced(counts, (trouble, "warn")), cells=cells),
-        one_row("labels", labels or NONE, cells=cells),
+        () if labels else one_row("labels", NONE, cells=cells),
         () if obstacle else access,
     ]
     return tuple(row for row in rows if row)[:6]

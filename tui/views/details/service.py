@@ -168,7 +168,7 @@ def _replica_loads(sheet: Sheet, key: Key) -> None:
     histories = [
         [past.cpu for past in ctx.history(history_key(ctx.snapshot, replica.key))][-_SMALL:] for _, replica, _ in named
     ]
-    top = max((value for past in histories for value in past), default=0.0)
+    top = max([_OUTLIER_MARGIN, *(value for past in histories for value in past)])
     rows: list[tuple[Line | str, ...]] = []
     for (name, _, load), past in zip(named, histories, strict=True):
         outlier = len(loads) > 2 and load.cpu > median_cpu * _OUTLIER_FACTOR and load.cpu > median_cpu + _OUTLIER_MARGIN

@@ -6,17 +6,20 @@ from collections import Counter
 from collections.abc import Mapping
 
 from backends.model import Changes, Key, Kind, LinkState, Node, Snapshot
+from backends.model.load import NEAR_LIMIT
 from backends.state.grouping import Memo
 from backends.state.health import node_health
 from tui.text.ago import size
 from tui.text.span import Line, plain
-from tui.views.details.load import metric_line
+from tui.text.symbols import health_state
+from tui.views.details.load import metric_line, percent
 from tui.views.details.machines.access import access_line, access_text, link_notes
 from tui.views.details.node import (
     availability_line,
     node_detail,
     node_order,
     node_state_line,
+    reserved_memory,
     role_line,
     running_on,
     tasks_known,
@@ -57,6 +60,22 @@ def most_common_version(snapshot: Snapshot) -> str:
         snapshot, (nodes,), lambda: Counter(n.engine_version for n in nodes.values() if n.engine_version)
     )
     return max(counts, key=lambda v: (counts[v], v), default="")
+
+
+def _state(node: Node, ctx: RenderContext) -> Line:
+    """Includes the availability, whose own column is hidden in a narrow window."""
+    word = {"drain": "drained", "pause": "paused"}.get(node.availability)
+    if word is None:
+        return node_state_line(node, ctx)
+    state = node_health(node).state
+    return health_state(state, word if state == word else f"{state}, {word}")
+
+
+def _reserved(node: Node, ctx: RenderContext) -> Line:
+    if not node.memory or not tasks_known(ctx.snapshot):
+        return ()
+    share = reserved_memory(node, ctx) / node.memory
+    return metric_line(percent(100 * share), share >= NEAR_LIMIT, not share)
 
 
 def _engine(node: Node, ctx: RenderContext) -> Line:
@@ -148,22 +167,23 @@ def _record(n: Node, ctx: RenderContext) -> Record:
 _COLUMNS: tuple[Column[Node], ...] = (
     name_column("name", "NAME", 10, lambda r, ctx: r.name),
     Column("role", "ROLE", 8, lambda r, ctx: role_line(r), lambda r, ctx: node_order(r), keep=True, sort_key="O"),
-    state_column(10, node_state_line, lambda r, ctx: node_health(r).state),
+    state_column(10, _state, lambda r, ctx: node_health(r).state),
     Column(
         "availability",
         "AVAIL",
         7,
         lambda r, ctx: availability_line(r),
         lambda r, ctx: r.availability,
-        drop_order=4,
+        drop_order=0,
         sort_key="V",
     ),
     count_column("tasks", "TASKS", 5, _task_count, _tasks, drop_order=3, sort_key="C"),
-    *metric_columns(lambda r: r.key, shown=2, drop_order=1, ids=("cpu-used", "memory-used", "net")),
+    *metric_columns(lambda r: r.key, shown=2, drop_order=2, ids=("cpu-used", "memory-used", "net")),
+    count_column("reserved", "RESERVED", 8, reserved_memory, _reserved, drop_order=6),
     Column("disk", "FREE DISK", 11, _disk_free, _disk_left, align="r", drop_order=1, wide=True, group=LOAD),
     Column("engine", "ENGINE", 7, _engine, lambda r, ctx: r.engine_version, drop_order=2, sort_key="P"),
     text_column("address", "ADDRESS", 15, lambda r, ctx: r.address, "muted", drop_order=1, sort_key="I"),
-    Column("reached", "ACCESS", 24, access_line, lambda r, ctx: plain(access_line(r, ctx)), keep=True),
+    Column("reached", "ACCESS", 24, access_line, lambda r, ctx: plain(access_line(r, ctx)), drop_order=4),
     count_column("cpu", "CORES", 5, lambda r, ctx: r.nano_cpus, _cores, wide=True, sort_key="U"),
     count_column(
         "memory", "RAM", 9, lambda r, ctx: r.memory, lambda r, _: size(r.memory or None), wide=True, sort_key="Y"
@@ -184,6 +204,7 @@ NODES: TableSpec[Node] = TableSpec(
     order=("role", "name"),
     measures={
         **load_measures(lambda r: r.key),
+        "reserved%": lambda r, ctx: 100 * reserved_memory(r, ctx) / (r.memory or 1),
         **dict.fromkeys(("disk", "disk%"), lambda r, ctx: 100 * (1 - _disk_left(r, ctx))),
     },
     filters={

@@ -152,7 +152,7 @@ def _node(name: str, node: NodeLoad) -> Line:
     if node.disk:
         parts += [
             fit(metric_line(size(node.disk_free), node.disk_pressure), 12, "r"),
-            line((f" disk free, {percent(100 * node.disk_free / node.disk)}", "muted")),
+            line((f" of {size(node.disk)} disk free", "muted")),
         ]
     return line(*parts)
 

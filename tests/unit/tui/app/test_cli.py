@@ -44,6 +44,7 @@ def test_switches_and_valued_options_combine() -> None:
     ("arguments", "message"),
     [
         (["--viwe", "x"], "unknown option --viwe"),
+        (["scale"], "unknown command scale; use dnet-tui do docker service scale"),
         (["pods"], "unknown command pods; did you mean ps"),
         (["servics"], "did you mean services"),
         (["--view"], "--view needs a value"),
