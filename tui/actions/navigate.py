@@ -6,10 +6,11 @@ from functools import partial
 from typing import Any
 
 from tui.actions.handlers import CallHandler
+from tui.actions.replay.refusals import VIEWS_REFUSED
 from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import LIST_IDS, PAGE_IDS, TABLE_IDS, TEXT_IDS
 from tui.views import tabs
-from tui.views.catalog import LISTS, ViewSpec
+from tui.views.catalog import LISTS, VIEWS, ViewSpec
 from tui.views.locations import Location
 
 
@@ -18,7 +19,7 @@ def _view(view: ViewSpec) -> ActionSpec:
         id=f"view.{view.id}",
         title=tabs.title(view.id),
         help=f"{tabs.title(view.id)}: {view.description}.",
-        keys=(view.key,) if view.key else (),
+        keys=(view.key,) if view.key and view.id not in tabs.MORE else (),
         group="Views",
         verb=view.id,
         aliases=view.aliases,
@@ -31,6 +32,33 @@ def _more(context: ActionContext) -> None:
     current = context.location.view
     at = tabs.MORE.index(current) + 1 if current in tabs.MORE else 0
     context.ui.go(Location(tabs.MORE[at % len(tabs.MORE)]))
+
+
+def tabs_at(location: Location, is_replay: bool) -> tuple[str, ...]:
+    """Returns the tabs of a page. A page about one object has none."""
+    views = () if location.scope else tabs.family(location.view)
+    return tuple(view for view in views if not (is_replay and view in VIEWS_REFUSED))
+
+
+def _tab(name: str, step: int, *keys: str) -> ActionSpec:
+    def neighbour(context: ActionContext) -> str:
+        views, current = tabs_at(context.location, context.ui.is_replay), context.location.view
+        return views[(views.index(current) + step) % len(views)] if current in views else ""
+
+    return ActionSpec(
+        id=f"tab.{name}",
+        title=f"{name} tab",
+        help=f"Shows the {name} tab in the page's title, such as Top in Containers.",
+        keys=keys,
+        views=frozenset(filter(tabs.family, VIEWS)),
+        group="Views",
+        section="View",
+        synonyms="mode",
+        value=lambda context: VIEWS[view].label if (view := neighbour(context)) else "",
+        low_priority=True,
+        when=lambda context: bool(neighbour(context)) or "only the top level has tabs",
+        run=lambda context: context.ui.call("switch-tab", neighbour(context)),
+    )
 
 
 def _can_go_back(context: ActionContext) -> Applies:
@@ -140,6 +168,8 @@ VIEW_ACTIONS: tuple[ActionSpec, ...] = (
         group="Views",
         run=_more,
     ),
+    _tab("previous", -1, "f3", "ctrl+left"),
+    _tab("next", 1, "f4", "ctrl+right"),
     ActionSpec(
         id="history.back",
         title="previous view",

@@ -56,7 +56,7 @@ class Ui(Protocol):
         """Goes back (-1) or forward (+1) in the history of visited views."""
 
     def show_message(self, text: str, *, bad: bool = False) -> None:
-        """Shows a message at the right end of the row below the header.
+        """Shows a message in the lower right corner.
 
         The message stays for 4 seconds or, with ``bad``, until a key is pressed.
         """

@@ -190,7 +190,7 @@ STORAGE: tuple[ActionSpec, ...] = (
         changes=True,
         run=_clean,
     ),
-    page_key("disk.again", "rescan", "Measures disk usage on all nodes again.", "r", footer=3),
+    page_key("disk.again", "measure", "Measures disk usage on all nodes.", "r", footer=3),
     program_command(
         id="disk",
         title="disk",

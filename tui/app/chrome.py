@@ -1,4 +1,4 @@
-"""The header, the tab bar with its status message, and the footer. Each is redrawn only when it changes."""
+"""The header, the tab bar, the status message and the footer. Each is redrawn only when it changes."""
 
 from __future__ import annotations
 
@@ -11,7 +11,6 @@ from tui.text import hints
 from tui.text.bar import BarItem
 from tui.text.fit import line_width
 from tui.text.span import Line, line
-from tui.text.symbols import sym
 from tui.views.bridge import Frame
 from tui.views.catalog import VIEWS
 from tui.widgets.bar import Bar
@@ -19,22 +18,17 @@ from tui.widgets.frame import states
 from tui.widgets.frame.header import folded_events, header, tab_items
 
 if TYPE_CHECKING:
-    from textual.timer import Timer
-
     from tui.app.app import DnetApp
-
-#: Seconds for which a status message is shown.
-STATUS_SECONDS = 4.0
+    from tui.app.toast import StatusMessage
 
 
 class Chrome:
     """The header, tab bar and footer of the main screen. All open clusters share one instance."""
 
-    def __init__(self, app: DnetApp) -> None:
+    def __init__(self, app: DnetApp, status: StatusMessage) -> None:
         self._app = app
         self.context_bar, self.tab_bar, self.footer_bar = Bar(id="context"), Bar(id="tabs"), Bar(id="footer")
-        self.status: Line = ()
-        self._timer: Timer | None = None
+        self.status = status
 
     def update(self) -> None:
         self.header()
@@ -80,35 +74,13 @@ class Chrome:
 
     # Tab bar
 
-    def show_status(self, text: str, *, done: bool = True) -> None:
-        """Shows a message at the right of the tab bar for a few seconds. ``done=False`` omits the check mark."""
-        mark = (f" {sym('check')} " if done else " ", "ok")
-        self.status = line(mark, (text, "strong bold" if done else ""), " ") if text else ()
-        self._draw_status()
-        if self._timer is not None:
-            self._timer.stop()
-        self._timer = self.tab_bar.set_timer(STATUS_SECONDS, self._clear_status)
-
-    def _clear_status(self) -> None:
-        self._timer = None
-        self.status = ()
-        self._draw_status()
-
-    def _draw_status(self) -> None:
-        self._tabs()
-        if self._app.workspace.has_dock:
-            self._app.workspace.parts.dock.show_strip()
-        if self._app.workspace.dialog.has_keys:
-            self.footer()
-
     def _tabs(self) -> None:
         workspace = self._app.workspace
         place = workspace.nav.location
         active = _tab_of(place.view, place.scope[0].kind if place.scope else None)
         if place.view == "form" and not place.scope:
             active = _list_of(place.argument)
-        right = [BarItem(self.status)] if self.status else []
-        self.tab_bar.show(tab_items(active, workspace.size.width, line_width(self.status)), right)
+        self.tab_bar.show(tab_items(active, workspace.size.width))
 
     # Footer
 
@@ -116,6 +88,7 @@ class Chrome:
         """Draws the footer: the ``:`` command line if it is open, otherwise the key hints of whatever has the focus."""
         workspace = self._app.workspace
         self._app.main.update_raw_keys()
+        self.status.fit()
         if workspace.shell_with_keys is not None or workspace.in_dock_menu:
             self.footer_bar.show([BarItem(workspace.parts.dock.footer(workspace.size.width))], base="on_surf")
             return
@@ -126,7 +99,7 @@ class Chrome:
             workspace.prompt_pane.show_keys(self.footer_bar)
             return
         if workspace.dialog.has_keys:
-            workspace.dialog.show_keys(self.footer_bar, self.status)
+            workspace.dialog.show_keys(self.footer_bar)
             return
         page = workspace.page
         if not page.is_attached:
@@ -160,7 +133,7 @@ def _tab_of(view: str, outer: Kind | None) -> str:
     """
     if outer is not None and f"{outer.value}s" in VIEWS:
         return f"{outer.value}s"
-    return "topology" if view == "traffic" else view
+    return view
 
 
 def _list_of(form: str) -> str:

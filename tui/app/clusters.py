@@ -176,7 +176,7 @@ class OpenClusters:
         previous, self.current = self.current, workspace
         self._app.gather_frames()
         with self._app.batch_update():
-            self._app.main.chrome.show_status("")
+            self._app.main.chrome.status.announce()
             previous.hide()
             workspace.show()
 

@@ -224,6 +224,7 @@ def _step(name: str, workspace: Workspace) -> None:
 _HANDLERS: dict[str, Callable[..., None]] = {
     "detail-size": lambda workspace: workspace.screen.resize_detail(),
     "palette": _palette,
+    "switch-tab": lambda workspace, view: workspace.pages.switch_tab(view),
     "last-view": _last_view,
     "quit": lambda workspace, *_: workspace.app.clusters.quit(),
     "refresh": _refresh,

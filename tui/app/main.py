@@ -14,10 +14,9 @@ from tui.actions.keys.keymap import Keymap
 from tui.actions.keys.names import display
 from tui.actions.keys.remapped import remapped
 from tui.app.chrome import Chrome
-from tui.app.toast import Toast
+from tui.app.toast import StatusMessage, Toast
 from tui.terminal.textual_internals.base import SteadyScreen, wait_until_mounted
 from tui.terminal.textual_internals.painting import paint_now
-from tui.views import tabs
 from tui.views.catalog import VIEWS
 from tui.views.locations import Location
 from tui.widgets.bar import Bar
@@ -50,7 +49,7 @@ class MainScreen(SteadyScreen):
         self.remapped = remapped(keymap)
         """Labels of the keys that the user has remapped, for texts that mention those keys."""
         self.input_guard = InputGuard()
-        self.chrome = Chrome(app)
+        self.chrome = Chrome(app, StatusMessage(self))
         self.toast = Toast(self)
         self.detail_size = DETAIL_SIZES[0]
         self.pane_layout = layout(80, 24)
@@ -76,6 +75,7 @@ class MainScreen(SteadyScreen):
         yield self.workspace.pages
         yield self.chrome.footer_bar
         yield from self.workspace.overlays
+        yield self.chrome.status
         yield self.toast
 
     def on_mount(self) -> None:
@@ -99,6 +99,7 @@ class MainScreen(SteadyScreen):
         self.show_bars(True)
         self.workspace.fit()
         self.toast.fit()
+        self.chrome.status.fit()
 
     def show_bars(self, shown: bool) -> None:
         """Shows or hides the header and the tab bar. They are hidden while a shell or log pane fills the screen.
@@ -269,7 +270,4 @@ class MainScreen(SteadyScreen):
             view = rest or name
             if workspace.has_dock:
                 workspace.parts.dock.leave()
-            if view == "more":
-                names, current = tabs.MORE, workspace.nav.location.view
-                view = names[(names.index(current) + 1) % len(names)] if current in names else names[0]
             workspace.go(Location(view))

@@ -9,17 +9,22 @@ from textual.app import ComposeResult
 from textual.widget import Widget
 
 from backends.state.projects import is_standalone
+from tui.actions.navigate import tabs_at
 from tui.screens.page import Page
 from tui.screens.pages.contexts import contexts_table
 from tui.screens.pages.state import StatePage
 from tui.screens.panes import PlannedWidget
 from tui.screens.registry import make_page, page_id
+from tui.views.catalog import VIEWS
 from tui.views.locations import Location
 from tui.views.tables.registry import table_of
 from tui.views.tables.spec import TableSpec
+from tui.views.tabs import MAIN_TAB
 from tui.widgets.frame import states
 from tui.widgets.frame.history import History
 from tui.widgets.frame.layout import DETAIL_SIZES
+from tui.widgets.frame.page_tabs import PageTabs
+from tui.widgets.rule import TitleRule
 
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace
@@ -91,11 +96,29 @@ class PageHost(PlannedWidget):
         else:
             self.nav.amend(current)
             if location == Location(location.view):
-                if location.view == current.view and not current.scope:
+                if location.view == current.view and not current.scope and not current.by_tab:
                     return
                 location = self.nav.last_in_view(location.view)
             self.nav.go(location)
         self._show_location()
+
+    def switch_tab(self, view: str) -> None:
+        """Shows a related view in place of the current one. The modes of a list pass on its filter and selection."""
+        if self._workspace.page is not self.page:
+            self._workspace.hint("a docked page has no related tabs")
+            return
+        current, main = self.location, MAIN_TAB[view]
+        self.nav.amend(current)
+        target = replace(self.nav.last_in_view(view), by_tab=view != main.id)
+        if view in main.modes and current.view in main.modes:
+            keys = (current.cursor, *self.page.targets)
+            cursor = next((key for key in keys if key and key.kind in VIEWS[view].kinds), target.cursor)
+            target = replace(target, filter=current.filter, faults=current.faults, cursor=cursor)
+        self.go(target, replace=True)
+
+    def on_title_rule_tab_clicked(self, message: TitleRule.TabClicked) -> None:
+        if not self._workspace.overlay_takes_keys:
+            self.switch_tab(message.view)
 
     def back(self) -> None:
         """Handles ``esc`` on the main page by undoing one level.
@@ -116,6 +139,8 @@ class PageHost(PlannedWidget):
             self.go(replace(current, faults=False), replace=True)
         elif page.marked:
             page.act("clear-marks", ())
+        elif current.by_tab:
+            self.switch_tab(MAIN_TAB[current.view].id)
         else:
             self.nav.amend(current)
             if (parent := self.nav.parent()) is not None:
@@ -146,6 +171,7 @@ class PageHost(PlannedWidget):
         location = self.location
         self.nav.amend(location)
         page = self.by_id.pop(page_id(location))
+        page.show_tabs(PageTabs())
         last = self.nav.last if self.nav.last is not None and self.nav.last.view != location.view else None
         self.nav.go_up(self.nav.parent() or last or Location("overview"))
         self._show_location()
@@ -200,7 +226,9 @@ class PageHost(PlannedWidget):
         if self.page is page:
             page.display = True
             page.adapt(workspace.page_layout)
-            page.open(self.nav.location, workspace.ctx)
+            location, keys = self.nav.location, filter(None, map(workspace.keymap.key, ("tab.previous", "tab.next")))
+            page.show_tabs(PageTabs(tabs_at(location, workspace.is_replay), location.view, "/".join(keys)))
+            page.open(location, workspace.ctx)
             workspace.filter_input.reapply()
             focused = workspace.screen.focused
             if focused is None or page not in focused.ancestors:

@@ -1,4 +1,4 @@
-"""Toast for an error or warning, shown in the lower right corner until a key is pressed."""
+"""The messages in the lower right corner: a toast that stays until a key is pressed, and a passing status."""
 
 from __future__ import annotations
 
@@ -7,12 +7,15 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 from textual import events
+from textual.geometry import Region
 from textual.strip import Strip
+from textual.timer import Timer
 from textual.widget import Widget
 
 from tui.actions.keys.input_guard import IDLE_TIME, KeyClock
-from tui.text.fit import wrap
+from tui.text.fit import line_width, wrap, wrap_line
 from tui.text.span import Line
+from tui.text.symbols import bullet
 from tui.widgets.paint import painter_of
 
 if TYPE_CHECKING:
@@ -21,6 +24,8 @@ if TYPE_CHECKING:
 
 #: Usual text width in cells, and maximum rows per message.
 WIDTH, ROWS = 62, 8
+#: Seconds for which a status message is shown.
+STATUS_SECONDS = 4.0
 
 
 class ToastMessage(Struct, frozen=True):
@@ -29,19 +34,73 @@ class ToastMessage(Struct, frozen=True):
     """If the message announces alarms, the cluster in which they fired; otherwise ``None``."""
 
 
-class Toast(Widget):
-    """Pop-up that shows an error or warning in the lower right corner. It never takes the keyboard focus."""
+class _Popup(Widget):
+    """Rows of text above the page, which never take the keyboard focus."""
 
-    DEFAULT_CSS = """
-    Toast { layer: toast; display: none; position: absolute; }
-    """
+    DEFAULT_CSS = "_Popup { layer: toast; display: none; position: absolute; }"
+
+    def __init__(self, screen: MainScreen, id: str, color: str) -> None:
+        super().__init__(id=id)
+        self._main, self._color = screen, color
+        self._rows: list[Line] = []
+        self.area = Region()
+
+    @property
+    def _bottom(self) -> int:
+        """The first row of the footer, or of the open command line or prompt."""
+        workspace = self._main.workspace
+        return workspace.size.height - 1 - max(workspace.command.rows_taken, workspace.prompt_pane.rows_taken)
+
+    def _place(self, rows: list[Line], bottom: int) -> None:
+        """Shows ``rows`` above the row ``bottom``, and clear of a dialog's buttons."""
+        width, controls = self._main.size.width, self._main.workspace.dialog.control_rows
+        if controls and bottom - len(rows) < controls.stop:
+            bottom = min(bottom, controls.start)
+        cells = min(width, max(map(line_width, rows)) + 4)
+        self._rows, self.area = rows, Region(max(0, width - cells - 1), max(0, bottom - len(rows)), cells, len(rows))
+        self.styles.width, self.styles.height = self.area.size
+        self.styles.offset = self.area.offset
+        self.refresh()
+
+    def render_line(self, y: int) -> Strip:
+        row = self._rows[y] if y < len(self._rows) else ()
+        return painter_of(self).strip((("▌", self._color), (" ", ""), *row), self.size.width, "on_raised")
+
+
+class StatusMessage(_Popup):
+    """A result or hint, shown for a few seconds."""
 
     def __init__(self, screen: MainScreen) -> None:
-        super().__init__(id="toast")
-        self._main = screen
+        super().__init__(screen, "status", "accent")
+        self.line: Line = ()
+        self._timer: Timer | None = None
+
+    def announce(self, text: str = "", *, done: bool = True) -> None:
+        """Replaces the message. ``done=False`` omits the check mark."""
+        self.line = () if not text else (bullet("check"), (text, "strong bold")) if done else ((text, ""),)
+        self.display = bool(text)
+        self.fit()
+        if self._timer is not None:
+            self._timer.stop()
+        self._timer = self.set_timer(STATUS_SECONDS, self.announce) if text else None
+
+    def fit(self) -> None:
+        """Lays out the message above the toast, and above the dock, whose last row may be a shell's prompt."""
+        if self.line and self.is_attached:
+            workspace, toast = self._main.workspace, self._main.toast
+            bottom = toast.area.y if toast.messages else self._bottom
+            if workspace.has_dock:
+                page = workspace.pages.page.region
+                bottom = min(bottom, page.bottom if page.width == workspace.size.width else 0)
+            self._place(wrap_line(self.line, max(8, workspace.size.width - 3)), bottom)
+
+
+class Toast(_Popup):
+    """Errors and warnings."""
+
+    def __init__(self, screen: MainScreen) -> None:
+        super().__init__(screen, "toast", "err")
         self.messages: tuple[ToastMessage, ...] = ()
-        self._rows: list[Line] = []
-        self._color = "err"
         self._since = -math.inf
         self.dismissed: tuple[ToastMessage, ...] = ()
         """The messages that the last key press dismissed."""
@@ -99,30 +158,15 @@ class Toast(Widget):
             self.hide()
 
     def fit(self) -> None:
-        """Lays out the toast above the footer and any open command line or prompt, and clear of a dialog's buttons."""
         if not self.messages or not self.is_attached:
             return
-        workspace = self._main.workspace
-        width, height = workspace.size
-        height -= max(workspace.command.rows_taken, workspace.prompt_pane.rows_taken)
-        limit = max(1, min(ROWS * (self.text.count("\n") + 1), height - 4))
+        width = self._main.size.width
+        limit = max(1, min(ROWS * (self.text.count("\n") + 1), self._bottom - 3))
         texts = wrap(self.text, max(8, min(WIDTH, width - 6)))
         if len(texts) > limit:
             texts = wrap(self.text, max(8, min(2 * WIDTH, width - 6)), limit=limit)
-        cells = max(len(text) for text in texts) + 4
-        self._rows = [(), *(((text, ""),) for text in texts), ()]
-        self.styles.width = min(width, cells)
-        self.styles.height = len(self._rows)
-        bottom, controls = height - 1, workspace.dialog.control_rows
-        if controls and bottom - len(self._rows) < controls.stop:
-            bottom = min(bottom, controls.start)
-        self.styles.offset = (max(0, width - cells - 1), max(0, bottom - len(self._rows)))
-        self.refresh(layout=True)
+        self._place([(), *(((text, ""),) for text in texts), ()], self._bottom)
+        self._main.chrome.status.fit()
 
     def on_click(self) -> None:
         self.hide()
-
-    def render_line(self, y: int) -> Strip:
-        painter = painter_of(self)
-        row = self._rows[y] if y < len(self._rows) else ()
-        return painter.strip((("▌", self._color), (" ", ""), *row), self.size.width, "on_raised")

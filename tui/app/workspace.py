@@ -533,11 +533,11 @@ class Workspace:
         if bad:
             self.show_toast(text)
         elif text or self.on_screen:
-            self.screen.chrome.show_status(text if self.on_screen else self.labelled(text))
+            self.screen.chrome.status.announce(text if self.on_screen else self.labelled(text))
 
     def hint(self, text: str) -> None:
         if self.on_screen:
-            self.screen.chrome.show_status(text, done=False)
+            self.screen.chrome.status.announce(text, done=False)
 
     def report_error(self, what: str, error: BaseException) -> None:
         """Shows an error to the user. ``what`` names the operation that failed.

@@ -387,16 +387,10 @@ class DialogWidget(Widget):
         edge: Span = ("▾" if more else "│", color)
         return painter.strip(line(("│", color), "  ", fit(row, width - 6), "  ", edge), width, base)
 
-    def show_keys(self, bar: Bar, hint: Line) -> None:
-        """Shows the dialog's key hints in the footer, ``bar``.
-
-        ``hint`` is the current status message, if any. Status messages normally appear in the tab bar, but a
-        full-screen dialog covers the tab bar. The footer then shows the message instead of the key hints.
-        """
+    def show_keys(self, bar: Bar) -> None:
+        """Shows the dialog's key hints in the footer, ``bar``."""
         content = self.content
-        if hint and self._full_screen:
-            bar.show([BarItem(hint)], base="on_surf")
-        elif content is not None:
+        if content is not None:
             row = line(" ", key_line(*content.all_keys()))
             bar.show([BarItem(row)], [BarItem((("  dialog has focus ", "muted"),), drop_order=1)], base="on_surf")
 

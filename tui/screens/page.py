@@ -25,6 +25,7 @@ from tui.views.locations import Location
 from tui.views.render import RenderContext
 from tui.widgets.frame.dock import News
 from tui.widgets.frame.layout import Layout
+from tui.widgets.frame.page_tabs import PageTabs
 from tui.widgets.rule import TitleRule
 
 if TYPE_CHECKING:
@@ -53,6 +54,7 @@ class Page(PlannedWidget):
     the page is mounted.
     """
 
+    tabs = PageTabs()
     ready = False
     """Whether the page is mounted, so that its methods may be called."""
     on_screen = False
@@ -100,6 +102,12 @@ class Page(PlannedWidget):
     def adapt(self, shape: Layout) -> None:
         """Applies new pane sizes after the user has resized the terminal or the detail pane."""
         self.pane_layout = shape
+
+    def show_tabs(self, tabs: PageTabs) -> None:
+        self.tabs = tabs
+        for child in self.children:
+            if isinstance(child, TitleRule) and child.id == "rule":
+                child.show(tabs=tabs)
 
     # Called by the dock
 

@@ -22,7 +22,9 @@ class ViewSpec:
         from_manager: str = "",
         aliases: str = "",
         tab: tuple[str, str] = ("", ""),
-        in_more: bool = False,
+        tabs: str = "",
+        modes: str = "",
+        label: str = "",
         startable: bool = False,
     ) -> None:
         self.id, self.description = id, description
@@ -37,8 +39,12 @@ class ViewSpec:
         self.aliases = tuple(aliases.split())
         """The ``:`` commands that open it, besides its ID."""
         self.key, self.short_title = tab
-        self.in_more = in_more
-        """Whether it shares the last tab, whose views ``0`` cycles through."""
+        self.modes = (id, *modes.split())
+        """The views that show the same objects, and so share the filter and the selection."""
+        self.family = (*self.modes, *tabs.split())
+        """The views that are tabs in its title rule."""
+        self.label = label or id.capitalize()
+        """Its name among those tabs."""
         self.startable = startable
         """Whether ``--view`` accepts it although it is not in ``LISTS``."""
 
@@ -51,7 +57,9 @@ LISTS = (
         kinds="node service task container network stack swarm",
         loads="container",
         aliases="ov home",
-        tab=("1", "Over"),
+        tab=("1", "Home"),
+        tabs="alarms doctor",
+        label="Problems",
     ),
     ViewSpec(
         "nodes",
@@ -62,6 +70,8 @@ LISTS = (
         from_manager="node",
         aliases="node no",
         tab=("2", "Nodes"),
+        modes="grid disk",
+        tabs="tokens",
     ),
     ViewSpec(
         "services",
@@ -71,6 +81,7 @@ LISTS = (
         from_manager="service",
         aliases="svc service",
         tab=("3", "Svc"),
+        modes="tree",
     ),
     ViewSpec(
         "tasks",
@@ -98,6 +109,7 @@ LISTS = (
         loads="container",
         aliases="ctr container ps",
         tab=("6", "Ctr"),
+        modes="top",
     ),
     ViewSpec(
         "stacks",
@@ -107,7 +119,7 @@ LISTS = (
         loads="config secret",
         from_manager="service",
         aliases="stk stack",
-        tab=("7", "Stk"),
+        tab=("7", "Stacks"),
     ),
     ViewSpec(
         "topology",
@@ -115,9 +127,18 @@ LISTS = (
         kinds="service network",
         from_manager="service",
         aliases="topo map",
-        tab=("8", "Topo"),
+        tab=("8", "Map"),
+        tabs="traffic ports routes",
     ),
-    ViewSpec("events", "recent events", kinds=_ALL_KINDS, table="events", aliases="ev event", tab=("9", "Ev")),
+    ViewSpec(
+        "events",
+        "recent events",
+        kinds=_ALL_KINDS,
+        table="events",
+        aliases="ev event",
+        tab=("9", "Events"),
+        tabs="timeline journal rollouts",
+    ),
     ViewSpec(
         "volumes",
         "list of volumes",
@@ -125,11 +146,10 @@ LISTS = (
         table="storage",
         loads="container volume",
         aliases="vol volume",
-        in_more=True,
+        tab=("0", "Vol/Img/Sec"),
+        tabs="images configs secrets",
     ),
-    ViewSpec(
-        "images", "list of images", kinds="image", table="storage", loads="container image", aliases="img", in_more=True
-    ),
+    ViewSpec("images", "list of images", kinds="image", table="storage", loads="container image", aliases="img"),
     ViewSpec(
         "configs",
         "list of configs",
@@ -138,7 +158,6 @@ LISTS = (
         loads="config",
         from_manager="config",
         aliases="cfg config",
-        in_more=True,
     ),
     ViewSpec(
         "secrets",
@@ -148,7 +167,6 @@ LISTS = (
         loads="secret",
         from_manager="secret",
         aliases="sec secret",
-        in_more=True,
     ),
     ViewSpec(
         "ports",
@@ -157,7 +175,6 @@ LISTS = (
         table="network.ports",
         loads="container",
         aliases="port",
-        in_more=True,
     ),
     ViewSpec(
         "tree",
@@ -231,7 +248,7 @@ PAGES = (
     ViewSpec("all", "command output of all replicas or nodes", kinds="service"),
     ViewSpec("reach", "SSH connection and settings of a node", kinds="node"),
     ViewSpec("join", "machines to add to the swarm"),
-    ViewSpec("tokens", "join tokens, unlock key and settings of the swarm"),
+    ViewSpec("tokens", "join tokens, unlock key and settings of the swarm", label="Swarm"),
     ViewSpec("unlock", "unlock a locked swarm"),
     ViewSpec("differences", "differences between the replayed time and now"),
     ViewSpec("help", "keys that work here"),

@@ -8,8 +8,10 @@ from __future__ import annotations
 from tui.views.catalog import LISTS, VIEWS
 
 TABS = tuple(view for view in LISTS if view.key)
+#: The entry of the tab bar that each view belongs to.
+MAIN_TAB = {id: view for view in TABS for id in view.family}
 #: IDs of the views that the ``0`` key cycles through.
-MORE = tuple(view.id for view in LISTS if view.in_more)
+MORE = (*VIEWS["volumes"].family, "ports")
 NEEDS_MANAGER = frozenset(id for id, view in VIEWS.items() if view.from_manager)
 
 
@@ -22,27 +24,32 @@ def title(view: str) -> str:
     return view.capitalize()
 
 
-def tab_labels(active: str, width: int) -> tuple[tuple[str, str, str, bool], ...]:
-    """Returns (view name, shortcut key, label, is active) for each tab in a tab bar ``width`` columns wide.
+def family(view: str) -> tuple[str, ...]:
+    """Returns the tabs in the title rule of ``view``; empty if it has no related views."""
+    views = MAIN_TAB[view].family if view in MAIN_TAB else ()
+    return views if len(views) > 1 else ()
 
-    Below 80 columns, only the active tab is shown. Below 120 columns, inactive tabs are abbreviated. The active tab is
-    abbreviated only if space runs out.
 
-    The views in ``MORE``, such as Volumes and Images, share the last tab. Its shortcut key is ``0``.
+def tab_labels(view: str, width: int) -> list[tuple[str, str, str, bool]]:
+    """Returns (view, key, label, is active) for each entry of the tab bar. Key and label include their padding.
+
+    The labels depend only on the width, so they never move. Below 80 columns, only the active one is shown.
     """
-    in_more = active in MORE
+    main = MAIN_TAB.get(view)
     if width < 80:
-        key = "0" if in_more else next((tab.key for tab in TABS if tab.id == active), "")
-        return ((active, key, title(active), True),)
-    wide = width >= 120
-    more = (title(active),) if in_more else ("Volumes, Images…", "Volumes…", "Vol…")[width < 140 :]
-    for in_full in (active, ""):
-        labels = [
-            (tab.id, tab.key, title(tab.id) if wide or tab.id == in_full else tab.short_title, tab.id == active)
-            for tab in TABS
-        ]
-        used = sum(len(f" {key} {word} ") + wide for _, key, word, _ in labels)
-        for label in more:
-            if used + len(f" 0 {label}") + in_more <= width:
-                return (*labels, ("more", "0", label, in_more))
-    return tuple(labels)
+        return [(view, f" {main.key if main else ''}", f" {title(view)} ", True)]
+    labels = {tab.id: tab.short_title for tab in TABS}
+    spare = width - 1 - sum(len(label) + 3 for label in labels.values())
+    for id in ("containers", "services", "networks", "overview", "topology"):
+        if (extra := len(id) - len(labels[id])) <= spare:
+            labels[id], spare = title(id), spare - extra
+    if (spare := spare - len(TABS)) >= 0:
+        if len(full := ", ".join(map(title, family("volumes")))) - len(labels["volumes"]) <= spare:
+            labels["volumes"] = full
+        return [(tab.id, f" {tab.key}", f" {labels[tab.id]} ", tab is main) for tab in TABS]
+    # Neighbours share one space, and the active entry gets both of its own.
+    active = TABS.index(main) if main else 0
+    return [
+        (tab.id, " " * (at <= active) + f"{tab.key}:", labels[tab.id] + " " * (at >= active), tab is main)
+        for at, tab in enumerate(TABS)
+    ]

@@ -6,12 +6,14 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from msgspec import Struct
+from textual import events
 from textual.message import Message
 from textual.strip import Strip
 
 from tui.text.rule import rule_line
 from tui.text.span import Line
 from tui.widgets.cached import CachedWidget
+from tui.widgets.frame.page_tabs import PageTabs
 from tui.widgets.paint import painter_of
 
 
@@ -22,6 +24,7 @@ class _Title(Struct, frozen=True):
     warn: bool = False
     junctions: tuple[tuple[int, str], ...] = ()
     dimmed: bool = False
+    tabs: PageTabs = PageTabs()
 
 
 class TitleRule(CachedWidget):
@@ -38,6 +41,10 @@ class TitleRule(CachedWidget):
 
         rule: TitleRule
 
+    @dataclass
+    class TabClicked(Message):
+        view: str
+
     def __init__(self, *, id: str | None = None) -> None:
         super().__init__(id=id)
         self._title = _Title()
@@ -51,6 +58,7 @@ class TitleRule(CachedWidget):
         warn: bool | None = None,
         junctions: Mapping[int, str] | None = None,
         dimmed: bool | None = None,
+        tabs: PageTabs | None = None,
     ) -> None:
         """Updates the title bar, leaving any part passed as ``None`` unchanged.
 
@@ -67,6 +75,7 @@ class TitleRule(CachedWidget):
             old.warn if warn is None else warn,
             old.junctions if junctions is None else tuple(sorted(junctions.items())),
             old.dimmed if dimmed is None else dimmed,
+            tabs or old.tabs,
         )
         if title != self._title:
             self._title = title
@@ -79,11 +88,15 @@ class TitleRule(CachedWidget):
 
     def render_line(self, y: int) -> Strip:
         title, width = self._title, self.size.width
-        row = rule_line(title.left, title.right, width, self.active, title.warn, dict(title.junctions))
+        left, right = title.tabs.title(title.left, title.right, width)
+        row = rule_line(left, right, width, self.active, title.warn, dict(title.junctions))
         return painter_of(self).strip(row, width)
 
-    def on_click(self) -> None:
-        self.post_message(self.Clicked(self))
+    def on_click(self, event: events.Click) -> None:
+        title = self._title
+        left, _ = title.tabs.title(title.left, title.right, self.size.width)
+        view = title.tabs.view_at(left, event.x - len("━━ "))
+        self.post_message(self.TabClicked(view) if view else self.Clicked(self))
 
 
 class VLine(CachedWidget):

@@ -51,5 +51,5 @@ DOCTOR_ACTIONS: tuple[ActionSpec, ...] = (
         changes=True,
     ),
     page_key("doctor.trace", "trace", "Traces the network path between two affected containers.", "T", footer=4),
-    page_key("doctor.run", "run again", "Runs all checks again.", "r", footer=3),
+    page_key("doctor.run", "run checks", "Runs all checks.", "r", footer=3),
 )

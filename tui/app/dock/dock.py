@@ -566,8 +566,7 @@ class Dock:
         if self._fills_screen:  # the header and the tab bar are hidden
             session = self._workspace.session
             cluster = ((f" {session.context} ", "strong bold" + " on_prodbg" * (session.mark == "production")),)
-            status = self._workspace.screen.chrome.status
-            right = [BarItem(status)] if status else [BarItem(cluster), *right]
+            right = [BarItem(cluster), *right]
         labels = [
             TabLabel(
                 f"{tab.page.tab_name}{' (cursor)' if tab.follows else ''}",

@@ -18,9 +18,11 @@ from tui.text.span import Line, Span
 from tui.views.locations import Location
 from tui.views.render import Detail, RenderContext
 from tui.views.tables.spec import TableSpec
+from tui.views.tabs import family
 from tui.widgets.frame import states, titles
 from tui.widgets.frame.header import Banner, header, tab_items
 from tui.widgets.frame.layout import WIDE, Area, Layout, junctions, layout, list_areas, overview_areas
+from tui.widgets.frame.page_tabs import PageTabs
 from tui.widgets.frame.tally import Tally
 from tui.widgets.rows import lines_needed
 from tui.widgets.table_layout import TableLayout, TableLook
@@ -95,11 +97,13 @@ def _page(
     lines = table.screen(TableLook(focused=True, notice=notice, connecting=unlisted), 0.0)
     thumb = table.scroll.thumb(table.row_lines.lines)
     title = titles.path(ctx.snapshot, location, spec.title)
+    tabs = PageTabs(family(location.view), location.view, f"{ctx.hint('F3')}/{ctx.hint('F4')}")
+    title, counts = tabs.title(title, () if notice else counts, area.width)
     panes = {
         "list": [
             _PaneRow(line, base, ("▕", "line") if y - 1 in thumb else None) for y, (line, base) in enumerate(lines)
         ],
-        "rule": [_PaneRow(rule_line(title, () if notice else counts, area.width, True, False, {}))],
+        "rule": [_PaneRow(rule_line(title, counts, area.width, True, False, {}))],
         "line": [_PaneRow(((junctions(areas).get(y, "│"), "line"),)) for y in range(height)],
     }
     if "events" in areas:

@@ -12,6 +12,7 @@ from backends.util import folders
 from tui.text.look.colors import ANSI, THEMED
 from tui.text.look.detection import color_depth, is_dark, requested_color, wants_ascii
 from tui.views import tabs
+from tui.views.catalog import VIEWS
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -145,7 +146,7 @@ def frame(
     config = config or {}
     sgr = _SgrStyler(options, environ, config)
     plain = wants_ascii(environ, "yes" if options.ascii else _SWITCH.get(config.get("ascii", "").lower(), "auto"))
-    heavy, thin, cut = ("=", "-", "~") if plain else ("━", "─", "…")
+    heavy, thin = "=-" if plain else "━─"
     dot = "~" if heavy == "=" else "◐"
     roomy = height >= 15
     view = options.view or "overview"
@@ -162,18 +163,11 @@ def frame(
         out.append(_row(2, width, sgr("surf", "muted")))
         for _, key, label, active in tabs.tab_labels(view, width):
             if active:
-                out += [sgr("accent", "onaccent", bold=True), f" {key} {label} "]
+                out += [sgr("accent", "onaccent", bold=True), key, label]
             else:
-                out += [
-                    sgr("surf", "faint"),
-                    f" {key}",
-                    sgr("surf", "muted"),
-                    f" {label.replace('…', cut)}" + " " * (key != "0"),
-                ]
-            if width >= 120 and key != "0":
-                out += [sgr("surf", "muted"), " "]
+                out += [sgr("surf", "faint"), key, sgr("surf", "muted"), label]
         line = 3
-    name = tabs.title(view)
+    name = f"[{VIEWS[view].label}]" if tabs.family(view) else tabs.title(view)
     out += [f"\x1b[{line};1H", sgr("bg", "accent"), heavy * 2, sgr("bg", "strong", bold=True), f" {name} "]
     out += [sgr("bg", "accent"), heavy * max(0, width - len(name) - 4)]
     out += [sgr("bg", "line")]

@@ -1,9 +1,10 @@
-"""``:df``: disk usage of every node, measured when the page opens."""
+"""``:df``: disk usage of every node, measured on request."""
 
 from __future__ import annotations
 
 from backends.operations.disk_usage import DiskUse, query_all
 from tui.screens.pages.list import ListPage
+from tui.screens.tasks import TaskSlot
 from tui.views.locations import Location
 from tui.views.render import RenderContext
 from tui.views.tables.disk import disk_table
@@ -18,18 +19,21 @@ class DiskPage(ListPage):
     def __init__(self, location: Location) -> None:
         super().__init__(location, disk_table(lambda: self._uses))
         self._uses: tuple[DiskUse, ...] | None = None
+        self._measuring = TaskSlot()
         self._page_actions["disk-again"] = self._start_measuring
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         super().open(location, ctx)
-        self._start_measuring()
+        if not location.by_tab:
+            self._start_measuring()
 
     def is_listed(self, ctx: RenderContext) -> bool:
-        return self._uses is not None
+        return self._uses is not None or not self._measuring.running
 
     def _start_measuring(self) -> None:
         self.ui.hint("measuring disk usage on all nodes")
-        self.ui.start_task(self._measure(), "disk")
+        self._measuring.replace(self.ui.start_task(self._measure(), "disk"))
+        self.show_state()
 
     async def _measure(self) -> None:
         self.ui.prompts.set_origin()
@@ -39,4 +43,5 @@ class DiskPage(ListPage):
         if self.ctx is not None and self.is_mounted:
             self.spec = disk_table(lambda: self._uses, any(usage.disk for usage in self._uses))
             self.table.show(self.spec, self.location, self.ctx)
+            self._apply_list_filter(self.location.filter)
             self.show_all()

@@ -149,7 +149,10 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
         detail=_detail,
         note=lambda ctx, p: f"{plural(len(measured()), 'node')} measured; sizes in GiB",
         footer=lambda ctx, p, cells: _footer(uses() or (), cells),
-        empty=("No node could be measured.", "Press ^r to retry."),
+        empty=("No node could be measured.", "Press r to retry."),
+        empty_override=lambda ctx: (
+            ("Not measured yet.", f"Press {ctx.hint('r')} to measure all nodes.") if uses() is None else None
+        ),
         needs=frozenset({Kind.IMAGE, Kind.VOLUME, Kind.CONTAINER, Kind.SERVICE}),
         shows_ages=False,
     )

@@ -21,7 +21,7 @@ class TreeRow(Value, frozen=True, kw_only=True):
     """A row of the tree of stacks, services and their resources. The same object may appear in several rows."""
 
     key: Key
-    """Identifies the row by its path in the tree. ``object_key`` is not enough, as an object can appear twice."""
+    """The key of a stack or service. Other objects can appear twice, so their path in the tree identifies them."""
     object_key: Key
     position: tuple[int, ...]
     """The row's place in the tree, as one index per level. ``(0, 2)`` is the third child of the first root."""
@@ -65,7 +65,8 @@ def _branch(snapshot: Snapshot, keys: Iterable[Key], above: tuple[int, ...], pat
     existing = [key for key in keys if get(snapshot, key) is not None]
     for number, key in enumerate(existing if above else sorted(existing, key=lambda key: name_of(snapshot, key))):
         row_path = f"{path}/{key.kind}:{key.id}"
-        yield TreeRow(key=Key(Kind.ENGINE, row_path), object_key=key, position=(*above, number))
+        row_key = key if key.kind in (Kind.STACK, Kind.SERVICE) else Key(Kind.ENGINE, row_path)
+        yield TreeRow(key=row_key, object_key=key, position=(*above, number))
         yield from _branch(snapshot, _children(key, snapshot), (*above, number), row_path)
 
 

@@ -366,29 +366,11 @@ def folded_events(new: int) -> str:
     return plural(new, "new", "new") if new else ""
 
 
-def tab_items(active: str, width: int, reserved: int = 0) -> list[BarItem]:
-    """Returns the items of the tab bar. ``active`` is the name of the view whose tab is highlighted.
-
-    ``reserved`` is the number of columns to keep free for a status message. If the remaining space is too small, the
-    inactive tabs show only their shortcut keys. If it is still too small, the inactive tabs are hidden.
-    """
-    full: list[BarItem] = []
-    keys_only: list[BarItem] = []
-    active_only: list[BarItem] = []
-    for view, key, label, on in tabs.tab_labels(active, width):
-        last = view == "more"
-        if on:
-            text: Line = ((f" {key} {label} ", "onaccent on_accent bold"),)
-        else:
-            text = ((f" {key}", "faint"), (f" {label}" if last else f" {label} ", "muted"))
-        if width >= 120 and not last:
-            text = (*text, (" ", "muted"))
-        item = BarItem(text, f"tab:{view}", drop_order=2 if last else 0)
-        full.append(item)
-        keys_only.append(item if on else BarItem(((f" {key} ", "faint"),), item.act))
-        if on:
-            active_only.append(item)
-    for items in (full, keys_only, active_only):
-        if not reserved or sum(line_width(item.row) for item in items) <= width - reserved:
-            return items
-    return []  # the page's title also names the view
+def tab_items(active: str, width: int) -> list[BarItem]:
+    """Returns the items of the tab bar, with the entry of the view ``active`` highlighted."""
+    return [
+        BarItem(
+            ((key + label, "onaccent on_accent bold"),) if on else ((key, "faint"), (label, "muted")), f"tab:{view}"
+        )
+        for view, key, label, on in tabs.tab_labels(active, width)
+    ]

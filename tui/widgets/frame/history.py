@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from tui.actions.views import PAGE_IDS
 from tui.views.locations import Location
 from tui.views.tabs import MORE, TABS
@@ -59,7 +61,7 @@ class History:
 
         ``view`` names a top-level list, such as ``services``.
         """
-        return self._by_view.get(view, Location(view))
+        return replace(self._by_view.get(view, Location(view)), by_tab=False)
 
     def parent(self) -> Location | None:
         """Returns where the user lands on going up one level, or ``None`` at the top level.

@@ -1,4 +1,4 @@
-"""The ``:doctor`` page, which checks the swarm's networks. The check runs when the page is first opened."""
+"""The ``:doctor`` page, which checks the swarm's networks. As a tab, it waits for a key."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ class DoctorPage(ListPage):
         self._result: DoctorResult | None = None
         self._check_task = TaskSlot()
         self._fix_task = TaskSlot()
-        self._checks_started = self._is_outdated = False
+        self._is_due = self._is_outdated = False
         self._page_actions |= {
             "doctor-run": self._start_checks,
             "copy-command": self._copy,
@@ -87,13 +87,16 @@ class DoctorPage(ListPage):
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
+        self._is_due = False
         super().open(location, ctx)
+        if location.by_tab:
+            return
         if self._result is None or self._is_outdated or time.time() - self._result.report.at > _MAX_AGE:
             self._start_checks()
 
     def frame(self, frame: Frame) -> None:
         super().frame(frame)
-        if not self._checks_started:
+        if self._is_due:
             self._start_checks()
 
     def close(self) -> None:
@@ -106,9 +109,11 @@ class DoctorPage(ListPage):
         """Starts the swarm network checks, unless the cluster data that they need is still loading."""
         self.close()
         snapshot = self.ui.cluster.snapshot
-        if snapshot.listed.keys() >= _NEEDS or snapshot.manager_problem:
-            self._checks_started, self._is_outdated = True, False
+        self._is_due = not (snapshot.listed.keys() >= _NEEDS or snapshot.manager_problem)
+        if not self._is_due:
+            self._is_outdated = False
             self._check_task.replace(self.ui.start_task(self._run(), "doctor"))
+        self.show_state()
         self.show_rules()
 
     async def _run(self) -> None:
@@ -144,7 +149,7 @@ class DoctorPage(ListPage):
         return Interest(_NEEDS)
 
     def is_listed(self, ctx: RenderContext) -> bool:
-        return self._result is not None or (self._checks_started and not self._check_task.running)
+        return self._result is not None or not (self._is_due or self._check_task.running)
 
     # Content
 

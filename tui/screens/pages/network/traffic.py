@@ -37,6 +37,8 @@ _ADDRESS_KINDS = frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NETWOR
 _REBUILD_INTERVAL = 1.0
 #: Height of the path diagram for one service, used if the networks do not fit. Its last row is blank.
 _PATH_ROWS = 3
+#: Seconds on this tab until sampling starts, so that passing through starts nothing on the nodes.
+TAB_DELAY = 1.0
 
 
 class TrafficUi(PageUi, Protocol):
@@ -64,6 +66,7 @@ class TrafficPage(ListPage):
         self._samples: dict[bool, Traffic] = {}
         self._outdated = False
         """Whether connections have changed since the list was built."""
+        self._samples_from = 0.0
         self._next = 0.0
         """Earliest time of the next rebuild."""
 
@@ -119,12 +122,17 @@ class TrafficPage(ListPage):
     @property
     def interest(self) -> Interest:
         base = super().interest
+        if time.monotonic() < self._samples_from:
+            return base
         networks = self.ctx.snapshot.networks.values() if self.ctx is not None else ()
         swarm = frozenset(network.id for network in networks if network.is_swarm)
         return replace(base, kinds=base.kinds | _ADDRESS_KINDS, networks=base.networks | swarm, traffic=True)
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         self.ui.traffic = self.sample
+        if location.by_tab and not self._samples_from:
+            self._samples_from = time.monotonic() + TAB_DELAY
+            self.set_timer(TAB_DELAY, self.ui.subscriptions.watch_soon)
         self._samples.clear()
         # The topology matrix passes a service: select the first pair that includes it.
         service = location.cursor if location.cursor is not None and location.cursor.kind is Kind.SERVICE else None
@@ -133,6 +141,9 @@ class TrafficPage(ListPage):
         first = next((key for key, flow in pairs if service in (flow.caller.key, flow.called.key)), None)
         if service is not None and first is not None:
             self.table.move_to(first)
+
+    def close(self) -> None:
+        self._samples_from = 0.0
 
     def frame(self, frame: Frame) -> None:
         changes = frame.changes

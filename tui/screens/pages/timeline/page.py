@@ -35,6 +35,7 @@ from tui.views.tables.interest import ALWAYS
 from tui.views.tables.timeline.incidents import IncidentRow, incident_rows, incidents_table
 from tui.widgets.frame import titles
 from tui.widgets.frame.layout import Layout, junctions, list_areas
+from tui.widgets.frame.page_tabs import PageTabs
 from tui.widgets.lanes import LaneView
 from tui.widgets.rule import TitleRule
 from tui.widgets.scrolling import MOVES, lines_for_step
@@ -316,6 +317,8 @@ class TimelinePage(ListPage):
         self.rule.show(
             (("Incidents", ""), *(() if has_lanes else filtered)), active=not on_lanes and not self.on_detail
         )
+        self.rule.show(tabs=PageTabs() if has_lanes else self.tabs)
+        self.lanes_rule.show(tabs=self.tabs)
         self.lanes_rule.show((("Timeline", ""), *filtered), self._status(), active=on_lanes, warn=self.stale)
 
     def _detail_keys(self) -> Line:
