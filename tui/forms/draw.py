@@ -18,7 +18,7 @@ from tui.forms.lines import bad, wrapped
 from tui.forms.model import Form, Suggestions
 from tui.forms.registry import sent_as
 from tui.text.clean import clean
-from tui.text.fit import cut_line, cut_text, fit, head, line_width, tail, width, wrap_line
+from tui.text.fit import cut_line, cut_text, fit, line_width, width, wrap_line
 from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, Span, line
 from tui.text.symbols import sym
@@ -143,7 +143,7 @@ def _text_rows(form: Form, field: Field, active: bool, size: _Size, roomy: bool)
         bar = (sym("cursor") if active and number == cursor_line else " ", "accent")
         if active and number == cursor_line:
             column = edit.cursor - sum(len(previous) + 1 for previous in texts[:cursor_line])
-            shown = typed(LineEdit(text, column), room, "strong on_fieldf")
+            shown = LineEdit(text, column).render(room, "strong on_fieldf", pad=True)
         else:
             shown = ((fit(text, room), "strong on_field"),)
         rows.append(line(bar, (f"{number + 1:>4} ", "faint"), shown))
@@ -178,21 +178,8 @@ def _value(form: Form, field: Field, text: str, focused: bool, cells: int) -> Li
     if field.flag is not None and field.flag.secret:
         return line(bar, (fit(sym("ok") * _DOTS if text else "", cells), tint))
     if focused:
-        return line(bar, *typed(form.edit, cells, f"strong {tint}"))
+        return line(bar, form.edit.render(cells, f"strong {tint}", pad=True))
     return line(bar, (fit(text or default, cells), f"{'strong' if text else 'faint'} {tint}"))
-
-
-def typed(edit: LineEdit, cells: int, style: str) -> Line:
-    """Renders a text input with its cursor, exactly ``cells`` wide."""
-    before, at, after = (clean(part) for part in edit.parts)
-    room = max(2, cells - 1)
-    left = tail(before, room)
-    if len(left) < len(before) and room > 2:
-        left = "…" + tail(before, room - 1)
-    under = at or " "
-    right = head(after, max(0, cells - width(left) - width(under)))
-    used = width(left) + width(under) + width(right)
-    return ((left, style), (under, f"reverse {style}"), (right, style), (" " * max(0, cells - used), style))
 
 
 def _hint(form: Form, field: Field, active: bool, rows: int) -> Line:
@@ -455,7 +442,7 @@ def find_rows(form: Form, cells: int) -> tuple[list[Line], int]:
     search = form.search
     rows: list[Line] = []
     if search is not None:
-        rows.append(line((" Find a field  ", "strong bold"), *typed(search, max(10, cells - 18), "strong on_fieldf")))
+        rows.append(line((" Find a field  ", "strong bold"), search.render(cells - 18, "strong on_fieldf", pad=True)))
     rows.append(BLANK)
     matches = form.matches
     at = min(form.search_at, max(0, len(matches) - 1))

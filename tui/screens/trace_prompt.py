@@ -19,8 +19,8 @@ from tui.screens.page import Page
 from tui.screens.pages.list import ListPage
 from tui.screens.prompt import Prompt
 from tui.screens.protocol import PageUi
-from tui.text.fit import cut_line, width
-from tui.text.line_edit import LineEdit
+from tui.text.fit import cut_line, line_width, width, wrap_line
+from tui.text.line_edit import LineEdit, next_suggestion
 from tui.text.span import Line, line
 from tui.views.details.objects import find, name_of
 from tui.views.locations import Location
@@ -133,24 +133,25 @@ class TracePrompt(Prompt):
         The suggestion is used if nothing is typed, or if the user has moved down the list of suggestions.
         """
         suggestions = self._suggestions()
-        if self._edit.text and (self._at == 0 or not suggestions):
+        if self._at < 0 or not suggestions:
             return self._edit.text
-        return suggestions[min(self._at, len(suggestions) - 1)].text if suggestions else ""
+        return suggestions[min(self._at, len(suggestions) - 1)].text
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        left, at, right = self._edit.parts
         label = "to    " if self._key is not None else "from  "
-        field = line((label, "muted"), (left, "strong bold"), (at or " ", "reverse"), (right, "strong bold"))
+        field = line((label, "muted"), self._edit.render(cells - len(label)))
         hint = "NAME[:PORT], :PUBLISHED_PORT, an address or a URL" if self._key else "a node, service or container"
         result = self._resolve() if self._edit.text else hint
         style = "warn" if self._edit.text else "muted"
-        out = [cut_line(line(field, "   ", (result if isinstance(result, str) else "", style)), cells)]
+        note = line((result if isinstance(result, str) else "", style))
+        beside = line(field, "   ", note)
+        out = [beside] if line_width(beside) <= cells else [field, *wrap_line(note, cells)]
         suggestions = self._suggestions()
         first = max(0, min(self._at - _MAX_SUGGESTIONS + 1, len(suggestions) - _MAX_SUGGESTIONS))
         listed = suggestions[first : first + _MAX_SUGGESTIONS]
         names = max((width(suggestion.text) for suggestion in listed), default=0)
         for number, suggestion in enumerate(listed, first):
-            selected = number == self._at and not (self._edit.text and self._at == 0)
+            selected = number == self._at
             name = (suggestion.text.ljust(names), "strong bold" if selected else "")
             out.append(
                 cut_line(line(("▌ " if selected else "  ", "accent"), name, "  ", (suggestion.reason, "muted")), cells)
@@ -176,21 +177,24 @@ class TracePrompt(Prompt):
         return (("enter", "trace"), ("↓ ↑", "select"), ("tab", "accept and add a port"))
 
     def paste(self, text: str) -> None:
-        self._edit = self._edit.insert(text.strip())
+        self._type(self._edit.insert(text.strip()))
+
+    def _type(self, edit: LineEdit) -> None:
+        self._edit, self._at = edit, -1 if edit.text else 0
 
     def press(self, key: str, character: str | None) -> None:
         suggestions = self._suggestions()
         if key in ("down", "up") and suggestions:
-            self._at = (self._at + (1 if key == "down" else -1)) % len(suggestions)
+            self._at = next_suggestion(self._at, 1 if key == "down" else -1, len(suggestions))
         elif key == "tab" and suggestions:
-            self._edit, self._at = LineEdit.of(suggestions[min(self._at, len(suggestions) - 1)].text), 0
+            self._type(LineEdit.of(suggestions[0].text if self._at < 0 else self._chosen))
         elif key == "enter":
             location = self._resolve() if self._chosen else ""
             if isinstance(location, Location):
                 self._ui.close_dialog(self)
                 self._ui.go(location)
         elif (changed := self._edit.key(key, character)) is not None:
-            self._edit, self._at = changed, 0
+            self._type(changed)
 
 
 def published_port(page: Page) -> str:

@@ -1,4 +1,4 @@
-"""Editing logic for a line of text input. It draws nothing; each edit returns a new ``LineEdit``.
+"""A line of text input, and its rendering. Each edit returns a new ``LineEdit``.
 
 The keys follow readline, such as ``ctrl+a`` to go to the start and ``ctrl+w`` to delete a word.
 """
@@ -8,7 +8,10 @@ from __future__ import annotations
 import unicodedata
 
 from msgspec import Struct
-from msgspec.structs import replace
+
+from tui.text.clean import clean
+from tui.text.fit import cut_line, line_width, without_head
+from tui.text.span import Line
 
 
 def is_printable(text: str) -> bool:
@@ -21,11 +24,30 @@ class LineEdit(Struct, frozen=True):
 
     text: str = ""
     cursor: int = 0
+    selected: int = 0
+    """How many characters before the cursor the next typed text replaces. Any other editing key deselects them."""
 
     @classmethod
     def of(cls, text: str) -> LineEdit:
         """Returns an editor containing ``text``, with the cursor at the end."""
         return cls(text, len(text))
+
+    @classmethod
+    def selecting(cls, text: str, start: int = 0) -> LineEdit:
+        return cls(text, len(text), len(text) - start)
+
+    def spans(self, style: str = "strong bold", *, active: bool = True) -> Line:
+        """Renders the whole text and, if ``active``, the cursor."""
+        before, at, after = self.parts
+        start = self.cursor - self.selected
+        cursor = (at or " ", f"reverse {style}" if active else style)
+        spans = ((before[:start], style), (before[start:], "accent bold underline on_sel"), cursor, (after, style))
+        return tuple((clean(text), look) for text, look in spans if text)
+
+    def render(self, cells: int, style: str = "strong bold", *, active: bool = True, pad: bool = False) -> Line:
+        """Renders the text around the cursor in at most ``cells`` columns, or in exactly that many with ``pad``."""
+        row = scrolled(self.spans(style, active=active), cells)
+        return (*row, (" " * (cells - line_width(row)), style)) if pad else row
 
     @property
     def parts(self) -> tuple[str, str, str]:
@@ -57,7 +79,7 @@ class LineEdit(Struct, frozen=True):
         if not 0 <= number < len(rows):
             return None
         column = self.cursor - self._line_start
-        return replace(self, cursor=sum(len(row) + 1 for row in rows[:number]) + min(column, len(rows[number])))
+        return LineEdit(self.text, sum(len(row) + 1 for row in rows[:number]) + min(column, len(rows[number])))
 
     @property
     def _line_start(self) -> int:
@@ -70,24 +92,25 @@ class LineEdit(Struct, frozen=True):
 
     def _put(self, text: str) -> LineEdit:
         allowed = "".join(char for char in text if char in "\n\t" or is_printable(char))
-        return LineEdit(self.text[: self.cursor] + allowed + self.text[self.cursor :], self.cursor + len(allowed))
+        start = self.cursor - self.selected
+        return LineEdit(self.text[:start] + allowed + self.text[self.cursor :], start + len(allowed))
 
     def key(self, key: str, character: str | None) -> LineEdit | None:
         """Returns the editor's state after a key press, or ``None`` if the key is not an editing key."""
         text, at = self.text, self.cursor
         match key:
             case "left" | "ctrl+b":
-                return replace(self, cursor=max(0, at - 1))
+                return LineEdit(text, max(0, at - 1))
             case "right" | "ctrl+f":
-                return replace(self, cursor=min(len(text), at + 1))
+                return LineEdit(text, min(len(text), at + 1))
             case "home" | "ctrl+a":
-                return replace(self, cursor=self._line_start)
+                return LineEdit(text, self._line_start)
             case "end" | "ctrl+e":
-                return replace(self, cursor=self._line_end)
+                return LineEdit(text, self._line_end)
             case "ctrl+left" | "alt+left" | "alt+b":
-                return replace(self, cursor=self._word_before())
+                return LineEdit(text, self._word_before())
             case "ctrl+right" | "alt+right" | "alt+f":
-                return replace(self, cursor=self._word_after())
+                return LineEdit(text, self._word_after())
             case "backspace" | "ctrl+h":
                 return LineEdit(text[: at - 1] + text[at:], at - 1) if at else self
             case "delete" | "ctrl+d":
@@ -118,3 +141,23 @@ class LineEdit(Struct, frozen=True):
         while at < end and self.text[at] != " ":
             at += 1
         return at
+
+
+def scroll_offset(row: Line, cells: int) -> int:
+    """Returns how many columns of ``row`` to hide so that its cursor, the span in reverse video, fits ``cells``."""
+    at = next((index for index, (_, style) in enumerate(row) if style.startswith("reverse")), None)
+    if at is None:
+        return 0
+    ahead = min(line_width(row[at + 1 :]), max(1, cells // 8))
+    return max(0, line_width(row[: at + 1]) + ahead - cells)
+
+
+def scrolled(row: Line, cells: int) -> Line:
+    """Cuts a row that may contain an input to ``cells`` columns, keeping the cursor visible."""
+    hidden = scroll_offset(row, cells)
+    return cut_line((("…", row[0][1]), *without_head(row, hidden + 1)) if hidden else row, cells)
+
+
+def next_suggestion(at: int, step: int, count: int) -> int:
+    """Moves the selection among an input's suggestions by ``step``, wrapping around. ``at`` is -1 for none."""
+    return count - 1 if at < 0 and step < 0 else (at + step) % count

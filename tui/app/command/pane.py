@@ -19,7 +19,7 @@ from tui.app.command.rows import MAX_COMPLETIONS, CommandLineState, first_shown,
 from tui.screens.footer_popup import FooterPopup
 from tui.text.bar import BarItem
 from tui.text.fit import wrap
-from tui.text.line_edit import LineEdit
+from tui.text.line_edit import LineEdit, next_suggestion
 from tui.text.span import Line
 from tui.views.details.objects import NODE_LOCAL, MaybeElsewhere, is_connected, unreached_nodes
 from tui.views.tables.registry import TABLES
@@ -186,11 +186,7 @@ class CommandPane(FooterPopup):
         if not self.candidates or (self._command_history.browsing and by > 0):
             self._history(by)
             return
-        self._at = (
-            (self._at + by) % len(self.candidates)
-            if self._has_selection
-            else (0 if by > 0 else len(self.candidates) - 1)
-        )
+        self._at = next_suggestion(self._at if self._has_selection else -1, by, len(self.candidates))
         self._has_selection = True
         self.redraw()
 
@@ -404,8 +400,9 @@ class CommandPane(FooterPopup):
         Returns a (line, background style) pair for each row. ``cells`` is the width in terminal cells.
         """
         width, height = self._ui.size
+        cursor = self._edit.cursor if self._edit is not None else None
         shown = CommandLineState(
-            self.text, self.candidates, self._at, self._preview_rows(cells), self._error_span, self._has_form
+            self.text, self.candidates, self._at, self._preview_rows(cells), self._error_span, self._has_form, cursor
         )
         return pane_rows(shown, cells, max(4, width - 6))[-max(1, height - 2) :]
 

@@ -9,12 +9,12 @@ from msgspec import Struct
 
 from tui.text.fit import cut_line, fit, line_width, width
 from tui.text.hints import keys
+from tui.text.line_edit import LineEdit, scroll_offset, scrolled
 from tui.text.span import Line, Span, line
 from tui.text.symbols import sym
 
 if TYPE_CHECKING:
     from tui.actions.line.context import Suggestion
-    from tui.text.line_edit import LineEdit
 
 #: Completions shown at once.
 MAX_COMPLETIONS = 6
@@ -31,6 +31,8 @@ class CommandLineState(Struct, frozen=True):
     """Start and end offsets of the error in the line."""
     form: bool = False
     """Whether the typed Docker command can be opened as a form."""
+    cursor: int | None = None
+    """Offset of the cursor; ``None`` at the end of the line."""
 
 
 def first_shown(selected: int) -> int:
@@ -78,8 +80,8 @@ def marker_row(state: CommandLineState, room: int) -> Line:
     start, end = state.error_span
     if start < 0:
         return ()
-    scrolled = max(0, width(state.text) - room)
-    left = width(state.text[:start]) - scrolled
+    edit = LineEdit(state.text, len(state.text) if state.cursor is None else state.cursor)
+    left = width(state.text[:start]) - scroll_offset(edit.spans(), room + 1)
     cells = max(1, width(state.text[start:end]))
     if left + cells <= 0:
         return ()
@@ -129,15 +131,9 @@ def typed_row(edit: LineEdit, ghost: str, room: int, error_span: tuple[int, int]
     ``ghost`` is the rest of the selected completion, shown dimmed after the typed text.
     """
     before, at, after = edit.parts
-    typed, before = before, before[-room:]
-    return line(
-        (sym("cursor"), "accent"),
-        (":", "muted"),
-        *_marked(before, len(typed) - len(before), error_span),
-        (at or ghost[:1] or " ", "reverse"),
-        *_marked(after, len(typed) + 1, error_span),
-        (ghost[1:], "muted"),
-    )
+    cursor = (at or ghost[:1] or " ", "reverse")
+    row = line(*_marked(before, 0, error_span), cursor, *_marked(after, len(before) + 1, error_span))
+    return line((sym("cursor"), "accent"), (":", "muted"), scrolled(row, room + 1), (ghost[1:], "muted"))
 
 
 def _marked(part: str, offset: int, error_span: tuple[int, int]) -> Line:

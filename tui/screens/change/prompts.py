@@ -20,12 +20,21 @@ from tui.actions.spec import Ui
 from tui.screens.prompt import Prompt, PromptPane
 from tui.screens.protocol import PageUi
 from tui.screens.yes_no import YesNo
-from tui.text.fit import cut_line, width, wrap
-from tui.text.line_edit import LineEdit
+from tui.text.fit import cut_line, fit_image, line_width, width, wrap
+from tui.text.line_edit import LineEdit, next_suggestion
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
 from tui.views.details.objects import name_of, vanished
-from tui.views.details.prompts import Tag, effect, failure_policy_text, labelled, rollout_estimate, scale_rows, tags
+from tui.views.details.prompts import (
+    LABEL,
+    Tag,
+    effect,
+    failure_policy_text,
+    labelled,
+    rollout_estimate,
+    scale_rows,
+    tags,
+)
 from tui.views.details.sheet import hanging_rows
 from tui.views.render import RenderContext
 
@@ -40,12 +49,10 @@ class ServicePromptUi(PageUi, Ui, Protocol):
     prompt_pane: PromptPane
 
 
-def _field(label: str, before: Line, edit: LineEdit) -> Line:
+def _field(label: str, before: Line, edit: LineEdit, cells: int) -> Line:
     """Renders an input row with the old and new value: ``replicas  3 → ▌5``."""
-    left, at, right = edit.parts
-    return line(
-        (f"{label:<10}", "muted"), before, (left, "strong bold"), (at or " ", "reverse"), (right, "strong bold")
-    )
+    start = labelled(label, before)
+    return line(start, edit.render(cells - line_width(start)))
 
 
 def _preview_rows(preview: LinePreview, cells: int, rows: int = 2) -> list[Line]:
@@ -143,8 +150,7 @@ class ScalePrompt(_ServicePrompt):
         self._changed = float("-inf")
         """Monotonic time at which the prompt first showed that someone else had changed the replica counts."""
         if len(self._shown) == 1:
-            self.edit = LineEdit.of(str(self._current))
-        self._fresh = True
+            self.edit = LineEdit.selecting(str(self._current))
         self._tasks: Mapping[str, Task] | None = None
         """All Swarm tasks by ID, fetched when the prompt needs their resource reservations and the current view has not
         loaded them.
@@ -195,7 +201,7 @@ class ScalePrompt(_ServicePrompt):
             self._shown, self._changed = counts, time.monotonic()
         preview = LinePreview("enter a number", True) if not self.edit.text else self.preview()
         had = str(self._current) if len(counts) == 1 else f"{min(counts)} to {max(counts)}"
-        field = _field("replicas", line((f"{had} {sym('to')} ", "")), self.edit)
+        field = _field("replicas", line((f"{had} {sym('to')} ", "")), self.edit, cells)
         if preview.invalid or service is None:
             return [field, *_preview_rows(preview, cells, len(self.service_keys) + 1)]
         replicas = int(self.edit.text)
@@ -226,16 +232,9 @@ class ScalePrompt(_ServicePrompt):
         step = {"plus": 1, "up": 1, "minus": -1, "down": -1}.get(key)
         if step is not None:
             now = int(self.edit.text) if self.edit.text.isdecimal() else self._current
-            self.edit, self._fresh = LineEdit.of(str(max(0, now + step))), False
-            return
-        if character and character.isprintable():
-            if not character.isdecimal():
-                return
-            if self._fresh:
-                self.edit = LineEdit()
-        changed = self.edit.key(key, character)
-        if changed is not None:
-            self.edit, self._fresh = changed, False
+            self.edit = LineEdit.of(str(max(0, now + step)))
+        elif not character or character.isdecimal() or not character.isprintable():
+            self.edit = self.edit.key(key, character) or self.edit
 
 
 class ImagePrompt(_ServicePrompt):
@@ -248,7 +247,10 @@ class ImagePrompt(_ServicePrompt):
         services = ui.cluster.snapshot.services
         images = {short_image(services[key.id].image) for key in keys if key.id in services}
         self._current = images.pop() if len(images) == 1 else ""
-        super().__init__(ui, keys, LineEdit.of(self._current))
+        tag = self._current.rpartition("/")[2].partition(":")[2]
+        super().__init__(ui, keys, LineEdit(self._current, len(self._current), len(tag)))
+        self._repository = self._current.removesuffix(tag) if tag else ""
+        """The text before the preselected tag, until the user edits it."""
         self._images: Sequence[Image] = tuple(ui.cluster.snapshot.images.values())
         self._at = -1
         ui.start_task(self._load_images(), "images")
@@ -300,15 +302,16 @@ class ImagePrompt(_ServicePrompt):
             )
             for number, tag in enumerate(shown, first)
         ]
-        out.append(_field("image", (), self.edit))
+        out.append(_field("image", (), self.edit, cells))
         checked = self.preview() if self.edit.text else LinePreview("enter an image", True)
         if checked.invalid:
             return [*out, *_preview_rows(checked, cells)]
         if self.edit.text == self._current:
             unchanged = LinePreview("same as the current image: only restarts the tasks")
-            return [*out, *_preview_rows(unchanged, cells)]
+            advice = [labelled("", ("type to replace the tag", "muted"))] if self.edit.selected else []
+            return [*out, *advice, *_preview_rows(unchanged, cells)]
         if self._current:
-            out.append(cut_line(labelled("was", (self._current, "muted")), cells))
+            out.append(labelled("was", (fit_image(self._current, cells - LABEL), "muted")))
         out.append(cut_line(labelled("command", (" && ".join(self.lines()), "muted")), cells))
         if self.service is not None:
             back = self._ui.keymap.key("service.rollback")
@@ -321,10 +324,7 @@ class ImagePrompt(_ServicePrompt):
     def press(self, key: str, character: str | None) -> None:
         candidates = self._candidates()
         if key in ("down", "up") and candidates:
-            step = 1 if key == "down" else -1
-            self._at = (
-                (self._at + step) % len(candidates) if self._at >= 0 else (0 if step > 0 else len(candidates) - 1)
-            )
+            self._at = next_suggestion(self._at, 1 if key == "down" else -1, len(candidates))
         elif key in ("tab", "enter") and 0 <= self._at < len(candidates):
             self.edit, self._at = LineEdit.of(candidates[self._at].reference), -1
         elif key == "ctrl+e":
@@ -332,10 +332,20 @@ class ImagePrompt(_ServicePrompt):
         elif key == "enter":
             if self.edit.text:
                 self.enter()
-        else:
-            changed = self.edit.key(key, character)
-            if changed is not None:
-                self.edit, self._at = changed, -1
+        elif (changed := self.edit.key(key, character)) is not None:
+            self._type(changed)
+
+    def paste(self, text: str) -> None:
+        self._type(self.edit.insert(text.strip()))
+
+    def _type(self, edit: LineEdit) -> None:
+        """Takes the edited text. A whole image reference in place of the tag replaces the repository too."""
+        tag = edit.text.removeprefix(self._repository)
+        if tag == edit.text:
+            self._repository = ""
+        elif {":", "/"} & set(tag.partition("@")[0]):
+            edit, self._repository = LineEdit.of(tag), ""
+        self.edit, self._at = edit, -1
 
 
 class ConfirmPrompt(YesNo):

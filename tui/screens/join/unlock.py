@@ -58,10 +58,8 @@ class UnlockPage(OwnKeysPage, FactsPage):
             notice = states.not_a_manager(ctx, "nodes", width)
             return list(notice) or [BLANK, (("  This manager is not locked.", "strong bold"),)]
         room = max(20, min(90, width - 4))
-        before, at, after = self._line.parts
-        if not self._revealed:
-            before, at, after = "•" * len(before), "•" if at else "", "•" * len(after)
-        field = line((f" {before}", "strong on_fieldf"), (at or " ", "strong reverse"), (after, "strong on_fieldf"))
+        edit = self._line if self._revealed else LineEdit("•" * len(self._line.text), self._line.cursor)
+        field = line((" ", "on_fieldf"), edit.render(width - 9, "strong on_fieldf"))
         explanation = (
             "It was restarted with autolock on, so its state is encrypted. Get the key with docker swarm unlock-key "
             "on another manager. Until it is unlocked, this node does not act as a manager and runs no tasks."

@@ -266,15 +266,8 @@ def field_row(edit: LineEdit, cells: int, *, hidden: bool, active: bool) -> Line
     room = max(4, cells - 2)
     bar = (sym("cursor") if active else " ", f"accent {style.split()[-1]}")
     if hidden:
-        text = "•" * _DOTS if edit.text else ""
-        cursor = (" ", f"reverse {style}") if active else (" ", style)
-        return line(bar, (text, style), cursor, (" " * max(0, room - len(text)), style))
-    before, at, after = edit.parts
-    before = before[-room:]
-    after = after[: max(0, room - len(before) - 1)]
-    under = (at or " ", f"reverse {style}") if active else (at or " ", style)
-    used = len(before) + 1 + len(after)
-    return line(bar, (before, style), under, (after, style), (" " * max(0, room + 1 - used), style))
+        edit = LineEdit.of("•" * _DOTS if edit.text else "")
+    return line(bar, edit.render(room + 1, style, active=active, pad=True))
 
 
 def host(address: str) -> str:
