@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
-from backends.model import Kind
-from tui.actions.handlers import OpensForm, can_change_row, needs_manager
-from tui.actions.spec import ActionSpec, always
+from backends.model import Kind, Service
+from tui.actions.handlers import OpensForm, can_change_row, needs_manager, selected
+from tui.actions.spec import ActionContext, ActionSpec, always
+from tui.text.ago import cpu, size
 
+EDIT_FORMS = {Kind.SERVICE: "service-edit", Kind.NODE: "node-update"}
 _KEYS = {"new": "n", "edit": "E", "duplicate": "D"}
 
 
@@ -31,6 +34,38 @@ def opens_form(id: str, form: str, help: str, **fields: Any) -> ActionSpec:
         run=OpensForm(form, of_row),
         **fields,
     )
+
+
+def edits_field(
+    title: str, field: str, synonyms: str, help: str = "", *, kind: Kind = Kind.SERVICE, **fields: Any
+) -> ActionSpec:
+    """Builds the menu action that opens one section of an edit form, with the cursor on ``field``."""
+    return ActionSpec(
+        id=f"edit.{title if kind is Kind.SERVICE else f'{kind.value} {title}'}".replace(" ", "-"),
+        title=title,
+        help=help or f"Edits only the {title} of the {kind.value}.",
+        kinds=frozenset({kind}),
+        views=frozenset({f"{kind.value}s"}),
+        section="Edit",
+        synonyms=synonyms,
+        changes=True,
+        low_priority=True,
+        when=can_change_row,
+        run=OpensForm(EDIT_FORMS[kind], True, field),
+        **fields,
+    )
+
+
+def _count(attribute: str, context: ActionContext) -> str:
+    return str(len(getattr(selected(context), attribute, ())) or "none")
+
+
+def _limit(context: ActionContext) -> str:
+    service = selected(context)
+    if not isinstance(service, Service):
+        return ""
+    memory, cores = service.resources.limit_memory, service.resources.limit_cpu
+    return size(memory) if memory else cpu(cores) if cores else "none"
 
 
 def _data_forms(noun: str) -> tuple[ActionSpec, ...]:
@@ -68,6 +103,18 @@ FORM_ACTIONS: tuple[ActionSpec, ...] = (
         views=frozenset({"services", "describe", "overview", "why"}),
         low_priority_views=frozenset({"overview", "why"}),
     ),
+    edits_field("environment", "env", "env variables", value=partial(_count, "env")),
+    edits_field("labels", "label", "", value=partial(_count, "labels")),
+    edits_field("limits", "limit-memory", "memory limit cpu ram resources reservations", value=_limit),
+    edits_field("ports", "publish", "publish expose", value=partial(_count, "ports")),
+    edits_field("networks", "network", "attach detach", value=partial(_count, "networks")),
+    edits_field("mounts", "mount", "volumes bind", value=partial(_count, "mounts")),
+    edits_field("constraints", "constraint", "placement pin", value=partial(_count, "constraints")),
+    edits_field("secrets", "secret", "", value=partial(_count, "secrets")),
+    edits_field("configs", "config", "", value=partial(_count, "configs")),
+    edits_field("health check", "health-cmd", "healthcheck probe"),
+    edits_field("update policy", "update-parallelism", "parallelism rolling"),
+    edits_field("labels", "label", "", kind=Kind.NODE, value=partial(_count, "labels")),
     opens_form("service.duplicate", "service-duplicate", "Creates a service from the settings of this one."),
     *_data_forms("config"),
     *_data_forms("secret"),

@@ -48,9 +48,12 @@ class OpensForm(Struct, frozen=True):
 
     form: str
     of_row: bool = False
+    field: str = ""
 
     def __call__(self, context: ActionContext) -> None:
-        context.ui.go(Location("form", context.targets[:1] if self.of_row else (), argument=self.form))
+        context.ui.go(
+            Location("form", context.targets[:1] if self.of_row else (), argument=self.form, field=self.field)
+        )
 
 
 class Prompts(Struct, frozen=True):

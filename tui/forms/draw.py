@@ -17,6 +17,7 @@ from tui.forms.fields import Field, FieldGroup, InputType, all_fields, groups_of
 from tui.forms.lines import bad, wrapped
 from tui.forms.model import Form, Suggestions
 from tui.forms.registry import sent_as
+from tui.text import hints
 from tui.text.clean import clean
 from tui.text.fit import cut_line, cut_text, fit, line_width, width, wrap_line
 from tui.text.line_edit import LineEdit
@@ -61,7 +62,7 @@ class RenderedFields:
     lines: tuple[Line, ...]
     positions: tuple[FieldPosition, ...]
     focus_range: tuple[int, int]
-    """Indices in ``lines`` of the first and last line of the focused field."""
+    """Indices in ``lines`` of the focused row, and of the last line of its field."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,11 +77,13 @@ class _Size:
         return 1 + self.label + 1 + self.value + 2 + self.hint
 
 
-def _size(form: Form, cells: int) -> _Size:
-    longest = max((width(clean(field.label)) + 2 for field in form.group.fields), default=10)
-    label = max(12, min(longest, cells // 3, 27))
+def _size(form: Form, field: Field, cells: int) -> _Size:
+    longest = max((width(clean(other.label)) + 2 for other in form.group.fields), default=10)
+    label = max(12, min(longest, cells // 3, 27)) + form.one_section
     room = max(14, cells - label - 4)
     hint = max(8, min(30, room * 2 // 5))
+    if (form.by_rows(field) or form.one_section) and max(map(width, form.rows_of(field))) >= room - hint:
+        hint = 0
     return _Size(label, room - hint, hint)
 
 
@@ -89,20 +92,21 @@ def field_rows(form: Form, cells: int, *, roomy: bool, focused: bool = True) -> 
 
     ``roomy`` adds a blank line below each field. If ``focused`` is false, no field is drawn with a cursor.
     """
-    size = _size(form, cells)
     rows: list[Line] = [BLANK] if roomy else []
     positions: list[FieldPosition] = []
     focus_range = (0, 0)
     for at, field in enumerate(form.group.fields):
-        start = len(rows)
+        size = _size(form, field, cells)
         active = focused and at == form.at
         parts = [_text_rows(form, field, active, size, roomy)] if field.input_type is InputType.LINES else None
         for number, part in enumerate(parts or _parts(form, field, active, size)):
             positions.append(FieldPosition(len(rows), at, number))
+            if active and number == form.row:
+                focus_range = (len(rows), len(rows))
             rows += part
         rows += _below(form, field, active, size, roomy)
         if active:
-            focus_range = (start, len(rows) - 1)
+            focus_range = (focus_range[0], len(rows) - 1)
         if roomy:
             rows.append(BLANK)
     if not form.group.fields:
@@ -112,14 +116,23 @@ def field_rows(form: Form, cells: int, *, roomy: bool, focused: bool = True) -> 
 
 def _parts(form: Form, field: Field, active: bool, size: _Size) -> Iterator[list[Line]]:
     """Yields the screen lines for each input row of a form field: its value, then any suggestions and error."""
-    texts = form.rows_of(field)
+    texts, at = form.rows_of(field), form.group.fields.index(field)
+    digits = {place: str(digit) for digit, place in enumerate(form.numbered, 1)}
+    saved = {field.syntax.join([value]) for value in form.saved.get(field.name, ()) if form.by_rows(field)}
+    secrets = form_secrets(form) if saved else None
     for number, text in enumerate(texts):
         focused = active and number == form.row
         label = field.label + ("*" if field.required else "") if number == 0 else ""
-        mark = (sym("marked") if number == 0 and form.changed(field.name) else " ", "accent")
-        shown = line(mark, *fit(((label, "strong bold" if active else "muted"),), size.label))
+        changed = bool(text) and text not in saved if saved else number == 0 and form.changed(field.name)
+        digit = digits.get((at, number), "" if text else "+") if form.one_section and form.by_rows(field) else ""
+        shown = line(
+            (sym("marked") if changed else " ", "accent"),
+            *fit(((label, "strong bold" if active else "muted"),), size.label - len(digit)),
+            (digit, "strong bold" if form.picking else "faint"),
+        )
         hint = _hint(form, field, active, len(texts)) if number == 0 else ()
-        value = _value(form, field, text, focused, size.value)
+        visible = redacted_text(secrets.text(text)) if secrets is not None else text
+        value = _value(form, field, visible, focused, size.value)
         rows = [line(shown, value, "  ", cut_line(hint, size.hint))]
         if focused and form.suggestions is not None:
             rows += _suggestion_rows(form.suggestions, size)
@@ -155,7 +168,7 @@ def _row_problem(form: Form, field: Field, number: int, texts: tuple[str, ...]) 
 
     ``texts`` holds the text of all the field's rows, and ``number`` is the index of the row to check.
     """
-    if field.input_type is not InputType.LIST or not form.by_rows or not texts[number]:
+    if not form.by_rows(field) or not texts[number]:
         return None
     before = sum(len(field.syntax.split(text)) for text in texts[:number])
     indices = range(before, before + len(field.syntax.split(texts[number])))
@@ -177,6 +190,8 @@ def _value(form: Form, field: Field, text: str, focused: bool, cells: int) -> Li
         return line(bar, (fit(text or default, cells), f"{style} {tint}"))
     if field.flag is not None and field.flag.secret:
         return line(bar, (fit(sym("ok") * _DOTS if text else "", cells), tint))
+    if focused and form.picking:
+        return line(bar, (fit(text, cells), "strong bold on_sel"))
     if focused:
         return line(bar, form.edit.render(cells, f"strong {tint}", pad=True))
     return line(bar, (fit(text or default, cells), f"{'strong' if text else 'faint'} {tint}"))
@@ -230,7 +245,7 @@ def _entry(candidate: Candidate) -> str:
 def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> list[Line]:
     """Draws the lines below a field: errors, a proposed replacement value, the value before editing, and help."""
     in_rows = {id(f) for (name, _), f in form.validation.rows.items() if name == field.name}
-    if field.input_type is not InputType.LIST or not form.by_rows:
+    if not form.by_rows(field):
         in_rows = set()
     findings = [f for f in form.findings if f.flag == field.name and id(f) not in in_rows]
     findings = [f for f in findings if f.severity is not DiagnosticLevel.NOTE or active]
@@ -247,7 +262,12 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
     values = form.values.get(field.name, ())
     if active and not findings and field.input_type is InputType.LIST and any(map(_TWO_IN_ONE, values)):
         rows += _text(size, "this counts as one value; separate values with a comma and a space", "muted", 2)
-    if form.changed(field.name) and not field.spec.lines:
+    if active and form.one_section and form.by_rows(field) and not form.edit.text and field.flag is not None:
+        rows += _text(size, f"type to add: {field.flag.type.hint or field.help}", "muted", 2)
+    if form.by_rows(field):
+        for gone in (value for value in form.saved.get(field.name, ()) if value not in values):
+            rows += _text(size, f"was {redacted_text(form_secrets(form).text(gone))}", "muted", 1)
+    elif form.changed(field.name) and not field.spec.lines:
         old = form.saved.get(field.name, ())
         was = field.syntax.join(old) if field.input_type is InputType.LIST else (old[0] if old else "")
         if field.input_type is InputType.SWITCH:
@@ -311,7 +331,7 @@ def help_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Lin
         texts.append((form.spec.verb.usage, "strong"))
     if about:
         texts.append((about, "muted"))
-    if field.input_type is InputType.LIST and not form.by_rows:
+    if field.input_type is InputType.LIST and not form.by_rows(field):
         texts.append(
             ('Separate values with a comma and a space; if a value contains them, put it in "quotes".', "muted")
         )
@@ -329,6 +349,26 @@ def foot_row(form: Form) -> Line:
     rest = f"Press {find} for the {flags}." if find else f"See the sections for the {flags}."
     rest = rest if form.page == 0 and len(form.groups) > 1 else ""
     return ((f" {star}{rest}", "faint"),)
+
+
+def section_index(form: Form, cells: int) -> list[Line]:
+    """Names the other sections, for a screen that is too narrow for ``section_rows``."""
+    key = form.keys.shown
+    keys = hints.keys((key("form.find"), "go to a section or field"), (key("form.section"), "next section"))
+    titles = " · ".join(group.title for group in form.groups[1:])
+    return [line(" ", keys), *wrapped(titles, cells - 1, "muted", indent=1)]
+
+
+def one_section_notes(form: Form, cells: int) -> list[Line]:
+    """Says what typing does, and which changes outside the section would be submitted with it."""
+    note = "Typing replaces the marked text; an arrow key keeps it." if form.edit.selected else ""
+    if form.picking:
+        note = "Press a row's number to change its value."
+    elif form.field is None or form.field.input_type in (InputType.SWITCH, InputType.CHOICE):
+        note = ""
+    others = [f.label for f in all_fields(form.spec).values() if form.changed(f.name) and f not in form.group.fields]
+    also = wrapped(f"Also changed: {listing(others)}.", cells - 1, "warn", indent=1) if others else []
+    return [*also, *wrapped(note, cells - 1, "muted", indent=1)]
 
 
 def section_rows(form: Form, cells: int) -> list[Line]:

@@ -15,6 +15,7 @@ from functools import lru_cache
 from backends.change.cli.flags import Flag, Section, Source
 from backends.change.cli.value_types import DOMAIN, ENV, HOST, IP, LABEL, NODE_LABEL
 from tui.forms.spec import FieldSpec, FormSpec
+from tui.text.line_edit import LineEdit
 
 ESSENTIALS = "Essentials"
 SEPARATOR = ", "
@@ -174,6 +175,15 @@ class Field:
         """The ``docker --help`` description of this field's flag; empty if the field has no flag."""
         return self.flag.help if self.flag is not None else ""
 
+    def preselected(self, text: str) -> LineEdit:
+        """Returns an input in which typing replaces the value, but keeps the ``KEY=`` and quotes of a list's row."""
+        if self.input_type is not InputType.LIST or (key := re.match(r"[^=]*=", text)) is None:
+            return LineEdit.selecting(text)
+        start, end = key.end(), len(text) - text.startswith('"')
+        if self.flag is None or id(self.flag.type) not in _VALUE_PATTERNS:
+            start = text.rindex("=") + 1  # a constraint, or the last option of a mount
+        return LineEdit(text, end, end - start)
+
     @property
     def syntax(self) -> ListSyntax:
         """The rules for splitting this field's text into multiple values."""
@@ -203,6 +213,11 @@ def groups_of(spec: FormSpec) -> tuple[FieldGroup, ...]:
 def all_fields(spec: FormSpec) -> dict[str, Field]:
     """Returns every field by name, in the order of the form."""
     return {field.name: field for group in groups_of(spec) for field in group.fields}
+
+
+def section_of(spec: FormSpec, name: str) -> FieldGroup:
+    """Returns the page of the field's topic, or the essentials if it is on no other page."""
+    return next(group for group in reversed(groups_of(spec)) if any(field.name == name for field in group.fields))
 
 
 def _groups(spec: FormSpec) -> Iterator[FieldGroup]:

@@ -21,6 +21,10 @@ def modes(form: Form) -> tuple[str, ...]:
         active += ["form.chosen", "form.list"] if form.suggestions.chosen is not None else ["form.list"]
     if form.shows_help:
         active.append("form.about")
+    if form.picking:
+        active.append("values.row")
+    elif form.one_section and form.field is not None:
+        active += ["values.input", *(["values.opened"] if form.by_rows(form.field) and form.edit.text else [])]
     return (*active, "form")
 
 
@@ -49,6 +53,10 @@ HANDLERS: Mapping[str, Callable[[Form], object]] = MappingProxyType(
         "form.about-close": lambda form: _show_help(form, False),
         "form.as-read": Form.reset_field,
         "form.changed": Form.toggle_only_changed,
+        "values.change": lambda form: form.type(form.edit),
+        "values.add": lambda form: form.focus(form.at, -1),
+        "values.delete": Form.delete_row,
+        "values.keep": lambda form: form.focus(form.at, form.row),
         "form.list-down": lambda form: form.select(1),
         "form.list-up": lambda form: form.select(-1),
         "form.list-take": Form.accept_suggestion,
@@ -80,6 +88,12 @@ def type_key(form: Form, key: str, character: str | None) -> bool:
     field = form.field
     if field is None:
         return False
+    if form.picking and character and character.isprintable():
+        place = dict(zip("123456789", form.numbered, strict=False)).get(character)
+        if place is not None:
+            form.focus(*place)
+            form.type(form.edit)
+        return place is not None
     if field.input_type in (InputType.SWITCH, InputType.CHOICE):
         if key in ("left", "right", "space"):
             form.choose(-1 if key == "left" else 1)

@@ -21,16 +21,18 @@ from backends.model.api import Engine
 from tui.actions.keys.form_keys import FORM_KEYS
 from tui.actions.keys.modes import ModeKeys
 from tui.actions.line.paths import is_local_engine, paths
-from tui.forms.fields import Field, FieldGroup, InputType, ListItem, all_fields, groups_of
+from tui.forms.fields import Field, FieldGroup, InputType, ListItem, all_fields, groups_of, section_of
 from tui.forms.spec import FieldOffer, FormData, FormSpec, FormView, Original, Values
 from tui.forms.validation import Validation, field_name, validate
 from tui.forms.values import cleaned, values_of
-from tui.text.line_edit import LineEdit
+from tui.text.line_edit import LineEdit, next_suggestion
 from tui.views.render import RenderContext
 
 _KEYS = ModeKeys(FORM_KEYS)
 #: Maximum length of a field: more than the kernel allows for one environment variable.
 MAX_FIELD_LENGTH = 131_072
+#: Characters that a list can show on one line of the first page, at 80 columns.
+_ONE_LINE = 33
 #: Largest file that is read while its path is typed, in bytes.
 _LARGEST_FILE = 1 << 20
 #: Kinds of values that must already exist, such as networks. Their first suggestion is preselected, so Tab accepts it.
@@ -67,16 +69,6 @@ class Suggestions:
     def chosen(self) -> Candidate | None:
         """The selected suggestion, which ``tab`` accepts; ``None`` if none is selected."""
         return self.items[self.at] if 0 <= self.at < len(self.items) else None
-
-    def moved(self, by: int) -> Suggestions:
-        """Returns a copy in which another suggestion is selected. ``by=1`` moves down the list, and ``by=-1`` moves up.
-
-        The selection wraps around. If nothing is selected, moving down selects the first suggestion and moving up
-        selects the last.
-        """
-        if self.at < 0:
-            return replace(self, at=0 if by > 0 else len(self.items) - 1)
-        return replace(self, at=(self.at + by) % len(self.items))
 
 
 class Form:
@@ -119,6 +111,9 @@ class Form:
         The screen then opens the form that creates that network.
         """
         self.only_changed = False
+        self.opened_field = ""
+        self.picking = False
+        """True while the cursor selects a list's row as a whole, so that keys are commands instead of text."""
         self.shows_help = False
         """True while the field's help is shown below it."""
         self.search: LineEdit | None = None
@@ -195,7 +190,7 @@ class Form:
         if fetched.values is not None and not typed_into:
             self._raw = {**cleaned(fetched.values), **self._raw}
         self._enter()
-        if fresh and self.spec.first:
+        if fresh and self.spec.first and not self.one_section:
             self.go(self.spec.first)
 
     def rebase(self, original: Original, values: Values) -> None:
@@ -309,23 +304,24 @@ class Form:
         field = self.field
         return field.spec.read_only_reason if field is not None else ""
 
-    @property
-    def by_rows(self) -> bool:
-        """Whether list fields, such as ``--env``, show each value on its own line."""
-        return self.page > 0 or self.only_changed
+    def by_rows(self, field: Field) -> bool:
+        """Returns whether a field is a list with a line per value. On the first page, a long list unfolds on focus."""
+        saved = self.saved.get(field.name, ())
+        unfolded = field is self.field and len(saved) > 1 and len(", ".join(saved)) > _ONE_LINE
+        return field.input_type is InputType.LIST and (self.page > 0 or self.only_changed or unfolded)
 
     def rows_of(self, field: Field) -> tuple[str, ...]:
         """Returns the text of a form field, one string per screen row."""
         raw = self._raw.get(field.name, ())
         if field.input_type is not InputType.LIST:
             return (raw[0] if raw else "",)
-        if not self.by_rows:
+        if not self.by_rows(field):
             return (field.syntax.join(t for t in raw if t),)
         here = field is self.field
         rows = tuple(field.syntax.join([text]) if text else "" for text in raw)
         if here and self._span:
             rows = (*rows[: self.row], self.edit.text, *rows[self.row + self._span :])
-        return (*rows, "") if not rows or (here and rows[-1]) else rows
+        return (*rows, "") if not rows or ((here or self.one_section) and rows[-1]) else rows
 
     @property
     def text_field(self) -> Field | None:
@@ -349,6 +345,28 @@ class Form:
             return self.go(name, row)
         return False
 
+    @property
+    def one_section(self) -> bool:
+        """Whether the form was opened to edit one thing: rows are numbered, values preselected, and Enter submits."""
+        return bool(self.opened_field)
+
+    def open_section(self, name: str, row: int = 0) -> None:
+        """Focuses a field on the page of its topic, where a list has a row per value."""
+        self.open_page(groups_of(self.spec).index(section_of(self.spec, name)))
+        self.go(name, row)
+
+    @property
+    def numbered(self) -> list[tuple[int, int]]:
+        """The (field index, row) of the values that the digits 1 to 9 open."""
+        lists = [(at, field) for at, field in enumerate(self.group.fields) if self.one_section and self.by_rows(field)]
+        return [(at, row) for at, field in lists for row in range(len(self._raw.get(field.name, ())))][:9]
+
+    def delete_row(self) -> None:
+        if self.field is not None:
+            rows, row = self._raw[self.field.name], self.row
+            self.set(self.field.name, (*rows[:row], *rows[row + 1 :]))
+            self._enter(min(row, len(rows) - 2))
+
     def switch_page(self, by: int) -> None:
         """Switches to another page of the form. ``by=1`` is the next page, and ``by=-1`` is the previous page."""
         self._leave()
@@ -359,7 +377,7 @@ class Form:
 
     def open_page(self, number: int) -> None:
         """Switches the form to the page with index ``number``. Does nothing if there is no such page."""
-        if 0 <= number < len(self.groups):
+        if 0 <= number < len(groups_of(self.spec)):
             self.switch_page(number - self.page)
 
     def focus(self, at: int, row: int = 0) -> None:
@@ -423,7 +441,7 @@ class Form:
         If the field shows one value per row, ``row`` says which row to edit; -1 is the last.
         """
         self.close_list()
-        self._span = 0
+        self._span, self.picking = 0, False
         self.at = min(self.at, len(self.group.fields))
         field = self.field
         if field is None:
@@ -432,6 +450,8 @@ class Form:
         rows = self.rows_of(field)
         self.row = len(rows) - 1 if row < 0 else min(row, len(rows) - 1)
         self.edit = LineEdit(rows[0]) if field.input_type is InputType.LINES else LineEdit.of(rows[self.row])
+        if self.one_section:
+            self.edit, self.picking = field.preselected(rows[self.row]), self.by_rows(field) and bool(rows[self.row])
 
     # Typing
 
@@ -440,13 +460,13 @@ class Form:
         if field is None or self.read_only_reason or (len(edit.text) > MAX_FIELD_LENGTH and not field.spec.lines):
             return
         moved_only = edit.text == self.edit.text
-        self.edit = edit
+        self.edit, self.picking = edit, False
         self.close_list()
         if moved_only:
             return
         if field.input_type is not InputType.LIST:
             values: tuple[str, ...] = (edit.text,)
-        elif not self.by_rows:
+        elif not self.by_rows(field):
             values = field.syntax.split(edit.text)
         else:
             # Several values typed in one row are split into rows when the cursor leaves it.
@@ -463,6 +483,8 @@ class Form:
         field = self.field
         if field is None or field.input_type in (InputType.SWITCH, InputType.CHOICE) or self.read_only_reason:
             return
+        if self.picking:
+            self._enter(-1)
         rows = [row for row in text.replace("\r\n", "\n").replace("\r", "\n").split("\n") if row.strip()]
         if field.input_type is InputType.LIST and len(rows) > 1:
             old = [value for value in self._raw.get(field.name, ()) if value]
@@ -524,7 +546,8 @@ class Form:
     def select(self, step: int) -> None:
         """Moves the selection in the list of suggestions by ``step`` entries."""
         if self.suggestions is not None:
-            self.suggestions = self.suggestions.moved(step)
+            at = next_suggestion(self.suggestions.at, step, len(self.suggestions.items))
+            self.suggestions = replace(self.suggestions, at=at)
 
     def accept_suggestion(self) -> bool:
         """Accepts the selected suggestion; ``False`` if there is none."""
@@ -615,17 +638,24 @@ class Form:
 
     @property
     def matches(self) -> tuple[Field, ...]:
-        """The results of the "Find a field" search: the fields whose label, flag or help contains every typed word.
+        """The results of the "Find a field" search: the fields whose label, flag, section or help has every word.
 
-        Fields whose label or flag starts with the search text come first.
+        Fields whose label or flag starts with the search text come first, the essential ones before others.
         """
         text = " ".join(self.search.text.lower().split()) if self.search is not None else ""
         fields = [
             field
             for field in all_fields(self.spec).values()
-            if all(word in f"{field.label} --{field.name} {field.help}".lower() for word in text.split())
+            for about in [f"{field.label} --{field.name} {section_of(self.spec, field.name).title} {field.help}"]
+            if all(word in about.lower() for word in text.split())
         ]
-        return tuple(sorted(fields, key=lambda f: [not name.lower().startswith(text) for name in (f.label, f.name)]))
+
+        def rank(field: Field) -> tuple[bool, ...]:
+            names = (field.label, field.name, *section_of(self.spec, field.name).title.split())
+            label, *others = (name.lower().startswith(text) for name in names)
+            return not label, not (label or any(others)), field.name not in self.spec.essentials, not others[0]
+
+        return tuple(sorted(fields, key=rank))
 
     def open_search(self) -> None:
         self.search, self.search_at = LineEdit(), 0
@@ -636,7 +666,11 @@ class Form:
         matches = self.matches
         self.search = None
         if go and matches:
-            self.go(matches[min(self.search_at, len(matches) - 1)].name)
+            field = matches[min(self.search_at, len(matches) - 1)]
+            if self.one_section or (self.spec.edits and field.input_type is InputType.LIST):
+                self.open_section(field.name, 0 if self.one_section else -1)
+            else:
+                self.go(field.name)
 
 
 def _candidates(field: Field, typed: str, view: FormView) -> tuple[Candidate, ...]:

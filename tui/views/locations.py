@@ -30,6 +30,8 @@ class Location:
     cursor: Key | None = None
     argument: str = ""
     """An additional page-specific argument, such as the driver name for the ``drivers`` page."""
+    field: str = ""
+    """On a form, the field to open, with only its section around it."""
     others: tuple[Key, ...] = ()
     """Further objects to show on the same page as the last object in ``scope``, as when the logs of several services
     are merged.

@@ -22,6 +22,7 @@ def _is_edit_form(context: ActionContext) -> Applies:
 _form = partial(mode_action, "form")
 _list = partial(mode_action, "form.list")
 _find = partial(mode_action, "form.find")
+_values = partial(mode_action, low_priority=True, footer=1)
 _CHOOSE = "choose"
 FORM_KEYS: tuple[ActionSpec, ...] = (
     _form("next", "next field", "Goes to the next field.", "tab", short="next", footer=1),
@@ -74,6 +75,11 @@ FORM_KEYS: tuple[ActionSpec, ...] = (
     mode_action("form.chosen", "list-take", "accept", "Accepts the selected value.", "tab", "enter"),
     _list("list-close", "close", "Closes the list; the typed text stays.", "escape"),
     mode_action("form.about", "about-close", "close", "Hides the field help.", "escape"),
+    _values("values.row", "change", "change", "Changes the selected value; so does its number.", "enter", "e"),
+    _values("values.row", "add", "add", "Adds a value to the list.", "a", "n", "plus"),
+    _values("values.row", "delete", "delete", "Deletes the selected value from the list.", "ctrl+d", "delete"),
+    _values("values.input", "review", "update", "Submits the changes.", "enter", changes=True),
+    _values("values.opened", "keep", "back to list", "Returns to the list; the typed text stays.", "escape", footer=2),
     _find("find-down", "next", "Selects the next matching field.", "down", shared=_CHOOSE, footer=1),
     _find("find-up", "previous", "Selects the previous matching field.", "up", shared=_CHOOSE, footer=1),
     _find("find-go", "go to field", "Goes to the field.", "enter", "tab", footer=2),

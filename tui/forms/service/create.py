@@ -73,6 +73,7 @@ SPEC = FormSpec(
     button="Create",
     essentials=("IMAGE", "name", "replicas", "network", "publish", "env", "secret", "constraint", "limit-memory"),
     fields=FIELDS,
+    sections={Section.RESOURCES: "Resource limits"},
     side=facts.side,
     checks=facts.checks,
     compiled=new_spec,

@@ -12,6 +12,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Protocol
 
+from textual import events
 from textual.app import ComposeResult
 from textual.geometry import Region
 from textual.timer import Timer
@@ -31,6 +32,8 @@ from tui.forms.draw import (
     find_rows,
     foot_row,
     help_rows,
+    one_section_notes,
+    section_index,
     section_rows,
 )
 from tui.forms.fields import all_fields
@@ -103,6 +106,8 @@ class FormPage(OwnKeysPage):
         """A pasted command such as ``docker service update``. Its values are filled into the form once the Docker
         object being edited has loaded.
         """
+        self._typed_ahead: list[events.Key] = []
+        """Keys for a section whose rows are still loading."""
         self._saving: Timer | None = None
         self._warned = False
         """True once the user was told that drafts cannot be saved."""
@@ -135,7 +140,7 @@ class FormPage(OwnKeysPage):
         ui, session = self.ui, self.ui.session
         name, filled = split_argument(location)
         key = (session.endpoint or session.context, name, location.scope)
-        self._ctx, self.location = ctx, replace(location, argument=name)
+        self._ctx, self.location, self._typed_ahead = ctx, replace(location, argument=name), []
         self.stored = Drafts(session.journal.parent / "drafts" if session.journal is not None else None)
         if key != self._key or self.form is None or filled:
             self.stash_draft()
@@ -143,6 +148,9 @@ class FormPage(OwnKeysPage):
             self._load_form(name, ctx)
             if filled:
                 self.fill_line(filled)
+        if self.form is not None and self.form.opened_field != location.field:
+            self.form.opened_field = location.field
+            self.form.open_section(location.field or self.form.spec.first or self.form.spec.essentials[0])
         if ui.create_and_return is not None and self.form is not None:
             ui.create_and_return.opened(location, self.form)
         self._show()
@@ -196,6 +204,10 @@ class FormPage(OwnKeysPage):
             waiting, self._waiting = self._waiting, None
             if waiting is not None:
                 self._fill_edit(current, waiting)
+        typed, self._typed_ahead = self._typed_ahead, []
+        for event in typed:
+            if current.ready and not current.sending:
+                self.consume_key(event)
         self._show()
         if first and current.ready and current.spec.editor:
             await self._open_editor(current)
@@ -303,6 +315,7 @@ class FormPage(OwnKeysPage):
             **{name: partial(act, current) for name, act in HANDLERS.items()},
             "form.enter": self.send if current.field is None else partial(HANDLERS["form.enter"], current),
             "form.send": self.send,
+            "values.review": self.send,
             "form.offer": lambda: self._hint_unless(current.accept_offer(), "there are no suggestions for this field"),
             "form.error": lambda: self._hint_unless(current.next_error(), "there are no errors"),
             "form.editor": lambda: self.ui.start_task(self._open_editor(current), "editor"),
@@ -316,12 +329,25 @@ class FormPage(OwnKeysPage):
             "form.side-up": lambda: self._scroll("page-up"),
         }
 
+    def consume_key(self, event: events.Key) -> bool:
+        current = self.form
+        loading = current is not None and current.one_section and not (current.ready or current.fetched.problem)
+        if loading and event.key != "escape" and not self.ui.keymap.is_global(event.key):
+            self._typed_ahead.append(event)
+            return True
+        return super().consume_key(event)
+
     def type_key(self, key: str, character: str | None) -> bool:
         """Passes a key press to the focused field and returns whether it was consumed.
 
         An open form consumes every key except an ``escape`` that the field does not handle.
         """
-        return self.form is not None and (type_key(self.form, key, character) or key != "escape")
+        if self.form is None:
+            return False
+        used, shown = type_key(self.form, key, character), self.ui.keymap.key
+        if not used and self.form.picking and key != "escape":
+            self.ui.hint(f"{shown('values.change')} changes this value, {shown('values.add')} adds one")
+        return used or key != "escape"
 
     def after_key(self) -> None:
         """Redraws the form after a keypress, and schedules saving the input as a draft.
@@ -352,7 +378,10 @@ class FormPage(OwnKeysPage):
             return None
         verb = current.spec.button.lower().split()[0]
         without = frozenset({"form.beside"}) if self.wide else frozenset({"form.section", "form.error"})
-        leave = "" if current.search is not None else "leave"
+        if current.one_section:
+            without = frozenset({"form.next", "form.section", "form.error", "form.beside", "form.about"})
+            without |= {"form.offer" if current.picking or current.field is None else "form.send"}
+        leave = "" if current.search is not None or "values.opened" in self.modes else "leave"
         return self.mode_footer(width, labels={"form.send": verb}, without=without, leave=leave)
 
     def _hint_unless(self, done: bool, hint: str) -> None:
@@ -483,7 +512,7 @@ class FormPage(OwnKeysPage):
         current = self.form
         if current is not None:
             current.fill(current.initial_values)
-            current.go(current.spec.essentials[0])
+            current.go(current.opened_field or current.spec.essentials[0], 0 if current.one_section else -1)
             current.draft_since = 0.0
             self._hint_undo("form reset")
 
@@ -622,7 +651,11 @@ class FormPage(OwnKeysPage):
             steps.append(current.group.title)
             note = f"draft  {self._key_of('anew')} discard   " if since else ""
             pages = len(current.groups)
-            number = f"{current.page + 1} of {pages}   {self._key_of('section')} next" if pages > 1 else ""
+            number = (
+                f"{current.page + 1} of {pages}   {self._key_of('section')} next"
+                if pages > 1 and not current.one_section
+                else ""
+            )
             right = line((note, "accent"), number) if note or number else ()
         *path, last = filter(None, steps)
         left = line(*(part for step in path for part in ((step, "muted"), (" › ", "line"))), last)
@@ -638,7 +671,7 @@ class FormPage(OwnKeysPage):
             self.fields.reveal(at)
         else:
             self._drawn = drawn = field_rows(current, cells, roomy=self.size.height >= SPACIOUS_HEIGHT)
-            self.fields.show([*drawn.lines, *([BLANK] if not self.wide else []), *_foot(current, cells)])
+            self.fields.show([*drawn.lines, *([BLANK] if not self.wide else []), *_foot(current, cells, self.wide)])
             self.fields.reveal(drawn.focus_range[1])
             self.fields.reveal(drawn.focus_range[0])
 
@@ -691,13 +724,19 @@ def _list_with(spec: FormSpec, location: Location, outcome: Outcome) -> Location
     return Location(spec.view, cursor=location.scope[-1] if spec.edits and location.scope else created)
 
 
-def _foot(current: Form, cells: int) -> list[Line]:
+def _foot(current: Form, cells: int, wide: bool) -> list[Line]:
     """Renders the notes below the fields of a form's first page, such as ``* required``."""
+    if current.one_section:
+        return one_section_notes(current, cells)
     if current.page and not current.only_changed:
         return []
     original = current.fetched.original
     note = current.fetched.note or (original.note if original is not None else "")
-    return [foot_row(current), *wrapped(note, cells - 1, "faint", indent=1)]
+    indexed = current.spec.edits and not wide and len(current.groups) > 2
+    return [
+        *(section_index(current, cells) if indexed else [foot_row(current)]),
+        *wrapped(note, cells - 1, "faint", indent=1),
+    ]
 
 
 def regions(width: int, height: int) -> dict[str, Region]:
