@@ -67,7 +67,7 @@ def tour(film: Recorder) -> None:
     film.caption = "5: networks and what is attached to them"
     film.press("5", "j", "j", until="━━ Networks", seconds=3)
     film.caption = "3: services"
-    film.press("3", until="━━ Services", seconds=2.5)
+    film.press("3", until="━━ [Services]", seconds=2.5)
     film.caption = "/ filters, and T traces why webapp1 cannot reach its database"
     film.select("3", "webapp1")
     film.press("T", until="mysql", seconds=1.2)
@@ -82,7 +82,7 @@ def tour(film: Recorder) -> None:
     film.press("Enter", until="hostname", seconds=2)
     film.app.keys("C-]")
     film.caption = "^] keeps it in the dock, and _ adds a log that follows the cursor"
-    film.app.wait("━━ Services")
+    film.app.wait("━━ [Services]")
     film.press("_", until="lines buffered", seconds=3.5)
     film.app.keys("C-]", "C-]", "_")
     film.caption = "Every change shows its plan first: a drains a node"

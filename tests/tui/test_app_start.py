@@ -42,7 +42,7 @@ async def test_start_view_has_header_tabs_and_footer() -> None:
         assert rows[0].startswith(" dnet  default")
         assert rows[0].endswith("● live")
         assert "3 Services" in rows[1]
-        assert rows[2].startswith("━━ Services ━")
+        assert rows[2].startswith("━━ [Services]")
         assert rows[-1].endswith(": command  ? help")
         assert cluster_of(app).started
 

@@ -593,7 +593,7 @@ async def test_journal_entry_is_copied_undone_and_repeated(tmp_path: Path) -> No
         await s.line("docker service scale -d webapp1=5")
         await s.see("webapp1 scaled from 3 to 5")
         await s.line("journal")
-        await s.see("━━ Journal ━")
+        await s.see("[Journal]")
         await s.see("docker service scale --detach webapp1=5")
         assert path.stat().st_mode & 0o777 == 0o600
         # WHEN its line is copied
@@ -722,7 +722,7 @@ async def test_irreversible_change_explains_why(tmp_path: Path) -> None:
         await s.pilot.press("tab", "enter")
         await s.see("fresh removed")
         await s.line("journal")
-        await s.see("━━ Journal ━")
+        await s.see("[Journal]")
         # WHEN the removal is to be undone
         await s.pilot.press("u")
         await s.see("it must be recreated")

@@ -259,7 +259,7 @@ async def test_mouse_focuses_resizes_zooms_and_closes() -> None:
             await s.pilot.pause()
         await s.until(lambda: dock.strip.region.y == 12, "the larger dock")
         await click_on("zoom")
-        await s.gone("━━ Services")
+        await s.gone("━━ [Services]")
         await s.until(lambda: dock.strip.region.y == 0, "the zoomed pane")
         await click_on("close")
         await s.until(lambda: len(dock.tabs) == 1, "one tab")

@@ -228,7 +228,7 @@ async def test_leaving_keeps_a_draft() -> None:
         await pilot.press(*"nginx", "tab", "tab")
         # WHEN the form is left and reopened
         await pilot.press("escape")
-        await until(pilot, shows(app, "━━ Services ━"))
+        await until(pilot, shows(app, "━━ [Services]"))
         await pilot.press("n")
         # THEN it is as it was left, and says so
         await until(pilot, shows(app, "docker service create nginx"))
@@ -455,7 +455,7 @@ async def test_network_draft_survives_creating_another_network() -> None:
         app.workspace.go(form_location("network-create"))
         await until(pilot, shows(app, "new network"))
         await pilot.press(*"older", "escape")
-        await until(pilot, shows(app, "━━ Services ━"))
+        await until(pilot, shows(app, "━━ [Services]"))
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
         await pilot.press(*"nginx", "tab", "tab", "tab", *"back", "up", "tab")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from typing import Any
 
@@ -201,10 +202,10 @@ async def test_every_suggested_key_works_on_its_row() -> None:
             for name in keys.keys() & set(finding.suggestions):
                 app.workspace.go(Location("overview", cursor=finding.key))
                 await until(pilot, lambda key=finding.key: app.workspace.page.targets == (key,))
-                await until(pilot, shows(app, "Needs attention"))
+                await until(pilot, shows(app, "[Problems]"))
                 # WHEN a suggested key is pressed, THEN it opens a page
                 await pilot.press(keys[name])
-                await until(pilot, lambda: "Needs attention" not in screen_text(app))
+                await until(pilot, lambda: "[Problems]" not in screen_text(app))
 
 
 @pytest.mark.parametrize(
@@ -218,9 +219,9 @@ def test_the_header_names_what_is_pending_where_it_fits(width: int, expected: st
 
 
 @pytest.mark.parametrize("view", [tab.id for tab in tabs.TABS])
-def test_the_last_tab_names_the_first_view_behind_it(view: str) -> None:
+def test_the_last_tab_names_the_views_behind_it(view: str) -> None:
     for width in range(80, 201):
-        assert " 0 Vol" in plain(bar_line(place_items(tab_items(view, width), (), width)))
+        assert re.search("0.Vol.*Im.*Sec", plain(bar_line(place_items(tab_items(view, width), (), width))))
 
 
 @pytest.mark.parametrize(

@@ -156,18 +156,17 @@ async def test_enter_runs_the_highlighted_completion_but_not_a_change() -> None:
         await until(pilot, lambda: app.workspace.location.view == "networks")
 
 
-@pytest.mark.parametrize(("cells", "others"), [(30, True), (60, False)])
-async def test_a_status_message_leaves_the_active_tab_visible(cells, others) -> None:
+@pytest.mark.parametrize("words", [2, 12, 40])
+async def test_a_status_message_is_whole_and_leaves_the_tabs(words) -> None:
     # GIVEN a view whose tab is on the right
     app = make_app(view="containers")
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "nginx"))
-        # WHEN progress is shown THEN the active tab stays, and the other keys if they fit
-        app.workspace.hint("x" * cells)
-        await until(pilot, shows(app, "x" * cells))
         tabs = screen_text(app).splitlines()[1]
-        assert " 6 C" in tabs
-        assert (" 9 " in tabs) is others
+        # WHEN progress is shown THEN all of it appears, and the tab bar stays
+        app.workspace.hint("xxxxx " * words)
+        await until(pilot, lambda: screen_text(app).count("xxxxx") == words)
+        assert screen_text(app).splitlines()[1] == tabs
 
 
 async def test_unread_messages_are_all_shown_in_full() -> None:

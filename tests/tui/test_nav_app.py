@@ -39,7 +39,7 @@ async def test_enter_drills_down_and_esc_comes_back_to_the_same_row() -> None:
         await until(pilot, shows(app, "━━ Services › web › tasks ━"))
         # WHEN the user goes back, THEN the cursor is where it was
         await pilot.press("escape")
-        await until(pilot, shows(app, "━━ Services ━"))
+        await until(pilot, shows(app, "━━ [Services]"))
         assert page(app).table.cursor_key == WEB
 
 
@@ -71,10 +71,10 @@ async def test_digits_switch_views_and_each_remembers_its_filter() -> None:
         await until(pilot, shows(app, "1 of 2"))
         # WHEN the user goes to the nodes and back
         await pilot.press("2")
-        await until(pilot, shows(app, "━━ Nodes ━"))
+        await until(pilot, shows(app, "━━ [Nodes]"))
         await pilot.press("3")
         # THEN the filter is still there
-        await until(pilot, shows(app, "━━ Services  /web ━"))
+        await until(pilot, shows(app, "━━ [Services] Tree  F3/F4  /web ━"))
         # WHEN esc is pressed, THEN the filter is cleared first
         await pilot.press("escape")
         await until(pilot, lambda: "/web" not in row(app, 2))
@@ -84,18 +84,18 @@ async def test_brackets_and_minus_navigate_the_history() -> None:
     # GIVEN three locations in the history
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "━━ Services"))
+        await until(pilot, shows(app, "━━ [Services]"))
         await pilot.press("2")
-        await until(pilot, shows(app, "━━ Nodes"))
+        await until(pilot, shows(app, "━━ [Nodes]"))
         await pilot.press("5")
         await until(pilot, shows(app, "━━ Networks"))
         # WHEN moving back and forward
         await pilot.press("left_square_bracket")
-        await until(pilot, shows(app, "━━ Nodes"))
+        await until(pilot, shows(app, "━━ [Nodes]"))
         await pilot.press("right_square_bracket")
         await until(pilot, shows(app, "━━ Networks"))
         await pilot.press("minus")
-        await until(pilot, shows(app, "━━ Nodes"))
+        await until(pilot, shows(app, "━━ [Nodes]"))
         await pilot.press("minus")
         # THEN each step leads where it should
         await until(pilot, shows(app, "━━ Networks"))
@@ -144,7 +144,7 @@ async def test_command_line_completes_runs_and_closes() -> None:
         # WHEN it is completed and run
         await pilot.press("tab", "enter")
         # THEN the view is there and the keys are back
-        await until(pilot, shows(app, "━━ Nodes"))
+        await until(pilot, shows(app, "━━ [Nodes]"))
         assert row(app, -1).endswith(": command  ? help")
 
 
@@ -186,9 +186,9 @@ async def test_tab_moves_the_focus_between_panes() -> None:
         await pilot.press("tab")
         # THEN the detail has the heavy rule
         await until(pilot, shows(app, "┬━━ db ━"))
-        assert row(app, 2).startswith("── Services ─")
+        assert row(app, 2).startswith("── [Services]")
         await pilot.press("tab")
-        await until(pilot, shows(app, "━━ Services ━"))
+        await until(pilot, shows(app, "━━ [Services]"))
 
 
 async def test_v_makes_the_detail_bigger_then_hides_it() -> None:
@@ -202,7 +202,9 @@ async def test_v_makes_the_detail_bigger_then_hides_it() -> None:
         await until(pilot, lambda: page(app).detail.size.height > small)
         await pilot.press("v")
         # THEN it is bigger, then gone, then as before
-        await until(pilot, lambda: "d describe" not in screen_text(app).split("━━ Services")[1].split("Last event")[0])
+        await until(
+            pilot, lambda: "d describe" not in screen_text(app).split("━━ [Services]")[1].split("Last event")[0]
+        )
         await pilot.press("v")
         await until(pilot, lambda: page(app).detail.size.height == small)
 
@@ -260,7 +262,7 @@ async def test_a_click_on_a_tab_opens_its_view() -> None:
         # WHEN the word Nodes is clicked
         await pilot.click("#tabs", offset=(row(app, 1).index("Nodes") + 1, 0))
         # THEN the nodes are shown
-        await until(pilot, shows(app, "━━ Nodes"))
+        await until(pilot, shows(app, "━━ [Nodes]"))
 
 
 async def test_removing_the_scoped_object_keeps_the_view() -> None:
@@ -281,4 +283,4 @@ async def test_removing_the_scoped_object_keeps_the_view() -> None:
         # THEN the screen says there is nothing, and esc leads out
         await until(pilot, shows(app, "This service has no tasks."))
         await pilot.press("escape")
-        await until(pilot, shows(app, "━━ Services"))
+        await until(pilot, shows(app, "━━ [Services]"))

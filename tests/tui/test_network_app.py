@@ -294,7 +294,7 @@ async def test_a_read_only_session_connects_removes_and_prunes_nothing() -> None
         s.cursor("myoverlaynetwork")
         for keys in (("a",), ("ctrl+d",), ("n",)):
             await s.press(*keys)
-            await s.until(lambda: "only" in screen_text(s.app).splitlines()[1] + _toast(s), "why not")
+            await s.until(lambda: "only" in screen_text(s.app).splitlines()[-2] + _toast(s), "why not")
             await s.press("escape")
         assert s.app.workspace.dialog.content is None
         assert s.journal() == []

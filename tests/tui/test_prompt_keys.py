@@ -271,7 +271,7 @@ async def test_keys_typed_for_a_refused_shell_are_dropped(clock: ManualClock) ->
         await s.see("this session is read-only")
         # WHEN the user keeps typing THEN no key of it is an action here
         await s.pilot.press(*"redis-cli", "enter")
-        assert "Services  /webapp1" in screen_text(s.app)
+        assert "[Services] Tree  F3/F4  /webapp1" in screen_text(s.app)
         assert not s.app.workspace.prompt_pane.is_open
 
 

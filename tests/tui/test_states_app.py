@@ -140,7 +140,7 @@ async def test_flood_of_changes_is_batched_into_few_frames() -> None:
 async def test_list_has_no_count_while_connecting() -> None:
     app = make_app(EMPTY, view="services")
     async with app.run_test(size=(100, 30)) as pilot:
-        await until(pilot, shows(app, "━━ Services"))
+        await until(pilot, shows(app, "━━ [Services]"))
         assert "by name" not in screen_text(app)
         empty = replace(live(), services={})
         cluster_of(app).change(empty, all_changed(empty))

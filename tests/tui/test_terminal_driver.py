@@ -37,11 +37,11 @@ def terminal() -> Iterator[TerminalProgram]:
 
 
 def test_a_wait_ignores_screens_from_before_the_last_key(terminal: TerminalProgram) -> None:
-    assert terminal.when(lambda data: "━ Services" in screen(data))
+    assert terminal.when(lambda data: "━ [Services]" in screen(data))
     terminal.send(b"2")
-    assert terminal.when(lambda data: "━ Nodes" in screen(data))
+    assert terminal.when(lambda data: "━ [Nodes]" in screen(data))
     terminal.send(b"j")
-    assert terminal.when(lambda data: "━ Services" in screen(data), timeout=0) is None
+    assert terminal.when(lambda data: "━ [Services]" in screen(data), timeout=0) is None
 
 
 def test_invalid_input_bytes_do_not_crash(terminal: TerminalProgram) -> None:
@@ -49,7 +49,7 @@ def test_invalid_input_bytes_do_not_crash(terminal: TerminalProgram) -> None:
     terminal.send(b"\xe9\xff\xfe\xe6\x97 \x1b[48;36;120;0;0t\x1b[<35;999999999999;1M")
     # THEN keys that come after them do what they always do; those of the same moment are lost
     deadline = time.monotonic() + 60
-    while "━ Nodes ━" not in screen(terminal.since(0)):
+    while "━ [Nodes]" not in screen(terminal.since(0)):
         assert time.monotonic() < deadline, screen(terminal.since(0))
         written = terminal.written
         terminal.send(b"2")
@@ -87,13 +87,13 @@ def test_screen_is_repainted_after_stop_and_continue(terminal: TerminalProgram) 
     terminal.process.send_signal(signal.SIGCONT)
     assert terminal.when(lambda data: b"edge_whoami" in visible(data), offset=offset)
     terminal.send(b"2")
-    assert terminal.when(lambda data: "━ Nodes" in screen(data), offset=offset)
+    assert terminal.when(lambda data: "━ [Nodes]" in screen(data), offset=offset)
 
 
 def test_keys_typed_while_a_shell_opens_all_reach_it(terminal: TerminalProgram) -> None:
     # GIVEN a container under the cursor, filtered so that other nodes cannot move it
     terminal.send(b"6")
-    assert terminal.when(lambda data: "━ Containers" in screen(data) and "blackbox-exporter" in screen(data))
+    assert terminal.when(lambda data: "━ [Containers]" in screen(data) and "blackbox-exporter" in screen(data))
     terminal.send(b"/")
     assert terminal.when(lambda data: "enter apply" in screen(data))
     terminal.send(b"blackbox-exporter")
@@ -112,7 +112,7 @@ def test_keys_typed_while_a_shell_opens_all_reach_it(terminal: TerminalProgram) 
 def test_the_output_of_a_command_stays_until_a_key(terminal: TerminalProgram) -> None:
     # GIVEN a command that ends by itself
     terminal.send(b"6")
-    assert terminal.when(lambda data: "━ Containers" in screen(data) and "blackbox-exporter" in screen(data))
+    assert terminal.when(lambda data: "━ [Containers]" in screen(data) and "blackbox-exporter" in screen(data))
     terminal.send(b":exec blackbox-exporter -- sh -c 'ls /'")
     assert terminal.when(lambda data: "exporter -- sh -c 'ls /'" in screen(data))
     # WHEN it is run THEN its output is shown, and how it ended
@@ -158,7 +158,7 @@ def test_redraws_and_takes_keys_after_bg_and_fg() -> None:
             # THEN it is drawn again, and takes keys
             assert shell.when(shown, offset=offset)
         shell.send(b"2")
-        assert shell.when(lambda data: "━ Nodes ━" in screen(data), offset=offset), screen(shell.since(0))
+        assert shell.when(lambda data: "━ [Nodes]" in screen(data), offset=offset), screen(shell.since(0))
         shell.send(b"\x11")
         assert shell.when(lambda data: _LEFT in data, offset=offset), screen(shell.since(0))
 
@@ -354,9 +354,9 @@ def test_a_page_is_sent_once() -> None:
         assert program.when(lambda data: "? help" in screen(data) and shown(data))
         for key, words in (
             (b"?", "━ Keys"),
-            (b"\x1b", "━ Services"),
+            (b"\x1b", "━ [Services]"),
             (b"\x10", "Find an action"),
-            (b"\x1b", "━ Services"),
+            (b"\x1b", "━ [Services]"),
         ):
             offset = program.written
             program.send(key)
@@ -393,10 +393,10 @@ def test_frames_are_coalesced_on_a_slow_link(tmp_path: Path, holding: str) -> No
             offset = program.written
             program.send(key)
             assert program.when(lambda data: b"\x1b]52;" in data, offset=offset)
-        assert "━ Services" in screen(program.since(0))
+        assert "━ [Services]" in screen(program.since(0))
         taken.unlink()
         # THEN only the last is sent
-        assert program.when(lambda data: "━ Nodes" in screen(data))
+        assert program.when(lambda data: "━ [Nodes]" in screen(data))
         assert b"SUBNET" not in program.since(began)
 
 

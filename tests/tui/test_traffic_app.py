@@ -73,7 +73,7 @@ async def test_m_toggles_between_reachability_and_traffic() -> None:
         # THEN the cursor is on a pair of the service that it was on
         assert app.workspace.page.targets == (Key(Kind.SERVICE, "shop_db"),)
         await pilot.press("m")
-        await until(pilot, shows(app, "Services × networks"))
+        await until(pilot, shows(app, "[Topology]"))
 
 
 async def test_small_screen_shows_pairs_and_the_selected_path() -> None:

@@ -21,15 +21,15 @@ async def test_a_new_filter_begins_empty_and_up_recalls_the_last_one() -> None:
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
         await pilot.press("slash", "w", "e", "b", "enter")
-        await until(pilot, shows(app, "━━ Services  /web ━"))
+        await until(pilot, shows(app, "━━ [Services] Tree  F3/F4  /web ━"))
         # WHEN another one is started, THEN what is typed is all of it
         await pilot.press("slash", "d", "b", "enter")
-        await until(pilot, shows(app, "━━ Services  /db ━"))
+        await until(pilot, shows(app, "━━ [Services] Tree  F3/F4  /db ━"))
         # WHEN up is pressed before anything was typed, THEN earlier ones come, newest first
         await pilot.press("slash", "up", "up")
         await until(pilot, shows(app, "/web"))
         await pilot.press("down", "enter")
-        await until(pilot, shows(app, "━━ Services  /db ━"))
+        await until(pilot, shows(app, "━━ [Services] Tree  F3/F4  /db ━"))
         # AND an empty one is none
         await pilot.press("slash", "enter")
         await until(pilot, lambda: "/db" not in row(app, 2))
@@ -39,13 +39,13 @@ async def test_a_new_filter_begins_empty_and_up_recalls_the_last_one() -> None:
 async def test_filter_typed_while_the_page_loads_is_kept(end: str) -> None:
     app = make_app(view="overview")
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "Overview"))
+        await until(pilot, shows(app, "[Problems]"))
         # WHEN the first list is opened and filtered before it is there
         app.workspace.press("2")
         app.workspace.press("slash")
         app.workspace.filter_input.paste(f"wor{end}")
         # THEN it holds
-        await until(pilot, shows(app, "━━ Nodes  /wor"))
+        await until(pilot, shows(app, "━━ [Nodes] Grid  Disk  Swarm  F3/F4  /wor"))
 
 
 async def test_footer_shows_filter_keys_while_typing() -> None:

@@ -104,7 +104,7 @@ async def test_views_show_the_sentence_unasked(view, monkeypatch) -> None:
 async def test_recovered_row_does_not_claim_that_the_service_is_gone() -> None:
     async with stage() as s:
         await s.line("overview")
-        await s.see("Needs attention")
+        await s.see("[Problems]")
         await s.see("no suitable node")
         await select(s, "observe_loki", "down")
         await s.line("scale observe_loki=0")

@@ -59,7 +59,7 @@ class DockWalk:
     def send_to_dock(self, *shown: str) -> None:
         """Leaves a shell that has the real terminal."""
         self.app.keys(PREFIX)
-        for text in ("the shell is in the dock", "━━ Services", *shown):
+        for text in ("the shell is in the dock", "━━ [Services]", *shown):
             self.app.wait(text)
 
     def leave_nano_with_unsaved_text(self) -> None:

@@ -68,7 +68,7 @@ def test_one_dialog_leads_to_a_shell_on_a_worker(swarm: Lab) -> None:
         app.wait("root@worker1")
         app.type("exit")
         app.keys("Enter")
-        app.wait("━━ Nodes")
+        app.wait("━━ [Nodes]")
         # WHEN somebody removes the helper container THEN its commands end, and the metrics start again in another
         worker = swarm.nodes["worker1"]
         app.answer("s")
@@ -79,7 +79,7 @@ def test_one_dialog_leads_to_a_shell_on_a_worker(swarm: Lab) -> None:
         worker.docker("rm", "-f", worker.docker("ps", "-q", "-f", "name=dnet-tui-relay-helper-").strip())
         app.wait("the shell has ended")
         app.answer("Enter")
-        app.wait("━━ Nodes")
+        app.wait("━━ [Nodes]")
         wait_for(lambda: "dnet-tui metrics" in worker.run("ps", "-eo", "args"), "the metrics collector", 60)
         # WHEN one key ends it THEN nothing is left
         app.answer("D")

@@ -101,7 +101,7 @@ def test_frame_shows_the_start_view() -> None:
     assert rows[0].startswith(" dnet  contacting prod-eu")
     assert rows[0].endswith("◐ connecting")
     assert "3 Services" in rows[1]
-    assert rows[2].startswith("━━ Services ━")
+    assert rows[2].startswith("━━ [Services]")
     assert rows[35].endswith(": command  ? help")
 
 
