@@ -321,7 +321,6 @@ def _service(name: str, title: str, help: str, key: str, lines: LineBuilder, **f
     return replace(action, **fields)
 
 
-_REPAIR_VIEWS = frozenset({"services", "overview", "why"})
 CHANGING: tuple[ActionSpec, ...] = (
     _service(
         "scale",
@@ -331,8 +330,9 @@ CHANGING: tuple[ActionSpec, ...] = (
         _scale,
         run=Prompts("scale"),
         arguments="SERVICE=REPLICAS",
-        footer=2,
+        footer=3,
         when=_can_scale,
+        value=lambda context: str(getattr(selected(context), "replicas", "")),
     ),
     _service(
         "image",
@@ -343,8 +343,6 @@ CHANGING: tuple[ActionSpec, ...] = (
         run=Prompts("image"),
         arguments="[SERVICE] IMAGE",
         footer=4,
-        views=_REPAIR_VIEWS,
-        low_priority_views=_REPAIR_VIEWS - {"services"},
     ),
     _service(
         "restart", "restart", "Restarts all tasks of the service, following its update policy.", "r", _restart, footer=4
@@ -355,8 +353,7 @@ CHANGING: tuple[ActionSpec, ...] = (
         "Rolls the service back to its previous spec.",
         "ctrl+l",
         rollback,
-        footer=7,
-        views=_REPAIR_VIEWS,
+        footer=4,
     ),
     _service(
         "remove",
@@ -379,6 +376,7 @@ CHANGING: tuple[ActionSpec, ...] = (
         footer=2,
         changes=True,
         when=can_change_row,
+        value=lambda context: getattr(selected(context), "availability", ""),
         run=Prompts("node"),
     ),
     program_command(

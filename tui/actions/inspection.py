@@ -77,7 +77,7 @@ def _copy(context: ActionContext) -> None:
 
 _PREVIOUS = GoToFound(_previous_logs)
 _follow = partial(
-    ActionSpec, title="logs", keys=("l",), multi_target=True, verb="logs", arguments="[NAME]", footer=3, run=_logs
+    ActionSpec, title="logs", keys=("l",), multi_target=True, verb="logs", arguments="[NAME]", footer=1, run=_logs
 )
 _raw = partial(ActionSpec, kinds=INSPECTED, views=LIST_IDS | {"describe", "logs"}, arguments="[NAME]")
 
@@ -119,8 +119,16 @@ INSPECTION: tuple[ActionSpec, ...] = (
         verb="describe",
         aliases=("inspect",),
         arguments="[NAME]",
-        footer=9,
+        footer=5,
         run=GoTo("describe"),
+    ),
+    ActionSpec(
+        id="events-of",
+        title="events",
+        help="Shows the object's recent events.",
+        kinds=INSPECTED | {Kind.STACK},
+        low_priority=True,
+        run=GoTo("events"),
     ),
     _raw(
         id="yaml",
@@ -143,6 +151,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
         id="copy",
         title="copy",
         help="Copies the name to your clipboard; :copy id copies the ID, :copy command the docker command.",
+        section="Copy",
         keys=("c",),
         kinds=INSPECTED | {Kind.STACK, Kind.PROJECT},
         multi_target=True,
@@ -158,6 +167,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
         id="copy.command",
         title="copy command",
         help="In the detail pane: copies the docker command that prints the same information.",
+        section="Copy",
         keys=("c",),
         views=LIST_IDS,
         panes=frozenset({"detail"}),
@@ -169,6 +179,8 @@ INSPECTION: tuple[ActionSpec, ...] = (
         id="copy.secrets",
         title="copy unredacted",
         help="Copies the docker command that recreates the object, with passwords and tokens in plain text.",
+        section="Copy",
+        needs_page=True,
         keys=("ctrl+y",),
         kinds=frozenset({Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK, Kind.VOLUME}),
         views=LIST_IDS | {"describe"},
@@ -232,6 +244,7 @@ PAGE_KEYS: tuple[ActionSpec, ...] = (
         call="next-match",
         views=TEXT_IDS,
         footer=12,
+        searching=True,
     ),
     page_action(
         "page.previous", "previous match", "Goes to the previous match.", "N", call="previous-match", views=TEXT_IDS

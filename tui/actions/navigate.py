@@ -86,8 +86,8 @@ EVERYWHERE: tuple[ActionSpec, ...] = (
     ),
     ActionSpec(
         id="palette",
-        title="palette",
-        help="Finds any action, view or object by name.",
+        title="action menu",
+        help="Lists the actions for the selection, like a right click; typing finds any action, view or object.",
         keys=("ctrl+p",),
         run=CallHandler("palette"),
     ),

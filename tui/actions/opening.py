@@ -9,7 +9,7 @@ from msgspec import Struct
 from backends.model import Container, Key, Kind, LinkState, Snapshot, Task
 from tui.actions.handlers import GoToFound
 from tui.actions.spec import ActionContext, ActionSpec
-from tui.actions.views import LIST_IDS
+from tui.actions.views import LIST_IDS, list_of
 from tui.views.catalog import VIEWS
 from tui.views.details.objects import get, name_of
 from tui.views.locations import Location
@@ -70,7 +70,7 @@ def _open(kind: Kind, view: str, title: str, help: str) -> ActionSpec:
         views=LIST_IDS - {"rollouts", "traffic"},
         verb="open",
         arguments="NAME",
-        footer=1,
+        footer=4 if kind is Kind.SERVICE else 1,
         low_priority=kind is Kind.PROJECT,
         run=GoTo(view),
     )
@@ -140,7 +140,7 @@ def in_its_list(snapshot: Snapshot, key: Key) -> Location:
     """Returns the ``Location`` of the list that contains an object, such as Nodes, with that object selected."""
     task = snapshot.tasks.get(key.id)
     scope = (Key(Kind.SERVICE, task.service_id),) if task is not None else ()
-    return Location(f"{key.kind.value}s", scope, cursor=key)
+    return Location(list_of(key.kind), scope, cursor=key)
 
 
 def _owner(title: str, help: str, *kinds: Kind) -> ActionSpec:
@@ -154,7 +154,7 @@ def _owner(title: str, help: str, *kinds: Kind) -> ActionSpec:
         views=(LIST_IDS | {"describe"}) - {"traffic"},
         verb="owner",
         arguments="[NAME]",
-        footer=5,
+        footer=7,
         when=run.applies,
         run=run,
     )

@@ -260,6 +260,7 @@ SHELL: tuple[ActionSpec, ...] = (
         id="shell",
         title="shell",
         help="Opens a shell in the container, on any node; for a service, asks for the replica.",
+        section="Shell",
         keys=("x",),
         kinds=EXEC_KINDS,
         views=LIST_IDS | {"describe", "yaml", "logs"},
@@ -272,6 +273,7 @@ SHELL: tuple[ActionSpec, ...] = (
         id="shell.node",
         title="shell on node",
         help="Opens a login shell on the node: over SSH, or as root through dnet-tui's relay service.",
+        section="Shell",
         keys=("s", "x"),
         kinds=frozenset({Kind.NODE}),
         views=LIST_IDS | {"describe", "reach"},
@@ -286,6 +288,7 @@ SHELL: tuple[ActionSpec, ...] = (
             "Opens a debug shell in the network namespace of a container or node. The tools come from the node or "
             "from the image set in tools_image."
         ),
+        section="Shell",
         keys=("X",),
         low_priority=True,
         kinds=EXEC_KINDS | {Kind.NODE},
@@ -310,6 +313,7 @@ SHELL: tuple[ActionSpec, ...] = (
         id="shell.copy",
         title="run a copy",
         help="Opens a shell, or runs a command, in a temporary copy of the service that gets no traffic.",
+        section="Shell",
         keys=("R",),
         low_priority=True,
         kinds=frozenset({Kind.SERVICE}),

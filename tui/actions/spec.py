@@ -1,4 +1,4 @@
-"""Types for declaring actions. An action defines a key binding, palette entry, ``:`` command and help text."""
+"""Types for declaring actions. An action defines a key binding, menu entry, ``:`` command and help text."""
 
 from __future__ import annotations
 
@@ -167,9 +167,9 @@ class ActionSpec:
     id: str
     """Identifier such as ``service.scale``, used in the keymap file and as an anchor in the docs."""
     title: str
-    """One or two words for the footer and palette, e.g. ``scale``."""
+    """One or two words for the footer and menu, e.g. ``scale``."""
     help: str
-    """One sentence for help, palette and docs."""
+    """One sentence for help, menu and docs."""
     keys: tuple[str, ...] = ()
     """Textual key names (``s``, ``ctrl+l``, ``f2``, ``left_square_bracket``); the first is shown."""
     kinds: frozenset[Kind] = frozenset()
@@ -177,16 +177,21 @@ class ActionSpec:
     multi_target: bool = False
     """Whether the action can run on several marked rows at once."""
     views: frozenset[str] = frozenset()
-    """IDs of the views in which the action is available; empty means all views with rows of ``kinds``."""
+    """IDs of the views in which the action is available; empty means all views with rows of ``kinds``.
+
+    An action in its kind's own list, such as Services, also works wherever else such an object is selected.
+    """
+    needs_page: bool = False
+    """Whether the action needs more from its page than the selected objects, and so works only in ``views``."""
     panes: frozenset[str] = frozenset()
     """Panes (``list``, ``detail``) in which the action is available; empty means any."""
     group: str = ""
     """Heading in help; defaults to ``Object`` for row actions, else ``Everywhere``."""
     section: str = ""
-    """Heading in the action menu: ``Look``, ``Change``, ``Edit``, ``Network`` or ``View``.
+    """Heading in the action menu: ``Look``, ``Change``, ``Edit``, ``Network``, ``Shell``, ``Copy`` or ``View``.
 
     An action on an object defaults to ``Change`` or ``Look``. Any other action is only found by typing, unless it has a
-    section or belongs to certain ``views``.
+    section or is in the footer of certain ``views``.
     """
     synonyms: str = ""
     """Further words that find the action in the menu, separated by spaces."""
@@ -201,7 +206,7 @@ class ActionSpec:
     footer: int = 0
     """Position in the footer, starting at 1; 0 hides the action."""
     searching: bool = False
-    """Whether the action is listed first in the footer while a search is active."""
+    """Whether the action is in the footer only while a search is active, and then first."""
     short: str = ""
     """Shorter footer title for narrow screens."""
     mode: str = ""
@@ -231,6 +236,11 @@ class ActionSpec:
     """Describes what the typed ``:`` command would do, or raises ``ValueError``. If ``None``, ``help`` is shown."""
     when: Callable[[ActionContext], Applies] = always
     run: Callable[[ActionContext], Awaitable[None] | None]
+
+    @property
+    def rank(self) -> int:
+        """Sorts the most common actions first."""
+        return self.footer or 99
 
     @property
     def heading(self) -> str:

@@ -181,6 +181,7 @@ STORAGE: tuple[ActionSpec, ...] = (
             "If none are marked, removes all listed unused ones on the selected row's node. "
             "In the Disk view, prunes the node's images, stopped containers and build cache."
         ),
+        needs_page=True,
         keys=("X",),
         low_priority=True,
         kinds=frozenset({Kind.IMAGE, Kind.VOLUME, Kind.NODE}),

@@ -19,3 +19,7 @@ DOCKABLE_IDS = frozenset({"logs", "events", "capture", "rollout"})
 TEXT_IDS = frozenset(
     {"differences", "yaml", "logs", "describe", "inside", "interfaces", "layers", "why", "all", "trace", "terminal"}
 )
+
+
+def list_of(kind: Kind) -> str:
+    return "stacks" if kind is Kind.PROJECT else f"{kind.value}s"

@@ -50,7 +50,7 @@ def _why(kind: Kind, help: str, *, is_new: bool = False) -> ActionSpec:
         # By name, a container would hide a node or stack. Its task can be named instead.
         verb="" if kind is Kind.CONTAINER else "why",
         arguments="" if kind is Kind.CONTAINER else "[NAME]",
-        footer=4,
+        footer=1 if kind in (Kind.SERVICE, Kind.TASK) else 4,
         when=handler.applies,
         run=handler,
     )

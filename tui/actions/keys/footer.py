@@ -1,4 +1,4 @@
-"""The footer: at most eight key hints for the focused pane, plus the command and help keys."""
+"""The footer: as many key hints for the focused pane as fit, plus the keys for the action menu and help."""
 
 from __future__ import annotations
 
@@ -11,11 +11,14 @@ from tui.actions.keys.modes import is_typed
 from tui.actions.keys.names import display
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import ROW_KINDS
-from tui.text.fit import line_width
+from tui.text import hints
+from tui.text.fit import cut_line, line_width
 from tui.text.fit import width as cells
 from tui.text.span import Line, Span
 
-#: Maximum number of key hints.
+#: Actions whose hints come last, and are never dropped for lack of space.
+_ALWAYS = ("filter", "search", "back")
+#: Maximum number of key hints on a page that has its own key bindings.
 MAX_HINTS = 8
 #: Minimum width for a three-cell gap between hints; narrower footers use two.
 _WIDE = 100
@@ -30,7 +33,7 @@ def footer_actions(
     searched = bool(context.location.filter)
     # A page's own keys come before the actions on its object.
     for action in sorted(ranked, key=lambda a: (a.heading != "Page", not (searched and a.searching), a.footer)):
-        if action.keys and action.keys[0] not in by_key:
+        if action.keys and action.keys[0] not in by_key and (searched or not action.searching):
             by_key[action.keys[0]] = action
     return tuple(by_key.values())
 
@@ -50,29 +53,22 @@ def footer(
     to hide.
     """
     gap = "   " if width >= _WIDE else "  "
-    right = _right_hints(keymap)
-    room = width - 1 - line_width(right) - 2
-    shown = [
-        (action, availability(action, context) is True)
-        for action in footer_actions(keymap, context, kind=kind, pane=pane)
-        if action.id not in without
-    ]
-    # Reserve space for "back"; it is hidden at the top level.
-    back = [_hint(action, True) for action, applies in shown if action.id == "back" and applies]
-    room -= sum(line_width(words) + len(gap) for words in back)
+    right = _right_hints(keymap, width)
+    actions = [action for action in footer_actions(keymap, context, kind=kind, pane=pane) if action.id not in without]
+    last = [hint for id in _ALWAYS for action in actions if action.id == id and (hint := _hint(action, context))]
+    room = width - 1 - line_width(right) - sum(line_width(hint) + len(gap) for hint in last)
     parts: list[list[Span]] = []
-    used = 0
-    for action, applies in shown:
-        hint = _hint(action, applies)
-        needed = line_width(hint) + len(gap)
-        if action.id != "back" and used + needed <= room and len(parts) + len(back) < MAX_HINTS:
+    for action in actions:
+        if action.id not in _ALWAYS and (hint := _hint(action, context)):
+            room -= line_width(hint) + len(gap)
+            if room < 0:
+                break
             parts.append(hint)
-            used += needed
     left: list[Span] = [(" ", "")]
-    for number, hint in enumerate((*parts, *back)):
+    for number, hint in enumerate((*parts, *last)):
         left += [*([(gap, "")] if number else []), *hint]
     pad = width - line_width(left) - line_width(right)
-    return (*left, (" " * pad, ""), *right) if pad > 0 else tuple(left)
+    return (*left, (" " * pad, ""), *right) if pad > 0 else cut_line(tuple(left), width)
 
 
 def replay_keys(keymap: Keymap, width: int, *, is_file: bool) -> Line:
@@ -150,20 +146,20 @@ def _usable_key(keymap: Keymap, action_id: str, typed: bool) -> str:
     return display(keys[0]) if keys else ""
 
 
-def _hint(action: ActionSpec, applies: bool) -> list[Span]:
+def _hint(action: ActionSpec, context: ActionContext) -> list[Span]:
+    """An action that only this row's state rules out is dimmed, so that the hints stay put as the cursor moves."""
     key = display(action.keys[0])
-    if not applies:
+    if availability(action, context) is True:
+        return [(key, "strong bold"), (f" {action.title}", "muted")]
+    if action.kinds and len(context.targets) == 1 and not (action.changes and context.ui.readonly):
         return [(key, "faint"), (f" {action.title}", "faint")]
-    return [(key, "strong bold"), (f" {action.title}", "muted")]
+    return []
 
 
-def _right_hints(keymap: Keymap) -> list[Span]:
-    spans: list[Span] = []
-    for label in ("command", "help"):
-        key = keymap.key(label)
-        if key:
-            spans += [*([("  ", "")] if spans else []), (key, "strong bold"), (f" {label}", "muted")]
-    return [*spans, (" ", "")]
+def _right_hints(keymap: Keymap, width: int) -> Line:
+    command = keymap.key("command") if width >= _WIDE else ""
+    pairs = (keymap.key("palette"), "actions"), (command, "command"), (keymap.key("help"), "help")
+    return (*hints.keys(*pairs), (" ", ""))
 
 
 def only_kind(view: str, snapshot: Snapshot) -> Kind | None:

@@ -8,13 +8,12 @@ from backends.model import Kind
 from tui.actions.keys.help_rows import HelpGroup, HelpRow, help_groups
 from tui.actions.keys.keymap import Keymap
 from tui.actions.spec import ActionContext
+from tui.text.columns import GAP, side_by_side
 from tui.text.fit import line_width, wrap_line
 from tui.text.span import BLANK, Line
-from tui.views.tabs import title
 
-#: Minimum column width. As many columns as fit are shown, at most four.
-_COLUMN = 34
-_GAP = 2
+#: Minimum column width.
+_COLUMN = 19
 #: Minimum and maximum width of a group's key column; longer keys push their text to the right.
 _KEY, _WIDEST_KEY = 9, 14
 #: Width of the key column for status symbols.
@@ -39,35 +38,26 @@ def help_page(
     groups = help_groups(keymap, context, kind=kind, ascii=ascii, fold=not words)
     if words:
         return _search_results(groups, words, width)
-    note = " is focused, so its keys come first. Dimmed keys are unavailable and show why."
-    head = wrap_line(((title(context.location.view), "bold"), (note, "muted")), width)
-    count = max(1, min(4, (width + _GAP) // (_COLUMN + _GAP)))
-    column = (width - _GAP * (count - 1)) // count
-    stacks = _spread([_block(group, column) for group in groups], count)
-    return (*head, BLANK, *_side_by_side(stacks, column))
+    rows = [row for group in groups for row in (((group.title, _HEADING),), *_columns(group.rows, width), BLANK)]
+    return tuple(rows[:-1])
 
 
-def _side_by_side(stacks: Sequence[list[Line]], column: int) -> list[Line]:
-    rows: list[Line] = []
-    for at in range(max(len(stack) for stack in stacks)):
-        row: list[tuple[str, str]] = []
-        used = 0
-        for number, stack in enumerate(stacks):
-            cell = stack[at] if at < len(stack) else BLANK
-            if not cell:
-                continue
-            start = number * (column + _GAP)
-            row += [(" " * (start - used), ""), *cell] if start > used else list(cell)
-            used = start + line_width(cell)
-        rows.append(tuple(row))
-    return rows
+def _columns(rows: Sequence[HelpRow], width: int) -> list[Line]:
+    """Flows a group into as many columns as fit. Only a single column wraps."""
+    for count in range(min(len(rows), width // _COLUMN), 1, -1):
+        height = -(-len(rows) // count)
+        columns = [_column(rows[at : at + height]) for at in range(0, len(rows), height)]
+        widths = [max(map(line_width, column)) + GAP for column in columns]
+        if max(widths) <= width // count:
+            return side_by_side(columns, [width // count] * len(columns))
+        if sum(widths) - GAP <= width:
+            return side_by_side(columns, [*widths[:-1], widths[-1] - GAP])
+    return [part for row in _column(rows) for part in wrap_line(row, width, indent=min(len(row[0][0]), width // 2))]
 
 
-def _block(group: HelpGroup, width: int) -> list[Line]:
-    rows: list[Line] = [((group.title, _HEADING),)]
-    for row in group.rows:
-        rows += _lines(row, row.text, width, _key_width(group))
-    return rows
+def _column(rows: Sequence[HelpRow]) -> list[Line]:
+    key_width = max(len(row.key) for row in rows)
+    return [_line(row, row.text, key_width) for row in rows]
 
 
 def _key_width(group: HelpGroup) -> int:
@@ -77,36 +67,9 @@ def _key_width(group: HelpGroup) -> int:
     )
 
 
-def _lines(row: HelpRow, text: str, width: int, key_width: int) -> list[Line]:
-    applies = row.applies is True
-    if isinstance(row.applies, str):
-        text = f"{text}  ({row.applies})"
-    key = (row.key.ljust(key_width) + " ", row.style if applies else "faint")
-    return wrap_line((key, (text, "muted" if applies else "faint")), width, indent=min(key_width + 1, width // 2))
-
-
-def _spread(blocks: Sequence[list[Line]], count: int) -> list[list[Line]]:
-    """Distributes the help sections over ``count`` columns in order, balancing the column heights."""
-    lowest = max(len(block) for block in blocks)
-    highest = sum(len(block) + 1 for block in blocks)
-    while lowest < highest:
-        middle = (lowest + highest) // 2
-        if len(_fill(blocks, middle)) <= count:
-            highest = middle
-        else:
-            lowest = middle + 1
-    return _fill(blocks, lowest)
-
-
-def _fill(blocks: Sequence[list[Line]], height: int) -> list[list[Line]]:
-    stacks: list[list[Line]] = [[]]
-    for block in blocks:
-        stack = stacks[-1]
-        if stack and len(stack) + 1 + len(block) > height:
-            stack = []
-            stacks.append(stack)
-        stack += [BLANK, *block] if stack else block
-    return stacks
+def _line(row: HelpRow, text: str, key_width: int) -> Line:
+    key_style, style = (row.style, "muted") if row.applies is True else ("faint", "faint")
+    return (row.key.ljust(key_width) + " ", key_style), (text, style)
 
 
 def _search_results(groups: Sequence[HelpGroup], words: Sequence[str], width: int) -> tuple[Line, ...]:
@@ -120,7 +83,9 @@ def _search_results(groups: Sequence[HelpGroup], words: Sequence[str], width: in
         for row in hits:
             description = row.message or row.text
             text = f"{description}  {row.extra}" if row.extra and row.message else description
-            rows += _lines(row, text, width, _key_width(group))
+            text += f"  ({row.applies})" if isinstance(row.applies, str) else ""
+            key_width = _key_width(group)
+            rows += wrap_line(_line(row, text, key_width), width, indent=min(key_width + 1, width // 2))
     if rows:
         return tuple(rows)
     none: Line = (("No key or text matches.", "bold"),)

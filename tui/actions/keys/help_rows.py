@@ -10,7 +10,7 @@ from tui.actions.keys.keymap import Keymap, availability
 from tui.actions.keys.modes import GLOBAL_ACTIONS, INPUT_ONLY_VIEWS, MODES, is_typed
 from tui.actions.keys.names import display, normalize_key
 from tui.actions.spec import ActionContext, ActionSpec, Applies
-from tui.text.symbols import SYMBOLS
+from tui.text.symbols import ASCII, SYMBOLS
 from tui.views.tabs import title
 
 #: Status symbols with their colour and meaning.
@@ -72,6 +72,9 @@ SHARED_ROWS: tuple[tuple[tuple[str, ...], str], ...] = (
 )
 #: Maximum number of keys shown in a shared row.
 _MAX_KEYS = 4
+#: What a new user needs on the first screen, besides the keys of the view.
+_ESSENTIAL = frozenset({"palette", "command", "filter", "scope", "tab.previous", "tab.next", "back", "quit", "help"})
+_HEADINGS = ("Everywhere", "List", "Sort by", "Views", "Program")
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,25 +107,54 @@ def help_groups(
 ) -> tuple[HelpGroup, ...]:
     """Returns the sections of the keyboard help, starting with those for the current page.
 
-    With ``fold``, related shortcuts such as "page down" and "page up" share one row.
+    With ``fold``, related shortcuts such as "page down" and "page up" share one row, and commands without a key are
+    left to the search.
     """
     view = context.location.view
     dock = HelpGroup(f"Dock, after {keymap.prefix_label}", _rows(keymap.mode_keys.of_view("dock"), context, fold))
     if view == "dock":
         return (dock,)
-    visible = _unshadowed(keymap, view, keymap.actions_in(view=view, kind=kind))
-    # A page's own keys come first; for a list, the actions on its rows.
-    own = [action for action in visible if action.heading == "Page"] + [a for a in visible if a.heading == "Object"]
-    groups = [*_modes(keymap, context, fold), HelpGroup(title(view), _rows(own, context, fold))]
-    names = ("Everywhere", "Views", "Panes", "List", "Program")
-    for name in ("Replay", *names) if context.ui.is_replay else (*names, "Replay"):
-        groups.append(HelpGroup(name, _rows([action for action in visible if action.heading == name], context, fold)))
+    visible = unshadowed(keymap, view, keymap.actions_in(view=view, kind=kind))
+    by_heading: dict[str, list[ActionSpec]] = {name: [] for name in (title(view), *_HEADINGS)}
+    for action in sorted(visible, key=lambda action: (action.heading != "Page", action.rank)):
+        by_heading.setdefault(_heading(action, view), []).append(action)
+    if context.ui.is_replay:
+        by_heading = {"Replay": [], **by_heading}
+    elif fold:
+        by_heading["Views"] += [action for action in by_heading.pop("Replay", ()) if action.when(context) is True]
+    if fold:
+        by_heading.pop("Swarm", None)
+    groups = _modes(keymap, context, fold)
+    groups += [HelpGroup(name, _rows(actions, context, fold)) for name, actions in by_heading.items()]
     if view not in INPUT_ONLY_VIEWS:
         groups.append(HelpGroup("Filter", tuple(HelpRow(*example) for example in FILTER_EXAMPLES)))
-        groups.append(dock)
+        groups.append(_more(keymap) if fold else dock)
     signs = tuple(HelpRow(SYMBOLS[name][ascii], text, style=style) for name, style, text in LEGEND)
+    signs += (
+        HelpRow(SYMBOLS["look"][ascii], "on a metric: throttled, or near limit", style="warn"),
+        HelpRow(ASCII["≥"] if ascii else "≥", "at least: some nodes not connected", style="muted"),
+    )
     groups.append(HelpGroup("Symbols", signs))
     return tuple(group for group in groups if group.rows)
+
+
+def _heading(action: ActionSpec, view: str) -> str:
+    if action.sorts_by:
+        return "Sort by"
+    if action.id in _ESSENTIAL or (action.id.startswith("view.") and action.keys and action.id != "view.more"):
+        return "Everywhere"
+    if action.heading == "Everywhere" and view not in INPUT_ONLY_VIEWS:
+        return title(view) if action.changes and action.footer else "Program"
+    return {"Page": title(view), "Object": title(view), "Panes": "Views"}.get(action.heading, action.heading)
+
+
+def _more(keymap: Keymap) -> HelpGroup:
+    rows = (
+        HelpRow(keymap.key("search"), "searches all keys and commands, and says why one is dimmed"),
+        HelpRow(f"{keymap.prefix_label} {keymap.key('help')}", "keys of the shell and log panes"),
+        HelpRow(":swarm", "swarm administration"),
+    )
+    return HelpGroup("More", rows)
 
 
 def _modes(keymap: Keymap, context: ActionContext, fold: bool) -> list[HelpGroup]:
@@ -140,7 +172,7 @@ def _modes(keymap: Keymap, context: ActionContext, fold: bool) -> list[HelpGroup
     return groups
 
 
-def _unshadowed(keymap: Keymap, view: str, actions: Sequence[ActionSpec]) -> list[ActionSpec]:
+def unshadowed(keymap: Keymap, view: str, actions: Sequence[ActionSpec]) -> list[ActionSpec]:
     """Returns copies of ``actions`` without the shortcuts that do not work on one page. ``view`` is the page's name.
 
     A shortcut does not work if the page uses the same key for something else, such as text input.
@@ -165,7 +197,7 @@ def _unshadowed(keymap: Keymap, view: str, actions: Sequence[ActionSpec]) -> lis
 
 
 def _rows(actions: Sequence[ActionSpec], context: ActionContext, fold: bool) -> tuple[HelpRow, ...]:
-    rest = [action for action in actions if action.keys or action.verb]
+    rest = [action for action in actions if action.keys or (action.verb and not fold)]
     if not fold:
         return tuple(_row(action, context) for action in rest)
     rows: list[HelpRow] = []
@@ -177,8 +209,8 @@ def _rows(actions: Sequence[ActionSpec], context: ActionContext, fold: bool) -> 
         done |= {member.id for member in members}
         if len(members) > 1:
             rows.append(HelpRow(_keys(members), text))
-        elif not _is_redundant_verb(action):
-            rows.append(_row(action, context))
+        else:
+            rows.append(replace(_row(action, context), text=action.sorts_by or action.title))
     return tuple(rows)
 
 
@@ -189,10 +221,6 @@ def _shared_row_of(action: ActionSpec, actions: Sequence[ActionSpec]) -> tuple[l
             other for other in actions if other.id.startswith("view.") and other.keys and other.keys[0] in "123456789"
         ]
         return views, f"{views[0].title} … {views[-1].title}"
-    if action.sorts_by:
-        sorts = [other for other in actions if other.sorts_by]
-        columns = ", ".join(other.sorts_by for other in sorts)
-        return sorts, f"sort by {columns}"
     together = [
         other for other in actions if other.shared and other.shared == action.shared and other.mode == action.mode
     ]
@@ -210,21 +238,10 @@ def _keys(members: Sequence[ActionSpec]) -> str:
     Lists each action's primary key and then the secondary keys (``j k ↓ ↑``), or shows a range (``1 … 9``).
     """
     if len(members) > _MAX_KEYS:
-        if members[0].id.startswith("sort."):
-            return "shift+…"
         return f"{display(members[0].keys[0])} … {display(members[-1].keys[0])}"
     ranks = max(len(member.keys) for member in members)
     keys = [display(member.keys[at]) for at in range(ranks) for member in members if at < len(member.keys)]
     return " ".join(keys[: max(_MAX_KEYS, len(members))])
-
-
-def _is_redundant_verb(action: ActionSpec) -> bool:
-    """Returns whether to leave an action off the help page.
-
-    True for ``:sort`` and for commands that only open a view, such as ``:services``. An action with a key binding is
-    always listed.
-    """
-    return not action.keys and (action.id.startswith("view.") or action.id == "sort.by")
 
 
 def _row(action: ActionSpec, context: ActionContext) -> HelpRow:

@@ -15,7 +15,7 @@ from tui.actions.keys.names import control_character, display, normalize_key, pa
 from tui.actions.keys.presets import PRESETS
 from tui.actions.replay.refusals import replay_refusal
 from tui.actions.spec import ActionContext, ActionSpec, Applies
-from tui.actions.views import LIST_IDS, ROW_KINDS
+from tui.actions.views import LIST_IDS, ROW_KINDS, list_of
 from tui.text.spelling import nearest
 from tui.views.catalog import VIEWS
 from tui.views.details.objects import name_of
@@ -77,6 +77,11 @@ def shown_in(action: ActionSpec, view: str) -> bool:
     return not action.kinds or view not in ROW_KINDS or bool(action.kinds & ROW_KINDS[view])
 
 
+def is_object_action(action: ActionSpec, kind: Kind) -> bool:
+    """Returns whether the objects of ``kind`` have ``action`` in their own list, and so wherever they are shown."""
+    return kind in action.kinds and shown_in(action, list_of(kind)) and not (action.mode or action.needs_page)
+
+
 class Keymap:
     """Maps keys to actions in each view. Immutable once built.
 
@@ -108,6 +113,7 @@ class Keymap:
         self.actions, conflicts = _apply_bindings(self.defaults, bindings)
         self.clashes += conflicts
         self._views: dict[str, dict[str, list[ActionSpec]]] = {}
+        self._actions: dict[tuple[str, Kind | None, str], tuple[ActionSpec, ...]] = {}
         self.mode_keys = ModeKeys(self.actions)
         """Key bindings of pages such as forms, which take precedence over the application's keys."""
         self._global_keys = {
@@ -155,8 +161,11 @@ class Keymap:
         for action in candidates:
             if not action.kinds or kind in action.kinds:
                 return action
+        if kind is not None:
+            actions = self.actions_in(view=view, kind=kind, pane=pane)
+            candidates = [action for action in actions if normalize_key(key) in map(normalize_key, action.keys)]
         # If no row is selected, the key is still bound: ``availability`` then reports that no row is selected.
-        return candidates[0] if candidates and kind is None else None
+        return candidates[0] if candidates else None
 
     def unbound_hint(self, key: str, *, view: str, kind: Kind | None = None) -> str:
         """Returns the hint shown when the user presses a key that does nothing in this view.
@@ -203,15 +212,33 @@ class Keymap:
     def actions_in(self, *, view: str, kind: Kind | None = None, pane: str = "list") -> tuple[ActionSpec, ...]:
         """Returns the actions that apply in a view and pane, in the order in which they were registered.
 
-        If ``kind`` is given, actions meant only for other kinds of object are left out.
+        If ``kind`` is given, actions meant only for other kinds of object are left out. Those of the kind's own list
+        are added, without the keys that the view uses itself, so they never conflict with a user's binding.
         """
-        return tuple(
-            action
-            for action in self.actions
-            if not action.mode
-            and shown_in(action, view)
-            and (not action.panes or pane in action.panes)
-            and (not action.kinds or kind is None or kind in action.kinds)
+        if (view, kind, pane) not in self._actions:
+            self._actions[view, kind, pane] = tuple(self._find_actions(view, kind, pane))
+        return self._actions[view, kind, pane]
+
+    def _find_actions(self, view: str, kind: Kind | None, pane: str) -> Iterable[ActionSpec]:
+        has_modes = bool(self.mode_keys.of_view(view))
+        for action in self.actions:
+            if action.mode or (action.kinds and kind is not None and kind not in action.kinds):
+                continue
+            if shown_in(action, view):
+                if not action.panes or pane in action.panes:
+                    yield action
+            elif kind is not None and is_object_action(action, kind) and not has_modes:
+                # ``logs`` would only reopen the Logs page.
+                if view in LIST_IDS or view not in (action.id.rpartition(".")[2], action.verb):
+                    yield replace(action, keys=tuple(key for key in action.keys if self._is_free(key, view, kind)))
+
+    def _is_free(self, key: str, view: str, kind: Kind) -> bool:
+        """Returns whether ``view`` uses ``key`` at most for the ordinary actions of other kinds of object."""
+        if key == "enter" and view not in LIST_IDS:
+            return False
+        return all(
+            kind not in other.kinds and any(is_object_action(other, its) for its in other.kinds)
+            for other in self._bindings(view).get(normalize_key(key), ())
         )
 
     def key(self, action_id: str) -> str:

@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import replace
 
-from backends.model import Key
+from backends.model import Key, Kind
 from tui.actions import changing
 from tui.actions.handlers import Prompts
 from tui.actions.line.context import LineContext, ParsedCommand, kinds_of, refusal, vanished_error, verbs
@@ -44,6 +44,8 @@ def change_line(line: str, line_ctx: LineContext) -> ParsedCommand | str | None:
     if builtin is not None and builtin.lines is not None:
         if not rest and isinstance(builtin.run, Prompts) and any(key.kind in builtin.kinds for key in line_ctx.targets):
             return None  # the action's prompt collects the arguments
+        if builtin.id == "service.rollback" and action is changing.LINE and (command := _revisions(rest, line_ctx)):
+            return command
         try:
             change = builtin.lines(line_ctx.context(line_ctx.targets, shlex.split(rest)))
             if change.targets and vanished_error(line_ctx):
@@ -62,6 +64,16 @@ def change_line(line: str, line_ctx: LineContext) -> ParsedCommand | str | None:
         return invalid.text
     text = " ".join(preview.text for preview in previews)
     return ParsedCommand(action, context, text if action is changing.LINE else f"Dry run: {text}")
+
+
+def _revisions(name: str, line_ctx: LineContext) -> ParsedCommand | str | None:
+    """Turns ``:rollback STACK`` into the list of its revisions. Returns ``None`` if no stack is meant."""
+    keys = (find(line_ctx.snapshot, name, (Kind.SERVICE, Kind.STACK)),) if name else line_ctx.targets
+    action = line_ctx.keymap.by_id("stack.revisions")
+    if action is None or len(keys) != 1 or not isinstance(key := keys[0], Key) or key.kind is not Kind.STACK:
+        return None
+    context = line_ctx.context((key,))
+    return refusal(action, context) or ParsedCommand(action, context, action.help)
 
 
 def parse_batch(commands: Sequence[str], line_ctx: LineContext) -> ParsedCommand | str:

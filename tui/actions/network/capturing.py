@@ -55,6 +55,7 @@ CAPTURING: tuple[ActionSpec, ...] = (
         id="capture",
         title="capture",
         help="Captures the packets of the selected object; with several rows marked, only the packets between them.",
+        section="Network",
         keys=("V",),
         low_priority=True,
         kinds=frozenset(CAPTURE_KINDS),

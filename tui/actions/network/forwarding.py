@@ -146,6 +146,7 @@ FORWARDING: tuple[ActionSpec, ...] = (
         id="container.forward",
         title="forward port",
         help="Makes a TCP port of the container reachable on this machine, until dnet-tui exits.",
+        section="Network",
         keys=("F",),
         low_priority=True,
         kinds=EXEC_KINDS,

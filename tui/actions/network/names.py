@@ -13,6 +13,7 @@ NAMES: tuple[ActionSpec, ...] = (
         id="names",
         title="names",
         help="Shows how each DNS name resolves in the container, next to the expected address.",
+        section="Network",
         keys=("e",),
         low_priority=True,
         kinds=frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER}),

@@ -190,6 +190,7 @@ NETWORKS: tuple[ActionSpec, ...] = (
         id="container.connect",
         title="connect to network",
         help="Connects the container to another network, on any node; suggests free addresses.",
+        section="Network",
         keys=("a",),
         kinds=frozenset({Kind.CONTAINER}),
         views=frozenset({"containers"}),

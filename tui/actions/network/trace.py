@@ -64,6 +64,7 @@ TRACE: tuple[ActionSpec, ...] = (
         id="trace",
         title="trace",
         help="Diagnoses why the selection cannot reach a destination: tests every hop, shows the cause and the fix.",
+        section="Network",
         keys=("T",),
         low_priority=True,
         kinds=frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER, Kind.NODE}),

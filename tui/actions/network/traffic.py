@@ -51,6 +51,7 @@ TRAFFIC: tuple[ActionSpec, ...] = (
         id="traffic",
         title="traffic",
         help="Shows the object's inbound and outbound connections, their networks, and its listening ports.",
+        section="Network",
         keys=("m",),
         low_priority=True,
         kinds=_SIDES,

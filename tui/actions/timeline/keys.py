@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import time
 
+from backends.model import Kind
 from tui.actions.handlers import has_nodes, page_key, with_arguments
 from tui.actions.spec import ActionContext, ActionSpec
+from tui.views.details.objects import name_of
 from tui.views.locations import Location
 
 _HELP = "Shows past incidents on a time axis, with a row for each node and service."
@@ -53,6 +55,14 @@ TIMELINE_ACTIONS: tuple[ActionSpec, ...] = (
         choices=_names,
         preview=_preview,
         run=with_arguments(_location, lambda context, location: context.ui.go(location)),
+    ),
+    ActionSpec(
+        id="history-of",
+        title="history",
+        help="Shows the object's past incidents and updates on the timeline.",
+        kinds=frozenset({Kind.SERVICE, Kind.NODE, Kind.STACK}),
+        low_priority=True,
+        run=lambda context: context.ui.go(Location("timeline", filter=name_of(context.snapshot, context.targets[0]))),
     ),
     page_key("overview.timeline", "past incidents", "Opens the timeline for the period since your last visit.", "h"),
     page_key(

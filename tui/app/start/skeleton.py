@@ -175,7 +175,7 @@ def frame(
         if line + 2 + row < height:
             out.append(f"\x1b[{line + 2 + row};3H" + thin * min(length, max(0, width - 4)))
     out.append(_row(height, width, sgr("surf", "muted")))
-    help_ = ": command  ? help "
+    help_ = "^p actions  : command  ? help " if width >= 100 else "^p actions  ? help "
     out += [f"\x1b[{height};{max(1, width - len(help_) + 1)}H", help_[:width]]
     return "".join(out)
 
