@@ -29,6 +29,7 @@ from tui.actions.program import PROGRAM
 from tui.actions.projects import PROJECTS
 from tui.actions.replay.actions import REPLAY
 from tui.actions.rollouts import ROLLOUTS
+from tui.actions.scope import SCOPE
 from tui.actions.shell import SHELL
 from tui.actions.spec import ActionSpec
 from tui.actions.ssh import SSH_ACTIONS
@@ -72,6 +73,7 @@ ACTIONS: tuple[ActionSpec, ...] = (
     *PAGE_KEYS,
     *EVERYWHERE,
     *ARRANGE,
+    SCOPE,
     *VIEW_ACTIONS,
     *PANES,
     *DOCK,

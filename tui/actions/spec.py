@@ -22,6 +22,8 @@ class Ui(Protocol):
     shells.
     """
 
+    stack_scope: str
+
     @property
     def cluster(self) -> Cluster: ...
 

@@ -89,6 +89,8 @@ def _clean(context: ActionContext) -> None:
         return
     if keys:
         context.ui.change(*removal_lines(keys, snapshot), targets=keys)
+    elif context.ui.stack_scope and context.location.view == "volumes":
+        context.ui.show_message(f"Nothing to clean up in {context.ui.stack_scope}; :scope all shows more.", bad=True)
     else:
         context.ui.show_message(
             "Nothing to clean up: every item is in use, needed for a rollback, or excluded from docker prune.", bad=True

@@ -156,6 +156,12 @@ class Composition:
         """Returns the colour mode to use for the theme ``name`` on this terminal."""
         return choose_theme(name, self._config, self._options)
 
+    def _docker_options(self, spec: EndpointSpec) -> tuple[str, ...]:
+        with contextlib.suppress(BackendError):
+            if resolve(None, None, os.environ, self._home).url == spec.url:
+                return ()
+        return ("--host", spec.url) if self._options.host and spec.context == "default" else ("--context", spec.context)
+
     def _session(self, spec: EndpointSpec, prefetch: Prefetch | None, *, named: bool) -> Session:
         """Creates a connection to a Docker engine.
 
@@ -178,6 +184,7 @@ class Composition:
             context=banner.context,
             name=engine_label(spec.context, spec.url),
             endpoint=spec.url,
+            docker_options=self._docker_options(spec),
             mark=banner.mark,
             marked_by=banner.marked_by,
             awaits_guards=bool(may_tighten),
@@ -355,6 +362,7 @@ def run(options: StartOptions, startup: Startup) -> int:
         takeover=Takeover(startup),
         at="" if options.replay else options.at,
     )
+    app.workspace.stack_scope = startup.scope
     composition.warn = lambda text: app.main.toast.add(text) if app.is_running else _log.warning(text)
     deadline = install_exit_deadline(app, skeleton, options)
     app.run(mouse=config.mouse)

@@ -104,6 +104,7 @@ class OpenClusters:
         workspace = self._mount(session, self.all.index(live) + 1, start)
         assert workspace.parts.replay is not None
         workspace.parts.replay.live = live
+        workspace.stack_scope = live.stack_scope
         if live.on_screen:
             self.show(workspace)
 

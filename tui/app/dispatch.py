@@ -158,6 +158,12 @@ def _palette(workspace: Workspace) -> None:
         workspace.app.push_screen(CommandPalette(placeholder="Find an action or a name", id="--command-palette"))
 
 
+def _scope(workspace: Workspace, name: str = "") -> None:
+    from tui.app.scoping import choose_scope
+
+    choose_scope(workspace, name)
+
+
 def _last_view(workspace: Workspace) -> None:
     if workspace.nav.last is None:
         workspace.hint("no earlier view")
@@ -225,6 +231,7 @@ _HANDLERS: dict[str, Callable[..., None]] = {
     "detail-size": lambda workspace: workspace.screen.resize_detail(),
     "palette": _palette,
     "switch-tab": lambda workspace, view: workspace.pages.switch_tab(view),
+    "scope": _scope,
     "last-view": _last_view,
     "quit": lambda workspace, *_: workspace.app.clusters.quit(),
     "refresh": _refresh,

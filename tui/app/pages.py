@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 from textual.app import ComposeResult
 from textual.widget import Widget
 
+from backends.model import Kind
 from backends.state.projects import is_standalone
 from tui.actions.navigate import tabs_at
 from tui.screens.page import Page
@@ -17,6 +18,7 @@ from tui.screens.panes import PlannedWidget
 from tui.screens.registry import make_page, page_id
 from tui.views.catalog import VIEWS
 from tui.views.locations import Location
+from tui.views.scope import in_scope
 from tui.views.tables.registry import table_of
 from tui.views.tables.spec import TableSpec
 from tui.views.tabs import MAIN_TAB
@@ -91,6 +93,8 @@ class PageHost(PlannedWidget):
         """Shows the list or page at ``location``. With ``replace``, overwrites the current history entry."""
         self._workspace.filter_input.end()
         current = self.location
+        if not replace or location.view != current.view:
+            self._reveal(location)
         if replace:
             self.nav.amend(location)
         else:
@@ -119,6 +123,16 @@ class PageHost(PlannedWidget):
     def on_title_rule_tab_clicked(self, message: TitleRule.TabClicked) -> None:
         if not self._workspace.overlay_takes_keys:
             self.switch_tab(message.view)
+
+    def _reveal(self, location: Location) -> None:
+        """Clears the scope if it would hide the object that the user is going to."""
+        workspace, key, scope = self._workspace, location.cursor, self._workspace.stack_scope
+        if key is None or key.kind in (Kind.STACK, Kind.PROJECT) or location.scope or location is self.nav.last:
+            return
+        is_list = location.view in (f"{key.kind}s", "topology", "traffic")
+        if is_list and not in_scope(workspace.cluster.snapshot, key, scope):
+            workspace.set_scope("")
+            workspace.hint(f"showing all stacks: this {key.kind} is outside {scope}")
 
     def back(self) -> None:
         """Handles ``esc`` on the main page by undoing one level.

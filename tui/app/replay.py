@@ -102,6 +102,7 @@ async def open_replay(live: Workspace, at: float, key: Key | None, *, settle: bo
         replay_of=session.context,
         name=f"replay of {session.id}",
         endpoint=session.endpoint,
+        docker_options=session.docker_options,
         mark=session.mark,
         demo=session.demo,
         readonly=True,

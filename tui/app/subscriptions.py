@@ -72,6 +72,8 @@ class Subscriptions:
             interest = parts.dock.with_needs(interest)
         # Port forwards need the container list, to switch to a container's replacement.
         kinds = self.searched | self.compared | ({Kind.CONTAINER} if parts.forward_count else set())
+        if workspace.stack_scope and workspace.stack_scope not in workspace.cluster.snapshot.stacks:
+            kinds |= {Kind.CONTAINER}  # only they tell what a Compose project uses
         interest = interest.merged(Interest(kinds, frozenset(self.located))).merged(self.recorded)
         if parts.existing_alarms:
             interest = parts.alarms.with_needs(interest)

@@ -74,6 +74,7 @@ class Workspace:
         self.session, self.cluster = session, session.cluster
         self.is_replay = session.replay is not None
         self.ctx = RenderContext(self.cluster.snapshot, session.clock(), replay=self.is_replay)
+        self.stack_scope = ""
         self.first_snapshot: Snapshot | None = None
         """The cluster state that was drawn on the startup screen, before Textual loaded. It is shown until ``start`` is
         called.
@@ -127,6 +128,10 @@ class Workspace:
         await self.cluster.start()
         self.bridge.start()
         self._start_timer = self.app.set_timer(STARTUP_DELAY, self._after_start)
+        if self.stack_scope:
+            from tui.app.scoping import check_start_scope
+
+            self.start_task(check_start_scope(self), "scope")
         if reason := states.demo_reason(self.session):
             self.show_toast(reason, "warn")
         if self.parts.replay is not None:
@@ -280,6 +285,7 @@ class Workspace:
             traffic=self.traffic,
             last_logs=self.subscriptions.last_logs,
             drift=self.subscriptions.drift,
+            stack_scope=self.stack_scope,
             replay=self.is_replay,
         )
 
@@ -389,6 +395,12 @@ class Workspace:
             if docked is not None:
                 self.parts.dock.leave()
             self.pages.go(location, replace=replace)
+
+    def set_scope(self, name: str) -> None:
+        if name != self.stack_scope:
+            self.stack_scope = name
+            self.redraw()
+            self.subscriptions.watch_soon()
 
     def back(self) -> None:
         if not self.shells.cancel():

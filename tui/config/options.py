@@ -35,6 +35,7 @@ class StartOptions:
     demo_if_none = Switch("if no engine responds, show the error and start the demo")
     scene = TextOption("NAME", "")
     view = TextOption("NAME", "view to start in: " + ", ".join(tabs.names()), "-v", tabs.names())
+    scope = TextOption("NAME", "show only this stack or Compose project")
     at = TextOption("TIME", "show the cluster at a recorded time, such as 'yesterday 03:12'")
     replay = TextOption("FILE", "replay a file from `dnet-tui snapshot`; needs no engine")
     readonly = Switch("refuse every change")
@@ -55,7 +56,7 @@ class StartOptions:
 
 
 OPTIONS = options_of(StartOptions)
-UI_ONLY = ("view", "theme", "demo_if_none")
+UI_ONLY = ("view", "scope", "theme", "demo_if_none")
 #: The options that subcommands accept, before or after their name.
 SHARED = tuple(option for option in OPTIONS if option.attribute not in (*UI_ONLY, "at", "replay"))
 

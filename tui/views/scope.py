@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any
 
 from backends.model import STACK_LABEL, Key, Kind, Snapshot
 from backends.state.relations import relations
+from backends.util.wording import listing
+from tui.text.ago import plural
+from tui.text.spelling import nearest
+from tui.views.render import RenderContext
 
+ALL = "all"
 #: Kinds of objects that stacks can share.
-SHARED = frozenset({Kind.NETWORK, Kind.VOLUME, Kind.IMAGE, Kind.CONFIG, Kind.SECRET})
+SHARED = frozenset({Kind.NETWORK, Kind.VOLUME, Kind.CONFIG, Kind.SECRET})
 #: Kinds of objects that concern every stack.
-UNSCOPED = frozenset({Kind.NODE, Kind.SWARM, Kind.ENGINE})
+UNSCOPED = frozenset({Kind.NODE, Kind.IMAGE, Kind.SWARM, Kind.ENGINE})
 
 
 def stack_of(snapshot: Snapshot, key: Key) -> str:
@@ -39,3 +45,31 @@ def in_scope(snapshot: Snapshot, key: Key, scope: str) -> bool:
     if not scope or key.kind in UNSCOPED or stack_of(snapshot, key) == scope:
         return True
     return key.kind in SHARED and scope in stacks_of(snapshot, key)
+
+
+def any_in_scope(keys: Iterable[Key], ctx: RenderContext) -> bool:
+    """Returns whether to show a row about these objects. A row that is only about nodes concerns every stack."""
+    inside = [in_scope(ctx.snapshot, key, ctx.stack_scope) for key in keys if key.kind not in UNSCOPED]
+    return not inside or any(inside)
+
+
+def scope_names(snapshot: Snapshot) -> list[str]:
+    return sorted({*snapshot.stacks, *(one.stack or one.project for one in snapshot.containers.values())} - {""})
+
+
+def resolve_scope(snapshot: Snapshot, text: str) -> str:
+    """Returns the scope that a name or a unique part of it means; empty for ``all``. Raises ``ValueError``."""
+    names = scope_names(snapshot)
+    found = [""] if text == ALL else [text] if text in names else [name for name in names if text in name]
+    if len(found) > 1:
+        raise ValueError(f"{text} matches {listing(found, max_items=3)}; type more of the name.")
+    if not found:
+        raise ValueError(f"There is no stack or Compose project {text}.{nearest(text, names)}")
+    return found[0]
+
+
+def hidden_by_scope(count: int, ctx: RenderContext, *, filtered: bool) -> tuple[str, str]:
+    """Returns the title and hint of a list that is empty because of the scope."""
+    hidden = plural(count, "match", "matches") if filtered else plural(count, "row")
+    title = f"Nothing {'matches' if filtered else 'to show'} in {ctx.stack_scope}."
+    return title, f"The scope hides {hidden}; {ctx.hint('#')} then enter shows all stacks."

@@ -16,4 +16,6 @@ def remapped(keymap: Keymap) -> dict[str, str]:
     defaults = {action.id: display(action.keys[0]) for action in hinted if action.keys}
     now = {action.id: display(action.keys[0]) for action in keymap.actions if action.keys}
     moved = {key: now[name] for name, key in defaults.items() if name in now and now[name] != key}
+    if "scope" not in now:
+        moved["#"] = ":scope"
     return {**moved, **{action.id: now.get(action.id, "") for action in keymap.mode_keys.actions}}

@@ -25,6 +25,7 @@ from tui.text.look.detection import wants_ascii
 from tui.text.look.tokens import palette, prepare
 from tui.views.locations import Location
 from tui.views.render import RenderContext
+from tui.views.scope import ALL
 from tui.views.tables.registry import table_of
 
 #: The app's imports, in steps of a few tens of milliseconds. Keys and engine responses are checked between steps.
@@ -50,6 +51,7 @@ class Startup:
         self._options, self.skeleton, self.requests = options, skeleton, requests
         self.config, self.problems = load_user_config()
         self.start = Location(options.view or "overview")
+        self.scope = "" if options.scope == ALL else options.scope
         self.choice = choose_theme("", self.config, options)
         self.ascii = wants_ascii(os.environ, "yes" if options.ascii else self.config.ascii)
         self.keyboard = Keyboard()
@@ -89,12 +91,16 @@ class Startup:
         self.size = width, height = terminal_size()
         if snapshot is None or width < _MIN_SIZE[0] or height < _MIN_SIZE[1]:
             return
+        if self.scope and self.scope not in snapshot.stacks:
+            return  # the app checks the name
         keys = {}
         if config.keys or config.commands or config.keymap != Settings().keymap:
             from tui.actions.keys.remapped import remapped
 
             keys = remapped(keymap_of(config)[0])
-        ctx = RenderContext(snapshot, time.time(), ascii=self.ascii, keys=keys, ssh_enabled=config.ssh)
+        ctx = RenderContext(
+            snapshot, time.time(), ascii=self.ascii, keys=keys, ssh_enabled=config.ssh, stack_scope=self.scope
+        )
         spec = table_of(location, columns=config.columns, plain=is_standalone(snapshot))
         banner = banner_of(engine, config, self._options)
         self.memory.add_frame(render_first_paint(spec, location, ctx, banner, self.size, palette(self.choice)), height)

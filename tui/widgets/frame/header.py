@@ -10,14 +10,17 @@ from msgspec import Struct
 from backends.model import Kind, Link, LinkState, Snapshot
 from backends.state.findings import findings
 from backends.state.health import quorum
+from backends.state.severity import severity
 from tui.text.ago import date_time, duration, ordinal, plural
 from tui.text.bar import BarItem
 from tui.text.fit import cut_text, line_width
-from tui.text.span import Line, Span, line
+from tui.text.names import shorten_name
+from tui.text.span import Line, line
 from tui.text.symbols import sym
 from tui.views import tabs
 from tui.views.details.machines.access import blocked_nodes, link_summary, linked_nodes, logins_waiting
 from tui.views.render import RenderContext
+from tui.views.scope import ALL
 from tui.widgets.frame import states
 from tui.widgets.frame.states import state_of
 from tui.widgets.frame.tally import Counts, by_class
@@ -25,7 +28,7 @@ from tui.widgets.frame.tally import Counts, by_class
 if TYPE_CHECKING:
     from tui.widgets.frame.session import Mark, Session
 
-#: Minimum width at which the header uses words instead of only symbols and numbers.
+#: Minimum width at which the header also reports what is healthy, and names every state.
 WIDE_HEADER = 140
 #: Lowest ``BarItem.drop_order`` of the counts that report a problem. Items with a lower order are hidden before them.
 _PROBLEM = 5
@@ -82,7 +85,7 @@ def header(
     gap = "   " if wide else "  "
     if session.replay is not None:
         return _replay_header(ctx, session, counts, wide)
-    left = [BarItem(line(" ", ("dnet", "accent bold"), " "))]
+    left = [BarItem(line(" ", ("dnet", "accent bold"), " "), drop_order=4 if ctx.stack_scope else 0)]
     badges = [BarItem(chip) for chip in chips(session, short=not wide)]
     if session.marked_by:
         source = cut_text(session.marked_by, _MAX_NAME if wide else 12, "m")
@@ -98,6 +101,7 @@ def header(
         if wide or not session.demo:
             left.append(BarItem(line(" " if len(left) == 1 else "", (session.context, "strong bold"), gap[1:])))
     state = state_of(ctx.snapshot)
+    left += _scope(ctx, width, gap)
     if state is LinkState.LIVE:
         left += _cluster_summary(ctx, session, counts, wide)
         left += _partial_failure(ctx, gap)
@@ -106,7 +110,9 @@ def header(
     else:
         left.append(BarItem(_connection_problem(ctx, session, state)))
     base = "on_prodbar" if session.mark == "production" else "on_surf"
-    status = BarItem(line(" ", connection_status(ctx, session, state), " "))
+    is_fine = state is LinkState.LIVE and not ctx.snapshot.link.problem
+    yields = is_fine and (ctx.stack_scope or session.demo)
+    status = BarItem(line(" ", connection_status(ctx, session, state), " "), drop_order=3 if yields else 0)
     right = [*_pending_items(ctx, wide), status]
     essential = [item for item in (*left, *right) if not 0 < item.drop_order < _PROBLEM]
     if len(right) > 1 and sum(line_width(item.row) for item in essential) > width:
@@ -125,6 +131,7 @@ def _replay_header(ctx: RenderContext, session: Session | Banner, counts: Counts
     left = [BarItem(badge), *map(BarItem, chips(session, short=not wide))]
     if wide or not session.demo:
         left.append(BarItem(line((name, "strong bold"), "   " if wide else "  ")))
+    left += _scope(ctx, WIDE_HEADER if wide else 50, "  ")
     left += _cluster_summary(ctx, session, counts, wide)
     source = cut_text(session.endpoint, _MAX_NAME, "m") if session.replay and session.replay.is_file else "recording"
     status = line((f" {source}, " if wide else " ", "muted"), ("not live", "chg bold"), " ")
@@ -148,8 +155,10 @@ def _cluster_tabs(clusters: Sequence[ClusterTab], width: int) -> list[BarItem]:
     The names of the clusters that are not on screen are shortened to fit, down to just their health symbols.
     """
 
+    names = [tab.name for tab in clusters]
+
     def item(tab: ClusterTab, cells: int) -> BarItem:
-        name = cut_text(tab.name, _MAX_NAME if tab.current else cells, "m") if tab.current or cells else ""
+        name = shorten_name(tab.name, _MAX_NAME if tab.current else cells, names) if tab.current or cells else ""
         symbol = sym(_SYMBOLS[tab.state])
         if tab.current:
             return BarItem(line((f" {symbol} {name} ", "text bold reverse"), "  "))
@@ -179,7 +188,9 @@ def _pending_items(ctx: RenderContext, wide: bool, *, short: bool = False) -> li
         key = ctx.hint("A")
         text = ", ".join(plural(count, f"pending {noun}") for noun, count in counts.items() if count)
         text = f"{sum(counts.values())} pending" if short else text
-        out.append(BarItem(line((f" {sym('look')} {text}", "warn bold"), _key_hint(key), "  "), f"key:{key}"))
+        out.append(
+            BarItem(line((f" {sym('look')} {text}", "warn bold"), " ", ctx.key_hint("A", "open"), "  "), f"key:{key}")
+        )
     if linked:
         out.append(BarItem(line((f" {link_summary(ctx, short=not wide)}", "warn"), " "), "nodes"))
     links = ctx.snapshot.links
@@ -192,8 +203,13 @@ def _pending_items(ctx: RenderContext, wide: bool, *, short: bool = False) -> li
     return out
 
 
-def _key_hint(key: str) -> Line:
-    return ((" (", "muted"), (key, "strong bold"), (")", "muted"))
+def _scope(ctx: RenderContext, width: int, gap: str) -> list[BarItem]:
+    scope, key = ctx.stack_scope, ctx.hint("#")
+    if not scope and not ctx.snapshot.stacks:
+        return []
+    name = (shorten_name(scope, max(12, width // 3 - 4), ctx.snapshot.stacks), "accent bold") if scope else (ALL, "")
+    noun = "stack: " if ctx.snapshot.in_swarm else "project: "
+    return [BarItem(line(" ", ctx.key_hint("#", noun), name, gap), f"key:{key}", 0 if scope else 4)]
 
 
 def chips(session: Session | Banner, *, short: bool) -> list[Line]:
@@ -208,7 +224,7 @@ def chips(session: Session | Banner, *, short: bool) -> list[Line]:
     if isinstance(session.readonly, str):
         out.append(line((" BAD CONFIG " if short else " INVALID CONFIG ", "onaccent on_err bold"), " "))
     if session.readonly and session.replay is None:
-        out.append(line((" R/O " if short else " READ-ONLY ", "text bold reverse"), " "))
+        out.append(line((" READ-ONLY ", "text bold reverse"), " "))
     return out
 
 
@@ -257,7 +273,7 @@ def _connection_problem(ctx: RenderContext, session: Session | Banner, state: Li
 def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Counts, wide: bool) -> list[BarItem]:
     snapshot = ctx.snapshot
     gap = "   " if wide else "  "
-    out = [BarItem(row, drop_order=0 if snapshot.failover else 4) for row in [_local_node(ctx, wide)] if row]
+    out = [BarItem(row, drop_order=0 if snapshot.failover else 2) for row in [_local_node(ctx, wide)] if row]
     if session.replay is not None and not wide:
         out = []  # make room for the replayed time
     elif session.demo:
@@ -267,10 +283,8 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
         out.append(BarItem(line((f"{sym('look')} no swarm", "warn"), gap)))
         if snapshot.containers:
             running = sum(1 for one in snapshot.containers.values() if one.state == "running")
-            text = (
-                f"{running} of {len(snapshot.containers)} running" if wide else f"{running}/{len(snapshot.containers)}"
-            )
-            out.append(BarItem(line(("containers " if wide else "ctr ", "muted"), text, gap), "containers", 3))
+            text = f"{running} of {len(snapshot.containers)} running"
+            out.append(BarItem(line(("containers ", "muted"), text, gap), "containers", 3))
         return out
     if snapshot.in_swarm and not snapshot.is_manager:
         state = snapshot.engine.swarm.state if snapshot.engine is not None else ""
@@ -278,31 +292,29 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
         out.append(BarItem(line((f"{sym('look')} {label}", "warn bold"), gap)))
         return out
     out += _quorum(ctx, wide, gap)
-    # When space runs out, a count with problems is dropped after this node's name, a healthy count before it.
-    if snapshot.nodes:
-        out += _node_count(ctx, counts, wide, gap)
-    if snapshot.services or Kind.SERVICE in snapshot.listed:
-        noun, drop = "services" if wide else "svc", _PROBLEM + 1 if counts.services else 3
-        out.append(BarItem(line(_count(noun, len(snapshot.services), counts.services, wide), gap), "services", drop))
+    if snapshot.nodes and (wide or not counts.nodes):
+        out.append(BarItem(line(("nodes ", "muted"), f"{len(snapshot.nodes):,}", gap), "nodes", 3))
+    for state, color, count in counts.nodes if wide else by_class(counts.nodes):
+        out.append(_problem(f"{plural(count, 'node')} {state}", color, "nodes", gap))
+    if blocked := len(blocked_nodes(ctx)):
+        # The key opens waiting prompts first.
+        hint = () if ctx.pending_confirmations or logins_waiting(ctx) else line(" ", ctx.key_hint("A", "connect"))
+        row = line((f"{blocked:,} without SSH", "warn bold"), hint, gap)
+        out.append(BarItem(row, f"key:{ctx.hint('A')}" if hint else "nodes", _PROBLEM - 1))
+    if (snapshot.services or Kind.SERVICE in snapshot.listed) and (wide or not counts.services):
+        out.append(BarItem(line(("services ", "muted"), f"{len(snapshot.services):,}", gap), "services", 2))
+    elsewhere = [state for state, stack in counts.stacks if ctx.stack_scope not in ("", stack)]
+    for state, color, count in counts.services if wide else by_class(counts.services):
+        outside = sum(other == state if wide else severity(other) == color for other in elsewhere)
+        where = " elsewhere" if outside == count else f" ({outside:,} elsewhere)" if outside else ""
+        out.append(_problem(f"{count:,} {state}{where}", color, "services", gap))
     return out
 
 
-def _node_count(ctx: RenderContext, counts: Counts, wide: bool, gap: str) -> list[BarItem]:
-    """Returns the header's node count, such as ``nodes 8`` or ``nodes 8, 2 without SSH (A)``.
-
-    ``A`` is the key that offers other ways to connect. The SSH part is hidden first when space is short.
-    """
-    count, blocked = _count("nodes", len(ctx.snapshot.nodes), counts.nodes, wide), len(blocked_nodes(ctx))
-    if not blocked:
-        return [BarItem(line(count, gap), "nodes", _PROBLEM if counts.nodes else 2)]
-    key = ctx.hint("A")
-    hint = () if ctx.pending_confirmations or logins_waiting(ctx) else _key_hint(key)  # the key opens prompts first
-    without_ssh = line((", ", "muted"), (f"{blocked:,} {'without' if wide else 'no'} SSH", "warn bold"), hint)
-    return [
-        BarItem(count, "nodes", _PROBLEM),
-        BarItem(without_ssh, f"key:{key}" if hint else "nodes", _PROBLEM - 1),
-        BarItem(line(gap), "nodes", _PROBLEM),
-    ]
+def _problem(text: str, color: str, view: str, gap: str) -> BarItem:
+    """Returns a count of problems. When space runs out, the least severe one is hidden first."""
+    order = {"chg": 3, "warn": _PROBLEM}.get(color, _PROBLEM + 1 + (view == "services"))
+    return BarItem(line((f"{sym(_SYMBOLS[color])} {text}", color), gap), view, order)
 
 
 def _partial_failure(ctx: RenderContext, gap: str) -> list[BarItem]:
@@ -322,12 +334,9 @@ def _local_node(ctx: RenderContext, wide: bool) -> Line:
     name = node.hostname if node and node.hostname else engine.name
     if not name:
         return ()
-    star: list[Span] = [(f" {sym('leader')}", "accent")] if node and node.is_leader else []
-    if ctx.snapshot.failover:
-        return (("via ", "muted"), (cut_text(name, _MAX_NAME, "m"), "warn"), *star, ("   " if wide else "  ", ""))
-    if wide:
-        return (("on ", "muted"), (name, ""), *star, ("   ", ""))
-    return ((name, "muted"), *star, ("  ", ""))
+    role = (" (leader)" if wide and node and node.is_leader else "", "muted")
+    how, style = ("via ", "warn") if ctx.snapshot.failover else ("on ", "")
+    return line((how, "muted"), (shorten_name(name, _MAX_NAME), style), role, "   " if wide else "  ")
 
 
 def _quorum(ctx: RenderContext, wide: bool, gap: str) -> list[BarItem]:
@@ -341,21 +350,10 @@ def _quorum(ctx: RenderContext, wide: bool, gap: str) -> list[BarItem]:
         show_count = wide and not locked and status.managers
         up = f" {status.reachable} of {status.managers} managers up" if show_count else ""
         return [BarItem(line((f"{sym('fail')} {label}", "err bold"), (up, "muted"), gap), "overview")]
-    all_up = status.reachable == status.managers
-    sign: Span = (sym("ok" if all_up else "look") + " ", "ok" if all_up else "warn")
-    ratio = f"{status.reachable} of {status.managers}" if wide else f"{status.reachable}/{status.managers}"
-    text: Span = (ratio, "" if all_up else "warn bold")
-    name = line(("quorum " if wide else "mgr ", "muted"))
-    return [BarItem(name, "overview", 0 if wide else 3), BarItem(line(sign, text, gap), "overview")]
-
-
-def _count(noun: str, total: int, problems: tuple[tuple[str, str, int], ...], wide: bool) -> Line:
-    parts: list[Span] = [(f"{noun} ", "muted"), (f"{total:,}", "")]
-    if wide:
-        parts += [(f" {sym(_SYMBOLS[color])} {count:,} {state}", color) for state, color, count in problems]
-    else:
-        parts += [(f" {sym(_SYMBOLS[color])}{count:,}", color) for color, count in by_class(problems).items()]
-    return tuple(parts)
+    text = f"{status.reachable} of {plural(status.managers, 'manager')} up"
+    if status.reachable < status.managers:
+        return [BarItem(line((f"{sym('look')} {text}", "warn bold"), gap), "overview", _PROBLEM + 3)]
+    return [BarItem(line((sym("ok"), "ok"), f" {text}", gap), "overview", 2)] if wide else []
 
 
 def folded_events(new: int) -> str:

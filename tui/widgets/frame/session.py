@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -11,6 +12,7 @@ from typing import TYPE_CHECKING, Literal, Protocol
 from msgspec import Struct
 
 from backends.nodes.cluster_api import Cluster
+from backends.util import quoting
 from tui.text.look.tokens import ColorMode
 from tui.widgets.frame.questions import QuestionQueue
 
@@ -26,6 +28,7 @@ if TYPE_CHECKING:
 
 #: The environment label that the configuration file gives a Docker context.
 Mark = Literal["", "production", "staging"]
+_QUOTED_OR_COMMAND = r"""'[^']*'|"(?:\\.|[^"\\])*"|\\[\s\S]|(?:^|[\n;&|(]) *(docker|dnet-tui) (?!-)"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -42,6 +45,8 @@ class Session:
     """
     endpoint: str = ""
     """Engine address for display."""
+    docker_options: tuple[str, ...] = ()
+    """The options with which the docker CLI reaches this cluster; empty if it does so by default."""
     mark: Mark = ""
     marked_by: str = ""
     """The other context of the same swarm that set ``mark``; empty if the mark is the connection's own."""
@@ -90,6 +95,11 @@ class Session:
     def refusal(self) -> bool | str:
         """Like ``readonly``, but also truthy until the safeguards are known."""
         return self.readonly or (self.awaits_guards and "Changes are refused until the engine has named its swarm.")
+
+    def addressed(self, commands: str) -> str:
+        """Adds ``docker_options`` to those docker and dnet-tui commands in a shell text that name no engine."""
+        options = "".join(f"{quoting.quote(word)} " for word in self.docker_options)
+        return re.sub(_QUOTED_OR_COMMAND, lambda found: found[0] + (options if found[1] else ""), commands)
 
     def named_apart_from(self, others: Sequence[Session]) -> Session:
         """Makes this session's display name unique among the sessions in ``others``.

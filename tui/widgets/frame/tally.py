@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 
 from msgspec import Struct
 
@@ -12,8 +12,8 @@ from backends.state.evaluation import services_health
 from backends.state.health import node_health
 from backends.state.severity import rank, severity
 
-#: Colour classes that the header reports.
-_NOTABLE = frozenset({"err", "warn", "chg"})
+#: Colour classes that the header reports, each with one word for all of its states.
+_NOTABLE = {"err": "failing", "warn": "degraded", "chg": "changing"}
 
 
 class Counts(Struct, frozen=True):
@@ -24,6 +24,8 @@ class Counts(Struct, frozen=True):
 
     nodes: tuple[tuple[str, str, int], ...] = ()
     services: tuple[tuple[str, str, int], ...] = ()
+    stacks: tuple[tuple[str, str], ...] = ()
+    """The state and the stack of each counted service."""
 
 
 class Tally(Struct):
@@ -42,6 +44,11 @@ class Tally(Struct):
             self._last = Counts(
                 _count_notable(node_health(node).state for node in snapshot.nodes.values()),
                 _count_notable(health.state for health in services.values()),
+                tuple(
+                    (health.state, snapshot.services[id].stack)
+                    for id, health in services.items()
+                    if severity(health.state) in _NOTABLE
+                ),
             )
         return self._last
 
@@ -52,12 +59,9 @@ def _count_notable(states: Iterable[str]) -> tuple[tuple[str, str, int], ...]:
     return tuple(sorted(notable, key=lambda item: (rank(item[0]), item[0])))
 
 
-def by_class(counts: tuple[tuple[str, str, int], ...]) -> Mapping[str, int]:
-    """Returns the total count per severity, such as ``{"err": 3, "warn": 1}``.
-
-    ``counts`` holds (state, severity, count) items, worst first. The result keeps that order.
-    """
-    out: dict[str, int] = {}
-    for _, style, count in counts:
-        out[style] = out.get(style, 0) + count
-    return out
+def by_class(counts: tuple[tuple[str, str, int], ...]) -> list[tuple[str, str, int]]:
+    """Merges the (state, severity, count) items that have the same severity, keeping their order."""
+    out: dict[str, tuple[str, str, int]] = {}
+    for state, style, count in counts:
+        out[style] = (_NOTABLE[style], style, out[style][2] + count) if style in out else (state, style, count)
+    return list(out.values())
