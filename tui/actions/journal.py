@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from tui.actions.handlers import OpenHandler, Prompts, page_action, program_command
+from tui.actions.handlers import OpenHandler, page_action, program_command
 from tui.actions.spec import ActionSpec
+from tui.actions.swarm import recover, recover_preview
 
 JOURNAL: tuple[ActionSpec, ...] = (
     program_command(
@@ -19,7 +20,8 @@ JOURNAL: tuple[ActionSpec, ...] = (
         help="Finishes or undoes an interrupted multi-step change; shows the plan first.",
         verb="recover",
         changes=True,
-        run=Prompts("recover"),
+        preview=recover_preview,
+        run=recover,
     ),
     page_action(
         "journal.again",

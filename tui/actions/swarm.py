@@ -59,12 +59,28 @@ def _quorum_lost(context: ActionContext) -> Applies:
     return bool(snapshot.manager_problem) or "the swarm has quorum: nothing to recover"
 
 
-def _recover(context: ActionContext) -> None:
+def _force_new_cluster(context: ActionContext) -> None:
     """Recovers from lost quorum with ``docker swarm init --force-new-cluster``, keeping the advertised address."""
     engine = context.snapshot.engine
     address = engine.swarm.node_addr if engine is not None else ""
     at = ("--advertise-addr", address) if address else ()
     context.ui.change(command_line("docker swarm init --force-new-cluster", *at), targets=())
+
+
+def recover(context: ActionContext) -> None:
+    """Runs ``:recover``. No change can be finished without quorum, so it then offers to force a new cluster."""
+    if _quorum_lost(context) is True:
+        _force_new_cluster(context)
+    else:
+        context.ui.prompt("recover")
+
+
+def recover_preview(context: ActionContext) -> str:
+    if context.arguments:
+        raise ValueError(":recover takes no arguments")
+    if _quorum_lost(context) is True:
+        return "The swarm has no quorum: shows the plan of :force-new-cluster."
+    return "Finishes or undoes an interrupted change; shows the plan first."
 
 
 def _remove(context: ActionContext) -> None:
@@ -103,7 +119,7 @@ SWARM: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="node.join",
         title="join machines",
-        help="Joins other machines to the swarm over SSH: checks them first, then waits until they are ready.",
+        help="Offers the docker swarm join command, or checks machines and joins them over SSH.",
         keys=("n",),
         views=frozenset({"nodes"}),
         footer=4,
@@ -116,7 +132,7 @@ SWARM: tuple[ActionSpec, ...] = (
     _manage(
         id="swarm.join",
         title="join machines",
-        help="Checks a machine over SSH and joins it to the swarm; without a host, lists the machines added so far.",
+        help="Checks a machine over SSH and joins it to the swarm; without a host, offers the join command.",
         verb="join",
         arguments="[USER@]HOST[:PORT] [worker|manager]",
         run=_join,
@@ -124,24 +140,28 @@ SWARM: tuple[ActionSpec, ...] = (
     _init(id="swarm.init", group="Program", verb="init", aliases=("unlock",)),
     program_command(
         id="swarm.recover",
+        group="Swarm",
         title="force a new cluster",
         help="Forces a new cluster from this manager when quorum is permanently lost; first shows what is kept.",
-        verb="recover",
+        verb="force-new-cluster",
+        synonyms="quorum",
         changes=True,
         when=_quorum_lost,
-        run=_recover,
+        low_priority=True,
+        run=_force_new_cluster,
     ),
     program_command(
         id="swarm.tokens",
-        title="tokens",
-        help="Shows, copies and rotates join tokens and the unlock key; turns autolock on or off.",
-        verb="tokens",
-        aliases=("swarm",),
-        when=_is_manager,
+        title="swarm",
+        help="Administers the swarm: join tokens, unlock key, autolock, settings, CA, leaving.",
+        verb="swarm",
+        aliases=("tokens",),
+        when=lambda context: context.snapshot.is_manager or _is_manager(context),
         run=OpenHandler("tokens"),
     ),
     _manage(
         id="swarm.settings",
+        group="Swarm",
         title="swarm settings",
         help="Edits the swarm settings: task history, heartbeat, certificates, snapshots, autolock.",
         verb="settings",
@@ -149,6 +169,7 @@ SWARM: tuple[ActionSpec, ...] = (
     ),
     _manage(
         id="swarm.ca",
+        group="Swarm",
         title="rotate CA",
         help="Rotates the root CA of the swarm, to a generated one or your own.",
         verb="ca",
@@ -156,6 +177,7 @@ SWARM: tuple[ActionSpec, ...] = (
     ),
     program_command(
         id="swarm.leave",
+        group="Swarm",
         title="leave",
         help="Makes this node leave the swarm; first shows the effect on quorum.",
         verb="leave",

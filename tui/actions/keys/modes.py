@@ -50,6 +50,7 @@ MODES: Mapping[str, KeyMode] = {
         KeyMode(id="values.input", view="form", title="One section", overlay=True),
         KeyMode(id="values.opened", view="form", title="One section", overlay=True),
         KeyMode(id="conflict", view="form", title="Edit conflict", typed=False, overlay=True, reserved=_DIALOG_KEYS),
+        KeyMode(id="invite", view="join", title="Without SSH"),
         KeyMode(id="join.typing", view="join", title="Entering a machine"),
         KeyMode(id="join.back", view="join", title="Entering a machine", overlay=True),
         KeyMode(id="join.list", view="join", title="Machines", typed=False, overrides_app_keys=True),

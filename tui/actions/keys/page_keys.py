@@ -38,7 +38,11 @@ CONFLICT_KEYS: tuple[ActionSpec, ...] = (
 _COPY_FIX = "copy the command with that number"
 _typing = partial(mode_action, "join.typing")
 _machines = partial(mode_action, "join.list")
+_invite = partial(mode_action, "invite", low_priority=True)
 JOIN_KEYS: tuple[ActionSpec, ...] = (
+    _invite("copy", "copy command", "Copies the docker swarm join command, with its token.", "ctrl+y"),
+    _invite("show", "show command", "Shows the command with its token for 30 s, or hides it.", "ctrl+o"),
+    _invite("role", "other role", "Switches between the commands for a worker and a manager.", "ctrl+t"),
     _typing("look", "check", "Checks whether the machine you typed can join the swarm.", "enter", footer=1),
     _typing(
         "typed",
@@ -121,7 +125,7 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
     *_per_role(
         "show",
         "{} token",
-        "Shows the join token for {}s for 30 s, or hides it.",
+        "Shows the join command for {}s for 30 s, or hides it.",
         ("w", "m"),
         shared="show for 30 s",
         footer=1,
@@ -142,7 +146,7 @@ TOKENS_KEYS: tuple[ActionSpec, ...] = (
     ),
     _autolock("rotate-unlock", "rotate unlock key", "Rotates the unlock key.", "U", changes=True),
     _tokens("settings", "settings", "Edits the swarm settings.", "E", footer=4, changes=True),
-    _tokens("join", "join", "Joins other machines over SSH.", "j", footer=5, changes=True),
+    _tokens("join", "join", "Adds machines to the swarm.", "j", footer=5, changes=True),
     _tokens("authority", "rotate CA", "Rotates the root CA of the swarm.", "A", changes=True),
     _tokens("autolock", "autolock on, off", "Turns autolock on or off.", "L", changes=True),
     _tokens("leave", "leave the swarm", "Makes this node leave the swarm.", "X", changes=True),

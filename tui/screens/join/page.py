@@ -1,4 +1,4 @@
-"""Page for adding machines to the swarm over SSH. ``backends.operations.joining.join_queue`` checks and joins them."""
+"""Page for adding machines to the swarm with the join command, or over SSH through a ``JoinQueue``."""
 
 from __future__ import annotations
 
@@ -16,12 +16,13 @@ from tui.actions.line.docker_lines import is_docker_text
 from tui.actions.spec import ActionSpec
 from tui.screens.change.protocol import ChangeUi
 from tui.screens.join.force_dialog import JoinAnyway
-from tui.screens.own_keys import OwnKeysPage, OwnKeysUi
-from tui.screens.pages.facts import FactsPage
+from tui.screens.join.tokens import RevealingPage
+from tui.screens.own_keys import OwnKeysUi
 from tui.text.ago import plural
 from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, line
-from tui.views.details.machines.join import Candidates, fixes, join_rows
+from tui.views.details.machines.join import Candidates, fixes, invitation_rows, join_rows
+from tui.views.details.machines.tokens import MANAGER, WORKER
 from tui.views.locations import Location
 from tui.views.render import RenderContext
 from tui.widgets.frame import states
@@ -38,7 +39,7 @@ class JoinUi(OwnKeysUi, ChangeUi, Protocol):
     """
 
 
-class JoinPage(OwnKeysPage, FactsPage):
+class JoinPage(RevealingPage):
     """Page for adding machines to the swarm.
 
     It has an input line for a machine's address, and a list of the machines added so far. Keys go to the input line
@@ -46,8 +47,6 @@ class JoinPage(OwnKeysPage, FactsPage):
     """
 
     ui: JoinUi
-    filterable = False
-    MARGIN = 0
     NEEDS = frozenset({Kind.NODE, Kind.ENGINE})
     """The Docker object types to load for this page. It needs the nodes and their engines, because it tests the ports
     between a new machine and the existing nodes.
@@ -65,6 +64,9 @@ class JoinPage(OwnKeysPage, FactsPage):
         self._problem = ""
         self._announced: dict[int, str] = {}
         """The join status last reported to the user, by machine ID, so that each status is reported only once."""
+        self._role = WORKER
+        self._known: frozenset[str] = frozenset()
+        """IDs of the nodes that the swarm had when the page first showed."""
         self._first = 0
         """Index of the line on which the first machine is listed."""
 
@@ -164,6 +166,10 @@ class JoinPage(OwnKeysPage, FactsPage):
 
     @property
     def modes(self) -> tuple[str, ...]:
+        return (*self._ssh_modes, "invite")
+
+    @property
+    def _ssh_modes(self) -> tuple[str, ...]:
         row = self._row
         if self.queue is None:
             return ()
@@ -189,6 +195,9 @@ class JoinPage(OwnKeysPage, FactsPage):
     @property
     def action_handlers(self) -> Mapping[str, Callable[[], object]]:
         handlers: dict[str, Callable[[], object]] = {
+            "invite.copy": lambda: self._start_fetch(self._role, copy=True),
+            "invite.show": lambda: self._toggle(self._role),
+            "invite.role": self._invite_other_role,
             "join.look": self._submit,
             "join.typed": self._join_typed,
             "join.complete": self._complete,
@@ -203,6 +212,10 @@ class JoinPage(OwnKeysPage, FactsPage):
             "join.rotate": self._rotate,
         }
         return {**handlers, **{f"join.mend-{number}": partial(self._copy_fix, number) for number in range(1, 10)}}
+
+    def _invite_other_role(self) -> None:
+        self._role = MANAGER if self._role == WORKER else WORKER
+        self._hide()
 
     def type_key(self, key: str, character: str | None) -> bool:
         changed = self._edit.key(key, character) if self._edit is not None and self.typing else None
@@ -348,16 +361,25 @@ class JoinPage(OwnKeysPage, FactsPage):
         note = f"{plural(ready, 'machine')} ready" if ready else plural(len(rows), "machine") if rows else ""
         title = line(("Nodes", "muted"), (" › ", "line"), "join machines")
         self.rule.show(title, ((note, "muted"),) if note else (), active=True)
-        notice = states.notice(ctx, "nodes", cells)
-        if notice or self._unavailable:
-            self.view.show(notice or (BLANK, ((f"  {self._unavailable}", "strong bold"),)))
+        if notice := states.notice(ctx, "nodes", cells):
+            self.view.show(notice)
             return
-        candidates = Candidates(rows, self._at, self._edit, self._problem, self._suggestions())
-        lines, cursor = join_rows(candidates, ctx, cells)
-        self._first = cursor - self._at
-        self.view.show(lines, keep=True)
+        self._known = self._known or frozenset(ctx.snapshot.nodes)
+        over_ssh = {row.name for row in rows if row.progress is not None}
+        arrived = [
+            node for id, node in ctx.snapshot.nodes.items() if id not in self._known and node.name not in over_ssh
+        ]
+        brief = bool(rows) and not self.secrets.which
+        top = invitation_rows(self._role, self.secrets, arrived, ctx, cells + 2, brief=brief)
+        lines, cursor = join_rows(
+            Candidates(rows, self._at, self._edit, self._problem, self._suggestions()), ctx, cells
+        )
+        if self._unavailable:
+            lines = [BLANK, ((f"  {self._unavailable}", "muted"),)]
+        self._first = len(top) + cursor - self._at
+        self.view.show(self._selectable(top + lines))
         if self._edit is None:
-            self.view.reveal(cursor)
+            self.view.reveal(len(top) + cursor)
 
     def on_lines_view_clicked(self, message: LinesView.Clicked) -> None:
         """Moves the cursor to the clicked machine."""

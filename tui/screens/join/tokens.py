@@ -1,4 +1,4 @@
-"""``:tokens``: shows, copies and rotates join tokens and the unlock key.
+"""``:swarm``: join tokens, the unlock key, and the administration of the swarm.
 
 One secret is shown at a time, for 30 seconds.
 """
@@ -14,6 +14,7 @@ from backends.util.quoting import command_line
 from tui.actions.swarm import leave_line
 from tui.screens.own_keys import OwnKeysPage
 from tui.screens.pages.facts import FactsPage
+from tui.text.fit import line_width
 from tui.text.span import Line
 from tui.views.details.machines.tokens import (
     MANAGER,
@@ -35,19 +36,15 @@ _ROTATES = {
 }
 
 
-class TokensPage(OwnKeysPage, FactsPage):
-    """Page for the join tokens and the unlock key. Each is fetched when revealed and discarded when hidden."""
+class RevealingPage(OwnKeysPage, FactsPage):
+    """Page with join tokens or the unlock key. Each is fetched when revealed and discarded when hidden."""
 
     filterable = False
-    TITLE = "Swarm tokens"
-    NEEDS = frozenset({Kind.NODE})
+    MARGIN = 0
 
     def __init__(self, location: Location) -> None:
         super().__init__(location)
         self.secrets = RevealedToken()
-
-    def rows(self, ctx: RenderContext, width: int) -> list[Line]:
-        return tokens_rows(self.secrets, ctx, width)
 
     def tick(self, now: float) -> bool:
         if self.secrets.which and now >= self.secrets.until:
@@ -62,6 +59,51 @@ class TokensPage(OwnKeysPage, FactsPage):
         if self.secrets != RevealedToken():
             self.secrets = RevealedToken()
             self._show()
+
+    def _toggle(self, which: str) -> None:
+        if self.secrets.which == which:
+            self._hide()
+        else:
+            self._start_fetch(which)
+
+    def _start_fetch(self, which: str, *, copy: bool = False) -> None:
+        self.ui.start_task(self._fetch(which, copy=copy), "tokens")
+
+    async def _fetch(self, which: str, *, copy: bool) -> None:
+        """Fetches a join token or the unlock key from the engine, and shows it.
+
+        With ``copy=True``, copies the join command or the unlock key to the clipboard instead.
+        """
+        ui, ctx = self.ui, self._ctx
+        path = "/swarm/unlockkey" if which == UNLOCK else "/swarm"
+        try:
+            secret = secret_of(await ui.cluster.engine.call("GET", path), which)
+        except BackendError as error:
+            self.secrets = RevealedToken(problem=error.with_hint)
+            self._show()
+            return
+        if ctx is None or not secret:
+            self.secrets = RevealedToken(problem="The engine returned no token or key.")
+        elif copy:
+            description = "the unlock key" if which == UNLOCK else f"the {which} join command"
+            ui.copy(clipboard_text(which, secret, ctx), description)
+        elif self.display:
+            self.secrets = RevealedToken(which, secret, ui.session.clock() + SHOWN_FOR)
+        self._show()
+
+    def _selectable(self, rows: list[Line]) -> list[Line]:
+        """Keeps one screen of ``rows`` while a command needs the last column, where the scroll bar would be."""
+        width, height = self.view.size
+        full = [at for at, row in enumerate(rows) if self.secrets.which and line_width(row) == width]
+        return rows[max(0, full[-1] + 2 - height) :][:height] if full else rows
+
+
+class TokensPage(RevealingPage):
+    TITLE = "Swarm"
+    NEEDS = frozenset({Kind.NODE})
+
+    def rows(self, ctx: RenderContext, width: int) -> list[Line]:
+        return self._selectable(tokens_rows(self.secrets, ctx, max(20, self.view.size.width)))
 
     def title_counts(self, ctx: RenderContext) -> Line:
         return ((f"{self.ui.keymap.mode_keys.shown('tokens.hide')} hide", "muted"),) if self.secrets.which else ()
@@ -95,15 +137,6 @@ class TokensPage(OwnKeysPage, FactsPage):
             handlers[f"tokens.rotate-{name}"] = partial(self._change, _ROTATES[f"rotate-{name}"])
         return handlers
 
-    def _toggle(self, which: str) -> None:
-        if self.secrets.which == which:
-            self._hide()
-        else:
-            self._start_fetch(which)
-
-    def _start_fetch(self, which: str, *, copy: bool = False) -> None:
-        self.ui.start_task(self._fetch(which, copy=copy), "tokens")
-
     def _change(self, line: str) -> None:
         self._hide()
         self.ui.change(line, targets=())
@@ -112,25 +145,3 @@ class TokensPage(OwnKeysPage, FactsPage):
         swarm = self._ctx.snapshot.swarm if self._ctx is not None else None
         on = swarm is not None and swarm.autolock
         self.ui.change(command_line("docker swarm update", "--autolock=false" if on else "--autolock"), targets=())
-
-    async def _fetch(self, which: str, *, copy: bool) -> None:
-        """Fetches a join token or the unlock key from the engine, and shows it.
-
-        With ``copy=True``, copies the join command or the unlock key to the clipboard instead.
-        """
-        ui, ctx = self.ui, self._ctx
-        path = "/swarm/unlockkey" if which == UNLOCK else "/swarm"
-        try:
-            secret = secret_of(await ui.cluster.engine.call("GET", path), which)
-        except BackendError as error:
-            self.secrets = RevealedToken(problem=error.with_hint)
-            self._show()
-            return
-        if ctx is None or not secret:
-            self.secrets = RevealedToken(problem="The engine returned no token or key.")
-        elif copy:
-            description = "the unlock key" if which == UNLOCK else f"the {which} join command"
-            ui.copy(clipboard_text(which, secret, ctx), description)
-        elif self.display:
-            self.secrets = RevealedToken(which, secret, ui.session.clock() + SHOWN_FOR)
-        self._show()

@@ -224,7 +224,7 @@ def no_quorum(ctx: RenderContext, width: int) -> tuple[Line, ...]:
         (
             "last resort",
             "muted bold",
-            "run :recover to make this node the only manager (--force-new-cluster); it shows a plan first",
+            ":force-new-cluster makes this node the only manager; it shows a plan first",
         ),
     ):
         for index, part in enumerate(wrap(text, room)):

@@ -6,15 +6,18 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from types import MappingProxyType
 
+from backends.model import Node
 from backends.operations.joining.checks import Check, CheckState
 from backends.operations.joining.join_queue import JoinCandidate
 from backends.operations.joining.ports import GOSSIP_PORT, Probe, Reachability
 from tui.text.ago import duration, plural
 from tui.text.fit import cut_line, fit, wrap, wrap_line
+from tui.text.hints import keys
 from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, Span, line
 from tui.text.symbols import bullet, sym
 from tui.views.details.machines.join_progress import command_rows, joining_rows, paragraph, rule
+from tui.views.details.machines.tokens import MANAGER, WORKER, RevealedToken, problem_rows, secret_rows
 from tui.views.details.sheet import field_row
 from tui.views.render import RenderContext
 
@@ -91,6 +94,27 @@ def status_line(row: JoinCandidate, short: bool = False) -> Line:
         text = abbreviation or text.split()[0]
     mark, style = bullet(symbol)
     return ((mark, style), (text, style if style in ("err", "warn") else ""))
+
+
+def invitation_rows(
+    role: str, secrets: RevealedToken, arrived: Sequence[Node], ctx: RenderContext, cells: int, *, brief: bool
+) -> list[Line]:
+    """Renders the command that joins a machine without SSH, and the nodes that have ``arrived`` meanwhile."""
+    labels = {
+        "copy": f"copy the {role} command",
+        "show": "hide it" if secrets.which else "show it",
+        "role": f"for a {MANAGER if role == WORKER else WORKER}",
+    }
+    hints = keys(*((ctx.keys.get(f"invite.{name}", ""), label) for name, label in labels.items()))
+    news = problem_rows(secrets, cells - 2)
+    for node in arrived:
+        mark = bullet("ok" if node.state == "ready" else "changing")
+        news.append(line("  ", mark, (node.name, "strong bold"), f" has joined as a {node.role}: {node.state}"))
+    if brief:
+        return [line(("  Without SSH: ", "muted"), hints), *news]
+    command = secret_rows(role, f"Run this on the new {role}", secrets, ctx, cells)
+    news = news or [line("  ", bullet("changing"), ("waiting for a new node", "muted"))]
+    return [BLANK, *command, line("  ", hints), BLANK, *news, BLANK, rule("Or join it over SSH", "", cells - 2)]
 
 
 def join_rows(candidates: Candidates, ctx: RenderContext, cells: int) -> tuple[list[Line], int]:
