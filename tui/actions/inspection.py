@@ -28,7 +28,9 @@ def _logs(context: ActionContext) -> None:
             f"At most {_MAX_LOGS} logs can be followed at once; {len(more) + 1} rows are marked.", bad=True
         )
         return
-    context.ui.go(Location("logs", scope_with(context.location, first), others=tuple(more)))
+    context.ui.go(
+        Location("logs", scope_with(context.location, first), others=tuple(more), log_flags=tuple(context.arguments))
+    )
 
 
 def _json(context: ActionContext) -> None:
@@ -72,12 +74,19 @@ def _copy(context: ActionContext) -> None:
         return
     texts = [copy_text(key, context.snapshot, what) for key in context.targets]
     several = f"{len(texts)} lines" if len(texts) > 1 else texts[0] if texts else ""
-    context.ui.copy("\n".join(texts), several)
+    context.ui.copy("\n".join(texts), several, command=what == "command")
 
 
 _PREVIOUS = GoToFound(_previous_logs)
 _follow = partial(
-    ActionSpec, title="logs", keys=("l",), multi_target=True, verb="logs", arguments="[NAME]", footer=1, run=_logs
+    ActionSpec,
+    title="logs",
+    keys=("l",),
+    multi_target=True,
+    verb="logs",
+    arguments="[FLAGS] [NAME]",
+    footer=1,
+    run=_logs,
 )
 _raw = partial(ActionSpec, kinds=INSPECTED, views=LIST_IDS | {"describe", "logs"}, arguments="[NAME]")
 

@@ -63,10 +63,11 @@ class Ui(Protocol):
         The message stays for 4 seconds or, with ``bad``, until a key is pressed.
         """
 
-    def copy(self, text: str, what: str) -> None:
+    def copy(self, text: str, what: str, *, command: bool = False) -> None:
         """Copies ``text`` to the clipboard (OSC 52) and shows a confirmation.
 
-        ``what`` describes the text in that confirmation, such as ``the command``.
+        ``what`` describes the text in that confirmation, such as ``the command``. With ``command``, the text is
+        for the user's own shell, and gets the options that select this cluster.
         """
 
     def run_shell(self, key: Key, request: ExecRequest, *, one_off: bool = False) -> None:

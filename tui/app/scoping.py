@@ -76,9 +76,8 @@ class ScopePicker(Prompt):
             (line(name or ALL, muted(" (current)" * (name == ctx.stack_scope))), state(name))
             for name in self._names[top : top + room]
         ]
-        before, at, after = self._edit.parts
         hint = "type a name" if not self._edit.text else "" if rows else " no stack matches"
-        typed = line(("> ", "accent"), before, (at or " ", "accent reverse"), after, muted(hint))
+        typed = line(("> ", "accent"), self._edit.render(cells - 20), muted(hint))
         return [typed, *cursor_table(("STACK", "SERVICES"), rows, self._row - top, cells)]
 
     def keys(self) -> Sequence[tuple[str, str]]:

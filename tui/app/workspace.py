@@ -562,7 +562,9 @@ class Workspace:
         _log.error("%s failed", what, exc_info=error)
         self.show_toast(f"{what} failed: {str(error) or type(error).__name__}. See the log for details.")
 
-    def copy(self, text: str, what: str) -> None:
+    def copy(self, text: str, what: str, *, command: bool = False) -> None:
+        text = self.session.addressed(text) if command else text
+
         async def report() -> None:
             self.show_message(await copy_and_report(text, what, os.environ))
 

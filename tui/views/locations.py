@@ -40,6 +40,8 @@ class Location:
     """On a service's log page, the replicas whose lines are shown; empty for all."""
     by_tab: bool = False
     """Whether the user came from a related tab. They may be passing through, so the page must start nothing."""
+    log_flags: tuple[str, ...] = ()
+    """The docker flags that a log was opened with, such as ``--tail=50``."""
     only_hits: bool = False
     """Whether a log shows only the lines that match its search."""
     since: tuple[str, float | None, int | None] | None = None

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import re
 import shlex
+import time
 from collections.abc import Sequence
+from dataclasses import replace
 
 from backends.model import Key, Kind
 from backends.util import quoting
@@ -23,11 +25,13 @@ from tui.actions.line.context import (
     vanished_error,
     verbs,
 )
+from tui.actions.line.short_names import with_full_names
 from tui.actions.shell import LOOKUP_ORDER, connects_on_demand, copy_target, parse_all, parse_exec, replicas_pending
 from tui.actions.spec import ActionSpec
 from tui.text.spelling import nearest
 from tui.views.catalog import VIEWS
 from tui.views.details.objects import find, format_kinds, message_of, name_of, names
+from tui.views.logs.flags import parse_log_flags
 from tui.views.tabs import title
 
 SINCE = re.compile(r"\d+(s|m|h|d)|all")
@@ -35,6 +39,13 @@ SINCE = re.compile(r"\d+(s|m|h|d)|all")
 
 def parse(text: str, line_ctx: LineContext) -> ParsedCommand | str:
     """Parses a line typed at the ``:`` prompt into a command, or returns an error message. Runs nothing."""
+    result = _parse(text, line_ctx)
+    if isinstance(result, str) and "\n" not in text:
+        return with_full_names(text.strip().removeprefix(":").strip(), line_ctx, _parse) or result
+    return result
+
+
+def _parse(text: str, line_ctx: LineContext) -> ParsedCommand | str:
     line = expand_line(text, line_ctx.keymap)
     if not line:
         return "Type a view, a command or a docker command."
@@ -115,6 +126,8 @@ def takes_name(action: ActionSpec) -> bool:
 
 def _docker(equivalent: docker_lines.TranslatedCommand, line_ctx: LineContext) -> ParsedCommand | str:
     actions = verbs(line_ctx.keymap)[equivalent.verb]
+    if equivalent.verb == "logs":
+        return _logs(actions, equivalent.args, line_ctx, equivalent.kinds)
     if not equivalent.names:
         words = equivalent.args or ((equivalent.rest,) if equivalent.rest else ())
         return _parse_verb(equivalent.verb, actions, list(words), equivalent.rest, line_ctx)
@@ -154,6 +167,8 @@ def _parse_verb(
     if action.id.startswith("view."):
         context = line_ctx.context((), (tail,) if tail else ())
         return ParsedCommand(action, context, f"{action.help[:-1]}, filtered by {tail}." if tail else action.help)
+    if action.id == "logs":
+        return _logs(actions, args, line_ctx, kinds_of(actions))
     if action.id == "shell.exec":
         return _exec(action, args, line_ctx)
     if action.id == "shell.copy":
@@ -165,7 +180,7 @@ def _parse_verb(
         except ValueError as error:
             return as_sentence(message_of(error))
     if takes_name(action):
-        return _named(verb, actions, args, line_ctx)
+        return _named(verb, actions, args, line_ctx, kinds_of(actions))
     if action.views and line_ctx.location.view not in action.views:
         views = ", ".join(title(view) for view in VIEWS if view in action.views)
         return f":{verb} works in {views}, not in {title(line_ctx.location.view)}."
@@ -178,8 +193,9 @@ def _parse_verb(
     return refusal(action, context) or ParsedCommand(action, context, _plain_description(action, args))
 
 
-def _named(verb: str, actions: list[ActionSpec], args: list[str], line_ctx: LineContext) -> ParsedCommand | str:
-    kinds = kinds_of(actions)
+def _named(
+    verb: str, actions: list[ActionSpec], args: list[str], line_ctx: LineContext, kinds: Sequence[Kind]
+) -> ParsedCommand | str:
     if len(args) > 1:
         return f":{verb} takes one name."
     if args:
@@ -207,6 +223,23 @@ def _for_targets(actions: Sequence[ActionSpec], targets: tuple[Key, ...], line_c
     context = line_ctx.context(targets)
     return refusal(action, context) or ParsedCommand(
         action, context, f"{as_sentence(action.help)[:-1]}: {key.kind.value}{'s' if len(targets) > 1 else ''} {name}."
+    )
+
+
+def _logs(
+    actions: list[ActionSpec], args: Sequence[str], line_ctx: LineContext, kinds: Sequence[Kind]
+) -> ParsedCommand | str:
+    try:
+        flags = parse_log_flags(args, time.time())
+    except ValueError as error:
+        return str(error)
+    command = _named("logs", actions, flags.names, line_ctx, kinds)
+    if isinstance(command, str) or not flags.given:
+        return command
+    words = tuple(f"{flag}={value}" if value else flag for flag, value in flags.given.items())
+    name = listing([name_of(line_ctx.snapshot, key) for key in command.context.targets])
+    return ParsedCommand(
+        command.action, replace(command.context, arguments=words), f"Shows the log of {name}, {flags.label}."
     )
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
+from itertools import pairwise
 from typing import TYPE_CHECKING
 
 from backends.model import Key, Kind
@@ -18,6 +19,7 @@ from tui.actions.shell import LOOKUP_ORDER
 from tui.actions.spec import ActionSpec
 from tui.views.details.objects import find, name_of, names
 from tui.views.filter import fields
+from tui.views.logs.flags import FLAGS, SHORT, VALUES
 
 if TYPE_CHECKING:
     from tui.actions.line.complete_change import ChangeWords
@@ -129,7 +131,7 @@ def _arguments(actions: list[ActionSpec], verb: str, typed: str, line_ctx: LineC
         return
     if action.choices is not None or action.id == "logs.since":
         for word in action.choices(line_ctx.context(())) if action.choices is not None else _TIME_SPANS:
-            if word.startswith(typed):
+            if word.startswith(typed) or (action.id == "scope" and typed in word):
                 yield Suggestion(f":{verb} {word}", action.title, f"{verb} {quote(word)}")
         return
     if action.id == "run.all":
@@ -146,6 +148,8 @@ def _arguments(actions: list[ActionSpec], verb: str, typed: str, line_ctx: LineC
         head, blank, last = typed.rpartition(" ")
         for path, description in line_ctx.paths(last, None):
             yield Suggestion(f":{verb} {path}", description, f"{verb} {head}{blank}{quote(path)}")
+    elif action.id == "logs":
+        yield from _logs(f"{verb} {typed}", 1, kinds_of(actions), line_ctx)
     elif action.id == "shell.exec":
         yield from _exec(verb, typed, EXEC_KINDS, line_ctx)
     elif action.id == "shell.copy":
@@ -153,6 +157,21 @@ def _arguments(actions: list[ActionSpec], verb: str, typed: str, line_ctx: LineC
     elif takes_name(action) and " " not in typed.strip():
         for name, description in _names(typed.strip(), kinds_of(actions), line_ctx):
             yield Suggestion(f":{verb} {name}", description, f"{verb} {quote(name)}")
+
+
+def _logs(line: str, verb_words: int, kinds: Iterable[Kind], line_ctx: LineContext) -> Iterator[Suggestion]:
+    head, _, last = line.rpartition(" ")
+    words = [SHORT.get(word, word) for word in head.split()]
+    named = any(word[0] != "-" and before not in VALUES for before, word in pairwise(words[verb_words - 1 :]))
+    if words[-1] in VALUES:
+        offers = [(value, FLAGS[words[-1]]) for value in VALUES[words[-1]] if value.startswith(last)]
+    elif named or last.startswith("-"):
+        offers = [(flag, text) for flag, text in FLAGS.items() if flag.startswith(last) and flag not in words]
+    else:
+        offers = _names(last, kinds, line_ctx)
+    for word, description in offers:
+        shown = f":{head} {word}" if len(words) == verb_words else word
+        yield Suggestion(shown, description, f"{head} {quote(word)}{' ' * (word in VALUES)}")
 
 
 _FORWARD_OPTIONS = (
@@ -239,6 +258,8 @@ def _docker(line: str, words: list[str], line_ctx: LineContext) -> Iterator[Sugg
             more = not last or bool(pattern.kinds) or pattern.raw
             description = _describe_verb(pattern.verb, line_ctx) if last else f"docker {word} …"
             yield Suggestion(f":{whole}", description, f"{whole} " if more else whole)
+        elif tuple(typed[: len(pattern.words)]) == pattern.words and pattern.verb == "logs":
+            yield from _logs(line, len(lead) + len(pattern.words), pattern.kinds, line_ctx)
         elif tuple(typed[: len(pattern.words)]) == pattern.words and not open_word.startswith("-"):
             named = [word for word in typed[len(pattern.words) :] if not word.startswith("-")]
             kinds = EXEC_KINDS if pattern.verb == "exec" else pattern.kinds

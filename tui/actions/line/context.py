@@ -70,6 +70,8 @@ class ParsedCommand:
     context: ActionContext
     description: str
     """Description of what pressing enter would do, shown above the prompt."""
+    full_line: str = ""
+    """The line with the full names of services, if the user typed short ones."""
 
 
 @dataclass(frozen=True, slots=True)

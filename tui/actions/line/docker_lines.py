@@ -39,11 +39,11 @@ class TranslatedCommand:
     names: tuple[str, ...] = ()
     kinds: tuple[Kind, ...] = ()
     args: tuple[str, ...] = ()
-    """The docker command's arguments, passed on unparsed. Used for ``docker exec``."""
+    """The docker command's arguments, passed on unparsed. Used for ``docker exec`` and ``docker logs``."""
 
 
 _LIST_OPTIONS = frozenset({"-f", "--filter", "--format", "-n", "--last"})
-_LOG_OPTIONS = frozenset({"-n", "--tail", "--since", "--until"})
+_EVENT_OPTIONS = _LIST_OPTIONS | {"--since", "--until"}
 #: In the order in which ``docker inspect`` tries the kinds.
 _INSPECTED = (
     *(Kind.CONTAINER, Kind.IMAGE, Kind.VOLUME, Kind.NETWORK, Kind.NODE, Kind.SERVICE),
@@ -64,7 +64,7 @@ def _inspect(noun: str, kind: Kind) -> DockerLine:
 LINES: tuple[DockerLine, ...] = (
     *_ls("service", "services"),
     DockerLine(("service", "ps"), "open", (Kind.SERVICE,), _LIST_OPTIONS),
-    DockerLine(("service", "logs"), "logs", (Kind.SERVICE, Kind.TASK), _LOG_OPTIONS),
+    DockerLine(("service", "logs"), "logs", (Kind.SERVICE, Kind.TASK), raw=True),
     _inspect("service", Kind.SERVICE),
     *_ls("node", "nodes"),
     DockerLine(("node", "ps"), "open", (Kind.NODE,), _LIST_OPTIONS),
@@ -77,8 +77,8 @@ LINES: tuple[DockerLine, ...] = (
     *_ls("container", "containers", "ps"),
     DockerLine(("ps",), "containers", valued=_LIST_OPTIONS),
     _inspect("container", Kind.CONTAINER),
-    DockerLine(("container", "logs"), "logs", (Kind.CONTAINER,), _LOG_OPTIONS),
-    DockerLine(("logs",), "logs", (Kind.CONTAINER,), _LOG_OPTIONS),
+    DockerLine(("container", "logs"), "logs", (Kind.CONTAINER,), raw=True),
+    DockerLine(("logs",), "logs", (Kind.CONTAINER,), raw=True),
     *(
         DockerLine((*noun, verb), "processes", (Kind.CONTAINER,))
         for noun in ((), ("container",))
@@ -103,8 +103,8 @@ LINES: tuple[DockerLine, ...] = (
     DockerLine(("info",), "info", valued=_FORMAT),
     DockerLine(("system", "info"), "info", valued=_FORMAT),
     DockerLine(("version",), "info", valued=_FORMAT),
-    DockerLine(("events",), "events", valued=_LIST_OPTIONS | _LOG_OPTIONS),
-    DockerLine(("system", "events"), "events", valued=_LIST_OPTIONS | _LOG_OPTIONS),
+    DockerLine(("events",), "events", valued=_EVENT_OPTIONS),
+    DockerLine(("system", "events"), "events", valued=_EVENT_OPTIONS),
     DockerLine(("system", "df"), "df", valued=_FORMAT),
     DockerLine(("login",), "login", raw=True),
     DockerLine(("context", "ls"), "ctx", valued=_FORMAT),
@@ -191,8 +191,8 @@ def translate(words: Sequence[str]) -> TranslatedCommand | str:
     if line is None:
         return _unknown(words)
     rest = list(words[len(line.words) :])
-    if line.raw:
-        return TranslatedCommand(line.verb, args=tuple(rest))
+    if line.raw and (rest or not line.kinds):
+        return TranslatedCommand(line.verb, kinds=line.kinds, args=tuple(rest))
     return _read_options(line, rest)
 
 

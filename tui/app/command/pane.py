@@ -265,6 +265,10 @@ class CommandPane(FooterPopup):
     def _run(self, text: str, command: ParsedCommand) -> None:
         from tui.actions.line.history import is_safe_to_store
 
+        if command.full_line and command.action.changes:
+            # Some changes apply without a confirmation, so the user must see the full name first.
+            self.open(command.full_line)
+            return
         if is_safe_to_store(text, self._ui.cluster.snapshot.services.values()):
             self._command_history.add(text)
         self._ui.run_action_spec(command.action, command.context)

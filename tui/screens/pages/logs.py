@@ -6,6 +6,7 @@ import time
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from operator import attrgetter
 
 from textual.app import ComposeResult
 from textual.timer import Timer
@@ -27,6 +28,7 @@ from tui.views.locations import Location
 from tui.views.logs.buffer import LogBuffer
 from tui.views.logs.feed import LogFeed
 from tui.views.logs.fields import level
+from tui.views.logs.flags import parse_log_flags
 from tui.views.logs.outages import Outages
 from tui.views.logs.render import LogDisplayOptions, column, format_for_file, labels, stamp
 from tui.views.logs.sources import log_keys, replica, replicas, services_of
@@ -51,6 +53,7 @@ SINCE: tuple[tuple[str, float | None, int | None], ...] = (
 )
 #: Maximum number of new lines of a hidden log that are searched for errors at a time.
 _NEWS_LINES = 1000
+_STREAM = attrgetter("scope", "others", "since", "log_flags")
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 
@@ -75,6 +78,7 @@ class LogsPage(TextPage):
         """
         self._search_timer: Timer | None = None
         self._times, self._wrap, self._raw = True, True, False
+        self._flags = parse_log_flags((), 0.0)
 
     def compose(self) -> ComposeResult:
         yield self.rule
@@ -88,14 +92,14 @@ class LogsPage(TextPage):
     # Called by the screen
 
     def open(self, location: Location, ctx: RenderContext) -> None:
-        previous = self.location
-        changed = (location.scope, location.others, location.since) != (
-            previous.scope,
-            previous.others,
-            previous.since,
-        ) or not self._feeds
+        changed = _STREAM(location) != _STREAM(self.location) or not self._feeds
         self.location, self._ctx = location, ctx
         if changed:
+            self._flags = parse_log_flags(location.log_flags, self.ui.session.clock())
+            if given := self._flags.given:
+                self._times |= "--timestamps" in given
+                self._wrap |= "--no-trunc" in given
+                self._raw = "--raw" in given
             self._restart()
         self.set_filter(location.filter)
         if location.only_hits:
@@ -133,7 +137,7 @@ class LogsPage(TextPage):
 
     @property
     def _since(self) -> tuple[str, float | None, int | None]:
-        return self.location.since or SINCE[0]
+        return self.location.since or (self._flags.label, None, self._flags.options.tail)
 
     @property
     def targets(self) -> tuple[Key, ...]:
@@ -152,10 +156,12 @@ class LogsPage(TextPage):
         sources = log_keys(snapshot, self.targets)
         _, back, lines = self._since
         since = None if back is None else self.ui.session.clock() - back
+        options = self._flags.options
+        if self.location.since:
+            options = LogOptions(tail=lines, since=since, details=options.details)
         for key in sources:
             if key not in self._feeds:
                 name = name_of(snapshot, key) if sources != self.targets[:1] else ""
-                options = LogOptions(follow=True, tail=lines, since=since)
                 feed = LogFeed(
                     self.ui.cluster, key, options, self.buffer, self._paint_soon, name=name, outages=self._outages
                 )

@@ -261,6 +261,8 @@ class LogFeed:
         self._store(lines, batch.skipped, past)
 
     def _store(self, lines: Iterable[LogLine], skipped: int, past: bool) -> None:
+        if (until := self._options.until) is not None:  # Docker ignores it for services and tasks
+            lines = [line for line in lines if line.time is None or line.time <= until]
         lines = self._seen.new(lines)
         if lines and self._at_end is not None:
             self._at_end = None

@@ -141,7 +141,7 @@ class FakeUi:
     def show_message(self, text: str, *, bad: bool = False) -> None:
         self.calls.append(("message", text, bad))
 
-    def copy(self, text: str, what: str) -> None:
+    def copy(self, text: str, what: str, *, command: bool = False) -> None:
         self.calls.append(("copy", text, what))
 
     def run_shell(self, key: Key, request: ExecRequest, *, one_off: bool = False) -> None:
