@@ -48,7 +48,7 @@ def filter_of(text: str, table: TableSpec[Any]) -> Filter:
 
     Raises ``UsageError`` if any part is invalid. Ignoring that part would silently give a script the wrong rows.
     """
-    compiled = compile_filter(text, table)
+    compiled = compile_filter(text, table, script=True)
     if compiled.error:
         raise UsageError(compiled.error)
     return compiled

@@ -22,9 +22,12 @@ from backends.model import Kind, Snapshot
 from backends.state.grouping import Memo
 from tui.text.span import plain
 from tui.text.spelling import nearest
+from tui.views.related_fields import RELATED, labels_of
 from tui.views.render import RenderContext
+from tui.views.scope import SHARED
 from tui.views.tables.spec import Column, TableSpec
 
+Reader = Callable[[Any, RenderContext], str]
 Test = Callable[[Any, RenderContext], bool]
 
 
@@ -33,6 +36,7 @@ _TERM = re.compile(rf"(?:{_QUOTED.pattern}|\S)+")
 
 #: Part of a task container's full name (``web.2.xr5n…``), or an ID: too specific to match by chance.
 _FULL_NAME = re.compile(r"\w\.\w+\.|[a-z0-9]{12}")
+_ID = re.compile(r"(?=.*\d)[a-z0-9]{12,}")
 _REGEX = re.compile(r"[\\^$*+?()\[\]{}|]|\.[*+?]")
 #: A row's cells are joined by newlines: ``^`` and ``$`` anchor to a cell, and ``.*`` spans cells.
 _FLAGS = re.MULTILINE | re.DOTALL
@@ -43,6 +47,8 @@ _COMPARES: Mapping[str, Callable[[float, float], bool]] = {">": gt, ">=": ge, "<
 _FIELD = re.compile(r"([A-Za-z][\w-]*)(!?=)(.*)", re.DOTALL)
 #: Columns whose text changes over time. Plain search words ignore them, so that each row's text can be cached.
 _TIMED = frozenset({"age", "since", "updated", "created", "cpu", "memory", "net", "disk"})
+#: Columns that the ``haystack`` of tasks and containers covers. These lists are too long to render them again.
+_COVERED = frozenset({"name", "task", "state", "node", "image", "id", "container", "error"})
 #: Maximum number of cached row texts; more than any table has.
 _MAX_CACHED = 50_000
 
@@ -62,6 +68,10 @@ class Filter(Struct, frozen=True):
 
     A metric such as CPU usage changes over time, so the set of matching rows can change too.
     """
+
+    by_name: Test | None = None
+    """Tells whether a row's name contains all plain words. Such a row gets the cursor."""
+    needs_tasks: bool = False
 
     def broader_predicate(self, other: Filter | None) -> Test | None:
         """Returns the predicate of the filter ``other`` if that filter matches every row that this filter matches.
@@ -84,18 +94,19 @@ def _all(_row: Any, _ctx: RenderContext) -> bool:
     return True
 
 
-def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False) -> Filter:
+def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False, script: bool = False) -> Filter:
     """Compiles the text typed after ``/`` into a row filter for the table ``spec``.
 
     Errors are reported in ``Filter.error``. ``typing`` means that the last term may be incomplete, so its value matches
-    as a prefix: ``state=run`` matches ``running``.
+    as a prefix: ``state=run`` matches ``running``. ``script`` keeps the narrower, stable rules of ``--filter``.
     """
     error = ""
     tests: list[Test] = []
     words: list[str] = []
     only_words = True
     metrics: set[str] = set()
-    haystack = _Haystack(spec)
+    haystack = _Haystack(spec, script)
+    needs_tasks = False
     terms = split(text)
     for at, term in enumerate(terms):
         negative = term.startswith("!") and len(term) > 1
@@ -111,6 +122,7 @@ def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False) -> 
             open_end = typing and at == len(terms) - 1 and not text[-1].isspace()
             field_test, problem = _field(field[1], field[2], field[3], spec, haystack, open_end)
             test, error = field_test, error or problem
+            needs_tasks |= field[1].lower() in RELATED.keys() - spec.filters.keys()
             only_words = False
         elif body.startswith("~") and len(body) > 1:
             test, only_words = _fuzzy(body[1:], spec), False
@@ -121,7 +133,9 @@ def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False) -> 
             only_words = only_words and not negative and not _REGEX.search(body)
             # A plain word such as "db" could match the random ending of any task container's name.
             if spec.kind is Kind.CONTAINER and _FULL_NAME.search(body):
-                test, only_words = _or_name(test, matcher, spec), False
+                test, only_words = _or_field(test, matcher, spec.filters.get("name")), False
+            if not script and _ID.fullmatch(body):
+                test, only_words = _or_field(test, matcher, spec.filters.get("id")), False
             if not negative:
                 words.append(body)
         tests.append(_not(test) if negative else test)
@@ -130,19 +144,19 @@ def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False) -> 
     together = tuple(tests)
     every = lambda row, ctx: all(test(row, ctx) for test in together)  # noqa: E731
     predicate = tests[0] if len(tests) == 1 else every
-    return Filter(predicate, error, tuple(words), only_words, frozenset(metrics))
+    name, lowered = _name_reader(spec), [word.lower() for word in words]
+    by_name = (lambda row, ctx: all(word in name(row, ctx).lower() for word in lowered)) if words else None
+    return Filter(predicate, error, tuple(words), only_words, frozenset(metrics), by_name, needs_tasks)
 
 
-def fields(spec: TableSpec[Any]) -> tuple[str, ...]:
-    """Returns the field names that a table accepts in a ``field=value`` filter.
+def _name_reader(spec: TableSpec[Any]) -> Reader:
+    return partial(_text, next((column for column in spec.columns if column.id == "name"), spec.columns[0]))
 
-    These are the names in ``spec.filters``, the column IDs, and ``label`` if the table's objects have labels.
-    """
-    names = list(spec.filters)
-    if spec.kind in _LABELLED and "label" not in names:
-        names.append("label")
-    names += [column.id for column in spec.columns if column.id not in names]
-    return tuple(names)
+
+def fields(spec: TableSpec[Any], *, script: bool = False) -> tuple[str, ...]:
+    """Returns the field names that a table accepts in a ``field=value`` filter."""
+    related = ("label", *RELATED) if (spec.kind or spec.objects) and not script else ()
+    return tuple(dict.fromkeys((*spec.filters, *(column.id for column in spec.columns), *related)))
 
 
 def available_values(text: str, spec: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext) -> str:
@@ -171,9 +185,6 @@ def _plural(word: str) -> str:
 
 #: Maximum number of field values to suggest when a filter matches nothing.
 _VALUES = 8
-_LABELLED = frozenset(
-    {Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK, Kind.VOLUME, Kind.IMAGE, Kind.CONFIG, Kind.SECRET}
-)
 
 
 def split(text: str) -> list[str]:
@@ -208,8 +219,8 @@ def _fuzzy(letters: str, spec: TableSpec[Any]) -> Test:
     The name must contain all characters of ``letters`` in order, but other characters may come between them.
     """
     pattern = re.compile(".*?".join(map(re.escape, letters)), re.IGNORECASE if letters == letters.lower() else 0)
-    name = next((column for column in spec.columns if column.id == "name"), spec.columns[0])
-    return lambda row, ctx: pattern.search(_text(name, row, ctx)) is not None
+    name = _name_reader(spec)
+    return lambda row, ctx: pattern.search(name(row, ctx)) is not None
 
 
 def matcher_of(value: str, open_end: bool) -> tuple[Callable[[str, str], bool], str]:
@@ -230,12 +241,8 @@ def _not(test: Test) -> Test:
     return lambda row, ctx: not test(row, ctx)
 
 
-def _or_name(test: Test, matcher: Callable[[str, str], bool], spec: TableSpec[Any]) -> Test:
-    """Extends the row filter ``test`` so that a row also passes if ``matcher`` matches its full name.
-
-    This is needed because the table shows shortened container names.
-    """
-    read = spec.filters.get("name")
+def _or_field(test: Test, matcher: Callable[[str, str], bool], read: Reader | None) -> Test:
+    """Extends ``test`` to a field that the table shows only in part, such as a container's full name or ID."""
     if read is None:
         return test
     return lambda row, ctx: test(row, ctx) or matcher(text := read(row, ctx), text.lower())
@@ -248,14 +255,22 @@ def _field(
     negated = operator == "!="
     if open_end and not value:
         return _all, ""
-    if field == "label" and "label" not in spec.filters and spec.kind in _LABELLED:
-        test = _label(value, open_end)
+    read = _reader(field, spec, haystack.script)
+    if (
+        field == "label"
+        and (read is None or spec.kind is Kind.TASK)
+        and (spec.kind or spec.objects)
+        and not haystack.script
+    ):
+        test = _label(value, open_end, spec)
         return (_not(test) if negated else test), ""
-    read = _reader(field, spec)
     if read is None:
         matcher, _ = _matcher(f"{name}{operator}{value}")
-        return haystack.test(matcher), _unknown("field", name, spec, fields(spec))
+        return haystack.test(matcher), _unknown("field", name, spec, fields(spec, script=haystack.script))
     matcher, error = matcher_of(value, open_end)
+    if field == "service" and value and not haystack.script:
+        full = matcher  # the name without its stack matches too
+        matcher = lambda text, lowered: full(text, lowered) or f"_{value} " in f"{text} "  # noqa: E731
     if field == "label":
         test = _joined_label(read, value, open_end)
     elif not value:
@@ -303,7 +318,23 @@ def _measure(term: str, spec: TableSpec[Any]) -> tuple[str, Test | None, str]:
     return name, lambda row, ctx: (at := cast(float, read_metric(row, ctx))) >= 0 and compare(at, limit), ""
 
 
-def _reader(name: str, spec: TableSpec[Any]) -> Callable[[Any, RenderContext], str] | None:
+def _reader(name: str, spec: TableSpec[Any], script: bool = False) -> Reader | None:
+    own = _own_reader(name, spec)
+    if script or name not in RELATED or not (spec.kind or spec.objects):
+        return own
+
+    def related(row: Any, ctx: RenderContext) -> str:
+        keys = list(spec.objects_of(row))
+        # A row about a node and a service is not about that node's other services.
+        keys = [key for key in keys if (key.kind is Kind.NODE) == (name == "node")] or keys
+        return " ".join(sorted({value for key in keys for value in RELATED[name](ctx.snapshot, key) if value}))
+
+    if own is None or (name == "stack" and spec.kind in SHARED):
+        return own or related
+    return lambda row, ctx: own(row, ctx) or related(row, ctx)
+
+
+def _own_reader(name: str, spec: TableSpec[Any]) -> Reader | None:
     for field, reader in spec.filters.items():
         if field.lower() == name:
             return reader
@@ -318,7 +349,7 @@ def _text(column: Column[Any], row: Any, ctx: RenderContext) -> str:
     return content if isinstance(content, str) else plain(content)
 
 
-def _label(value: str, open_end: bool) -> Test:
+def _label(value: str, open_end: bool, spec: TableSpec[Any]) -> Test:
     """Returns a predicate for a label filter such as ``env`` (the label exists) or ``env=prod``.
 
     ``open_end`` means that the user is still typing ``value``. Then ``en`` also matches the label ``env``, and
@@ -326,14 +357,16 @@ def _label(value: str, open_end: bool) -> Test:
     """
     key, equals, expected = value.partition("=")
 
-    def test(row: Any, _ctx: RenderContext) -> bool:
-        labels: Mapping[str, str] = getattr(row, "labels", None) or {}
+    def has(labels: Mapping[str, str]) -> bool:
         if equals:
             actual = labels.get(key)
             return actual is not None and (actual.startswith(expected) if open_end else actual == expected)
         return any(name.startswith(key) for name in labels) if open_end else key in labels
 
-    return test
+    return lambda row, ctx: (
+        has(getattr(row, "labels", None) or {})
+        or any(has(labels) for one in spec.objects_of(row) for labels in labels_of(ctx.snapshot, one))
+    )
 
 
 def _joined_label(read: Callable[[Any, RenderContext], str], value: str, open_end: bool) -> Test:
@@ -353,8 +386,9 @@ class _Haystack:
     reuse that ID. Columns that change over time, such as age and CPU, are left out.
     """
 
-    def __init__(self, spec: TableSpec[Any]) -> None:
-        self._spec = spec
+    def __init__(self, spec: TableSpec[Any], script: bool) -> None:
+        self._spec, self.script = spec, script
+        self._readers = _searched(spec, script)
         self._texts: dict[int, tuple[Any, str, str]] = {}
         self._ctx: RenderContext | None = None
 
@@ -366,7 +400,7 @@ class _Haystack:
         cached = self._texts.get(id(row))
         if cached is not None and cached[0] is row:
             return cached[1], cached[2]
-        whole = self._read(row, ctx)
+        whole = "\n".join([read(row, ctx) for read in self._readers])
         if len(self._texts) >= _MAX_CACHED:
             self._texts.clear()
         lowered = whole.lower()
@@ -380,16 +414,26 @@ class _Haystack:
         """
         depends = self._spec.depends
         maps = (snapshot.links, *(getattr(snapshot, f"{kind.value}s", None) for kind in depends)) if depends else ()
-        self._texts = _TEXTS.get(snapshot, (self._spec, *maps), dict)
+        self._texts = _TEXTS.get(snapshot, (self._spec, self.script, *maps), dict)
 
     def test(self, matcher: Callable[[str, str], bool]) -> Test:
         of = self.of
         return lambda row, ctx: matcher(*of(row, ctx))
 
-    def _read(self, row: Any, ctx: RenderContext) -> str:
-        if self._spec.haystack is not None:
-            return self._spec.haystack(row, ctx)
-        return "\n".join(_text(column, row, ctx) for column in self._spec.columns if column.id not in _TIMED)
+
+def _searched(spec: TableSpec[Any], script: bool) -> list[Reader]:
+    """Returns the parts of a row that a plain word is searched in."""
+    own: list[Reader] = [spec.haystack] if spec.haystack else []
+    columns = {column.id: column for column in spec.columns if column.id not in _TIMED}
+    if script:
+        return own or [partial(_text, column) for column in columns.values()]
+    covered = _COVERED if own and spec.kind in (Kind.TASK, Kind.CONTAINER) else ()
+    own += [spec.filters[id] for id in ("address", "port") if id in spec.filters and _plural(id) not in columns]
+    return own + [
+        column.text or partial(_text, column)
+        for id, column in columns.items()
+        if id not in covered and not column.group
+    ]
 
 
 #: Cached row texts of the most recently filtered list. It is global because every keystroke compiles a new filter,

@@ -138,6 +138,7 @@ def alarms_table(alarms: Callable[[], Alarms]) -> TableSpec[Alarm]:
         rows=lambda _, __: alarms().listed,
         key=lambda a: Key(Kind.ENGINE, f"alarm/{a.rule}/{a.subject_id}/{a.since}"),
         subject=lambda a: a.key,
+        objects=lambda a: (a.key,),
         affected=lambda _, __, ___: (),
         columns=(
             time_column("rang", "FIRED", _fired, lambda a, ctx: a.fired_at or a.since, narrow=8),

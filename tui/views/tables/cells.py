@@ -42,7 +42,7 @@ def text_column(
 ) -> Column[R]:
     """Returns a table column that shows ``text(row, ctx)`` and sorts by it."""
     cell: Cell[R] = (lambda r, ctx: ((text(r, ctx), style),)) if style else text
-    return Column(id, title, width, cell, text, **options)
+    return Column(id, title, width, cell, text, text=text, **options)
 
 
 def name_column(

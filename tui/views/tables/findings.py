@@ -139,6 +139,7 @@ FINDINGS: TableSpec[FindingRow] = TableSpec(
     title="Needs attention",
     rows=_rows,
     subject=lambda r: r.finding.key,
+    objects=lambda r: (r.finding.key,),
     affected=_affected,
     columns=(
         Column("state", "", 11, lambda r, ctx: health_state(r.finding.state), lambda r, ctx: r.position, keep=True),

@@ -12,7 +12,7 @@ from backends.model import Key, Kind, Service, Snapshot
 from backends.state.grouping import Memo
 from backends.state.recent_rollouts import is_recent, recent
 from backends.util.wording import count_of
-from tui.text.span import Line, line, plain
+from tui.text.span import Line, line
 from tui.text.symbols import gauge
 from tui.views.locations import Location
 from tui.views.render import Detail, RenderContext
@@ -140,7 +140,6 @@ ROLLOUTS: TableSpec[Service] = TableSpec(
         "stack": lambda r, ctx: r.stack,
         "id": lambda r, ctx: r.id,
     },
-    haystack=lambda r, ctx: f"{r.name}\n{current_rollout(r, ctx).state}\n{plain(_change(r, ctx))}",
     fault=_fault,
     detail=_detail,
     empty=("No rollouts in the last hour.", "In Services, press i to change the image or s to scale."),

@@ -210,6 +210,7 @@ SERVICES: TableSpec[ServiceRow] = TableSpec(
         "stack": lambda r, ctx: r.service.stack,
         "network": _networks,
         "port": lambda r, ctx: " ".join(str(p.published) for p in r.service.ports),
+        "address": lambda r, ctx: " ".join(v.address.partition("/")[0] for v in r.service.virtual_ips),
         "label": lambda r, ctx: labels_text(r.service.labels),
         "id": lambda r, ctx: r.service.id,
     },

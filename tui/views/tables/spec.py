@@ -64,6 +64,8 @@ class Column(Struct, Generic[R], frozen=True):
     While the table is sorted by a column of the group, all of the group's columns are shown, even outside wide mode. If
     the table is too narrow, they are the last to be hidden.
     """
+    text: Callable[[R, RenderContext], str] | None = None
+    """Returns the cell's plain text, if that is faster than rendering it."""
     wraps: bool = False
     """Whether text that does not fit continues below the row. Requires ``truncate="w"`` and ``TableSpec.extra_lines``.
     """
@@ -88,6 +90,8 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
 
     If unset, the row's own key is used. Set it if one object can have several rows, as in the events and ports tables.
     """
+    objects: Callable[[R], Iterable[Key | None]] | None = None
+    """Returns the objects that a row is about, for the scope and for filters. Tables with a ``kind`` need none."""
     row: Callable[[Snapshot, Location, Key], R | None] | None = None
     """Rebuilds the row with the given key. Returns ``None`` if that row no longer belongs in the table.
 
@@ -128,9 +132,9 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
     Columns that show counts can be compared without being listed here.
     """
     haystack: Callable[[R, RenderContext], str] | None = None
-    """Returns the text that is searched if the user filters by a word without a field name, such as ``nginx``.
+    """Returns text, one field per line, that a word such as ``nginx`` is searched in besides the columns.
 
-    The text has one field per line. If unset, all columns are searched.
+    A script's ``--filter`` searches only this text if it is set, so that new columns do not change its results.
     """
     fault: Callable[[R, RenderContext], bool] = lambda _, __: False
     """Returns whether a row has a problem. The ``F2`` key hides all other rows."""
@@ -177,6 +181,9 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
     """Whether rows show ages, so that visible cells must be refreshed as time passes."""
     fixed_columns: bool = False
     """Whether column widths are fixed instead of fitted to the content, because the user configured them."""
+
+    def objects_of(self, row: R) -> Iterable[Key]:
+        return filter(None, self.objects(row)) if self.objects else (self.key(row),) if self.kind else ()
 
 
 def affected_by(others: frozenset[Kind], kind: Kind | None = None) -> Affected:

@@ -324,6 +324,7 @@ TASKS: TableSpec[TaskRow] = TableSpec(
         "image": lambda r, ctx: short_image(r.task.image),
         "desired": lambda r, ctx: r.task.desired_state,
         "error": lambda r, ctx: error_text(r.task),
+        "address": _addresses,
         "label": lambda r, ctx: labels_text(r.task.labels),
         "id": lambda r, ctx: r.task.id,
     },

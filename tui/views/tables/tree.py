@@ -11,6 +11,7 @@ from tui.views.details.describe import describe
 from tui.views.details.objects import get, name_of
 from tui.views.locations import Location
 from tui.views.render import Detail, RenderContext
+from tui.views.scope import SHARED
 from tui.views.tables.cells import text_column
 from tui.views.tables.spec import Column, TableSpec
 
@@ -23,6 +24,8 @@ class TreeRow(Value, frozen=True, kw_only=True):
     key: Key
     """The key of a stack or service. Other objects can appear twice, so their path in the tree identifies them."""
     object_key: Key
+    owner: Key
+    """The object itself, or the service under which a shared object is listed."""
     position: tuple[int, ...]
     """The row's place in the tree, as one index per level. ``(0, 2)`` is the third child of the first root."""
 
@@ -61,13 +64,16 @@ def _rows(snapshot: Snapshot, location: Location) -> Iterator[TreeRow]:
     return _branch(snapshot, _roots(snapshot, location), (), "tree")
 
 
-def _branch(snapshot: Snapshot, keys: Iterable[Key], above: tuple[int, ...], path: str) -> Iterator[TreeRow]:
+def _branch(
+    snapshot: Snapshot, keys: Iterable[Key], above: tuple[int, ...], path: str, parent: Key | None = None
+) -> Iterator[TreeRow]:
     existing = [key for key in keys if get(snapshot, key) is not None]
     for number, key in enumerate(existing if above else sorted(existing, key=lambda key: name_of(snapshot, key))):
         row_path = f"{path}/{key.kind}:{key.id}"
         row_key = key if key.kind in (Kind.STACK, Kind.SERVICE) else Key(Kind.ENGINE, row_path)
-        yield TreeRow(key=row_key, object_key=key, position=(*above, number))
-        yield from _branch(snapshot, _children(key, snapshot), (*above, number), row_path)
+        owner = parent if parent and key.kind in SHARED else key
+        yield TreeRow(key=row_key, object_key=key, owner=owner, position=(*above, number))
+        yield from _branch(snapshot, _children(key, snapshot), (*above, number), row_path, key)
 
 
 def _state(row: TreeRow, ctx: RenderContext) -> Line | str:
@@ -105,6 +111,7 @@ TREE: TableSpec[TreeRow] = TableSpec(
     title="Tree",
     rows=_rows,
     subject=lambda r: r.object_key,
+    objects=lambda r: (r.owner,),
     affected=_affected,
     depends=_KINDS,
     columns=(
@@ -114,7 +121,7 @@ TREE: TableSpec[TreeRow] = TableSpec(
     ),
     order=("name",),
     detail=lambda r, ctx, cells: describe(r.object_key, ctx, cells) or Detail("", ()),
-    filters={"name": _name, "kind": lambda r, ctx: r.object_key.kind.value, "state": _state_text},
+    filters={"name": _name},
     empty=("No stacks or services yet.", "Run docker stack deploy, or press n in Services."),
     needs=frozenset({Kind.SERVICE, Kind.TASK, Kind.CONFIG, Kind.SECRET, Kind.VOLUME}),
 )

@@ -31,6 +31,7 @@ from tui.views.details.timeline.axis import DEFAULT_SPAN, MAX_SPAN, SPANS, TimeW
 from tui.views.details.timeline.lanes import CLUSTER, LaneChart, LaneHistory, lane_histories, legend, longest_name
 from tui.views.locations import Location
 from tui.views.render import RenderContext
+from tui.views.scope import in_scope
 from tui.views.tables.interest import ALWAYS
 from tui.views.tables.timeline.incidents import IncidentRow, incident_rows, incidents_table
 from tui.widgets.frame import titles
@@ -166,6 +167,8 @@ class TimelinePage(ListPage):
 
     def frame(self, frame: Frame) -> None:
         super().frame(frame)
+        if frame.changes is None:
+            self._select_lanes()
         if frame.changes is None or frame.changes.links:
             self._show_lanes()
             self.ui.redraw_footer()
@@ -241,6 +244,8 @@ class TimelinePage(ListPage):
         ctx, row_filter, faults = self.ctx, self._filter, self.location.faults
 
         def keeps(lane: Lane) -> bool:
+            if ctx is not None and not in_scope(ctx.snapshot, lane.key, ctx.stack_scope):
+                return False
             if faults or not row_filter or ctx is None:
                 return not faults
             blank = Incident(id="", kind=IncidentKind.CHANGE, severity="off", start=0, title="")

@@ -40,6 +40,7 @@ PORTS: TableSpec[PublishedAt] = TableSpec(
     rows=_rows,
     key=_key,
     subject=owner_of,
+    objects=lambda r: (owner_of(r),),
     affected=affected_by(_DEPENDS),
     depends=_DEPENDS,
     columns=(

@@ -191,6 +191,7 @@ def routes_table(files: Callable[[], StaticFiles]) -> TableSpec[RouteRow]:
             Column("state", "STATE", 0, _state_cell, lambda r, ctx: _STATES.index(r.state), keep=True, sort_key="S"),
         ),
         order=("route",),
+        objects=lambda r: ((r.route.backend or r.route.owner).key,),
         filters={
             "host": lambda r, ctx: r.host,
             "service": lambda r, ctx: r.service,

@@ -113,6 +113,7 @@ def traffic_table(rows: Callable[[Snapshot, Location], Iterable[TrafficRow]], *,
         title="Traffic",
         rows=rows,
         subject=lambda r: r.peer.key,
+        objects=lambda r: (r.flow.caller.key, r.flow.called.key),
         affected=lambda _, __, changes: None if changes.traffic else (),
         columns=(
             *(_PAIR if pairs else _PEER),

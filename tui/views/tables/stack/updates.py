@@ -79,6 +79,7 @@ def updates_table(results: Results) -> TableSpec[Service]:
         id="updates",
         title="Updates",
         rows=services_of,
+        objects=lambda r: (r.key,),
         subject=lambda _: None,
         depends=frozenset({Kind.SERVICE}),
         affected=affected_by(frozenset({Kind.SERVICE})),

@@ -83,6 +83,7 @@ def incidents_table(
     return TableSpec(
         id="timeline",
         title="Incidents",
+        objects=lambda r: (*r.incident.lanes, Key(Kind.STACK, r.incident.stack) if r.incident.stack else None),
         rows=lambda _, __: rows(),
         subject=lambda _: None,
         affected=lambda _, __, ___: (),
