@@ -227,8 +227,6 @@ class ActionSpec:
     The action loses its default key if the user binds that key to another action, and its ``:`` command if a custom
     command has the same name. Set it on new actions, so that existing configurations stay valid.
     """
-    low_priority_views: frozenset[str] = frozenset()
-    """Those of ``views`` that were added later. The action leaves them if a user's binding conflicts there."""
     changes: bool = False
     """Whether the action changes the swarm or an engine, and is therefore refused with ``--readonly``."""
     choices: Callable[[ActionContext], Sequence[str]] | None = None

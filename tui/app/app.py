@@ -5,13 +5,11 @@ from __future__ import annotations
 import gc
 import logging
 import os
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from importlib import import_module
 
 from rich.console import RenderableType
-from textual.app import SystemCommand
-from textual.command import Provider
 from textual.events import Event, Key, MouseDown, MouseEvent, Paste
 from textual.screen import Screen
 
@@ -44,19 +42,11 @@ class Appearance:
     """Minimum seconds between two frames."""
 
 
-def _palette_provider() -> type[Provider]:
-    from tui.app.palette import PaletteProvider
-
-    return PaletteProvider
-
-
 class DnetApp(TerminalApp, inherit_bindings=False):
     """The Textual application. Its main screen shows one of the open clusters at a time."""
 
     TITLE = "dnet-tui"
-    # ``ctrl+p`` is one of our actions so that it can be remapped; Textual's own binding is moved to an unused key.
-    COMMAND_PALETTE_BINDING = "f24"
-    COMMANDS = {_palette_provider}  # noqa: RUF012
+    ENABLE_COMMAND_PALETTE = False
     CSS_PATH = "app.tcss"
 
     def __init__(
@@ -108,23 +98,16 @@ class DnetApp(TerminalApp, inherit_bindings=False):
         """Returns the main screen instead of Textual's empty one."""
         return self.main
 
-    def get_system_commands(self, screen: Screen[object]) -> Iterable[SystemCommand]:
-        """Returns no commands, so that the command palette lists only dnet-tui's actions and none of Textual's."""
-        return ()
-
     async def on_event(self, event: Event) -> None:
         """Sends key and paste events straight to the main screen. During startup, these events are queued instead."""
         typed = isinstance(event, (Key, Paste)) and not event.is_forwarded
         if isinstance(event, MouseEvent) and self._takeover is not None:
             return  # during startup, a click would overtake the queued keys and hit rows that were not on screen
-        if isinstance(event, MouseDown) and not event.is_forwarded and self.screen is self.main:
+        if isinstance(event, MouseDown) and not event.is_forwarded:
             self.main.focus_pane_at(event.screen_x, event.screen_y)
         if typed and self._takeover is not None:
             self._takeover.keys.append(event)
-        elif typed and self.screen is self.main:
-            self.deliver(event)
-        elif typed and isinstance(event, Key) and self.main.works_above_dialogs(event.key):
-            self.pop_screen()  # the palette lists the actions and objects of the cluster that is being left
+        elif typed:
             self.deliver(event)
         else:
             await super().on_event(event)
@@ -132,10 +115,9 @@ class DnetApp(TerminalApp, inherit_bindings=False):
     def deliver(self, event: Event) -> None:
         """Passes a key press or paste straight to the main screen.
 
-        Textual would route it through the focused widget first, which only adds latency. If another screen is active,
-        the event takes that normal route.
+        Textual would route it through the focused widget first, which only adds latency.
         """
-        self.forward(event, self.main if self.screen is self.main else self.focused or self.screen)
+        self.forward(event, self.main)
 
     def copy_to_clipboard(self, text: str) -> None:
         """Copies text to the clipboard with the OSC 52 escape sequence, which also works over SSH and through tmux."""

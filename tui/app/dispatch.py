@@ -1,4 +1,4 @@
-"""Runs the action that the user chose with a key, a ``:`` command or the command palette."""
+"""Runs the action that the user chose with a key, a ``:`` command or the action menu."""
 
 from __future__ import annotations
 
@@ -151,11 +151,11 @@ def _forward(workspace: Workspace, *arguments: str) -> None:
     workspace.start_task(forward(workspace, *arguments), "forward")
 
 
-def _palette(workspace: Workspace) -> None:
-    from textual.command import CommandPalette
+def _open_menu(workspace: Workspace) -> None:
+    from tui.app.menu import ActionMenu
 
-    if not CommandPalette.is_open(workspace.app):
-        workspace.app.push_screen(CommandPalette(placeholder="Find an action or a name", id="--command-palette"))
+    workspace.filter_input.end()
+    workspace.dialog.open(ActionMenu(workspace))
 
 
 def _scope(workspace: Workspace, name: str = "") -> None:
@@ -229,7 +229,8 @@ def _step(name: str, workspace: Workspace) -> None:
 #: Handlers that work on every page. Each takes the workspace and the action's arguments.
 _HANDLERS: dict[str, Callable[..., None]] = {
     "detail-size": lambda workspace: workspace.screen.resize_detail(),
-    "palette": _palette,
+    "palette": _open_menu,
+    "hint": lambda workspace, text: workspace.hint(text),
     "switch-tab": lambda workspace, view: workspace.pages.switch_tab(view),
     "scope": _scope,
     "last-view": _last_view,

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from tui.app.workspace import Workspace
     from tui.widgets.handle import Handle
 
-#: Actions whose global keys also work while a dialog, a prompt or the command palette has the focus.
+#: Actions whose global keys also work while a dialog or a prompt has the focus.
 _ABOVE_DIALOGS = ("quit", "cluster.next")
 
 
@@ -120,8 +120,19 @@ class MainScreen(SteadyScreen):
 
     def focus_pane_at(self, x: int, y: int) -> None:
         """Moves the keyboard focus to the main page, shell or log pane under the mouse, unless a dialog is active."""
+        if not self.workspace.dialog.region.contains(x, y):
+            self.workspace.dialog.close_menu()
         if self.workspace.has_dock and not self.workspace.overlay_takes_keys:
             self.workspace.parts.dock.mouse_down(x, y)
+
+    def on_click(self, event: events.Click) -> None:
+        """Opens the action menu on a right click, once the page has selected the clicked row."""
+        if event.button == 3 and event.widget is not None and self.workspace.page in event.widget.ancestors_with_self:
+            self.call_after_refresh(self._open_menu)
+
+    def _open_menu(self) -> None:
+        if not self.workspace.overlay_has_keys and self.workspace.shell_with_keys is None:
+            self.workspace.call("palette")
 
     def on_handle_dragged(self, message: Handle.Dragged) -> None:
         self.workspace.parts.dock.dragged(message.handle, message.x, message.y)
@@ -258,7 +269,8 @@ class MainScreen(SteadyScreen):
         name, _, rest = message.act.partition(":")
         workspace.prompts.set_origin()
         if name == "key":
-            actions = self.keymap.actions_in(view=workspace.location.view, pane=workspace.page.pane)
+            kind = next((key.kind for key in workspace.page.targets), None)
+            actions = self.keymap.actions_in(view=workspace.location.view, kind=kind, pane=workspace.page.pane)
             pressed = next((one.keys[0] for one in actions if one.keys and display(one.keys[0]) == rest), None)
             if pressed is not None:
                 workspace.press(pressed)

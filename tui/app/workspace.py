@@ -191,6 +191,7 @@ class Workspace:
         """Hides this cluster's pages and any open dialog, after the user has switched to another cluster."""
         if self.shells.cancel():
             self.show_toast("The shell was cancelled by switching to another cluster.", "warn")
+        self.dialog.close_menu()
         self.bridge.pause()
         self.pages.hide()
         for overlay in self.overlays:
@@ -469,18 +470,12 @@ class Workspace:
 
     @property
     def overlay_takes_keys(self) -> bool:
-        """Whether key presses go to the ``:`` command line, a dialog, a prompt or the command palette.
+        """Whether key presses go to the ``:`` command line, a dialog or a prompt.
 
-        A prompt that only shows progress does not count. The similar property ``overlay_has_keys`` counts every prompt,
-        but ignores the palette.
+        A prompt that only shows progress does not count. The similar property ``overlay_has_keys`` counts every prompt.
         """
         prompt = self.prompt_pane.prompt
-        return (
-            self.command.is_open
-            or (prompt is not None and prompt.takes_keys)
-            or self.dialog.has_keys
-            or self.app.screen is not self.screen
-        )
+        return self.command.is_open or (prompt is not None and prompt.takes_keys) or self.dialog.has_keys
 
     @property
     def shell_with_keys(self) -> TerminalPage | None:

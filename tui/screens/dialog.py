@@ -73,6 +73,8 @@ class Dialog:
     """Whether the dialog is placed at the right, over the detail pane, so that the list beside it stays usable. If
     false, the dialog is centred.
     """
+    is_menu = False
+    """Whether the selection follows the mouse, and a click beside the dialog closes it."""
     border_color = "accent"
     fields = 0
     """Number of input fields. They come before the buttons in the tab order."""
@@ -158,6 +160,9 @@ class Dialog:
 
     def paste(self, text: str) -> None:
         """Handles pasted text."""
+
+    def point(self, x: int, row: int, *, clicked: bool) -> None:
+        """Handles the mouse over a menu's body."""
 
     def is_relevant(self, ctx: RenderContext) -> bool:
         """Returns whether the dialog should stay open.
@@ -274,6 +279,10 @@ class DialogWidget(Widget):
         if self.content is not None:
             self.content.on_button("cancel")
         self.close()
+
+    def close_menu(self) -> None:
+        if self.content is not None and self.content.is_menu:
+            self.content.on_button("cancel")
 
     def activate(self, on: bool) -> None:
         """Gives the keyboard focus to the dialog if ``on`` is true, otherwise to the page behind it."""
@@ -394,6 +403,24 @@ class DialogWidget(Widget):
             row = line(" ", key_line(*content.all_keys()))
             bar.show([BarItem(row)], [BarItem((("  dialog has focus ", "muted"),), drop_order=1)], base="on_surf")
 
+    def on_mouse_move(self, event: events.MouseEvent) -> None:
+        if self.content is not None and self.content.is_menu:
+            clicked = isinstance(event, events.Click) and event.button == 1
+            self.content.point(event.x - 3, event.y - 1, clicked=clicked)
+            self.redraw()
+
+    def on_mouse_scroll_down(self) -> None:
+        self._wheel("down")
+
+    def on_mouse_scroll_up(self) -> None:
+        self._wheel("up")
+
+    def _wheel(self, key: str) -> None:
+        if self.content is not None and self.content.is_menu:
+            self.content.intercept_key(key, None)
+        self._scroll(key)
+        self.redraw()
+
     def on_click(self, event: events.Click) -> None:
         """Presses the clicked button, or else focuses the dialog."""
         event.stop()
@@ -411,6 +438,7 @@ class DialogWidget(Widget):
                 start = end + 2
         if not self.active:
             self.activate(True)
+        self.on_mouse_move(event)
 
 
 def _edge(left: str, right: str, label: Line, note: str, width: int, color: str) -> Line:

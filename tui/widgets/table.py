@@ -396,7 +396,10 @@ class ResourceTable(Scrolled, can_focus=True):
         on a column title sorts by that column.
         """
         key = self._table.row_at(event.y)
-        if event.y == 0 and self._table.model.order:
+        if event.button == 3:
+            if key is not None:
+                self.move_to(key)
+        elif event.y == 0 and self._table.model.order:
             slot = next((slot for slot in self.column_layout if slot.x <= event.x < slot.x + slot.width + 1), None)
             if slot is not None and slot.column.sort is not None:
                 self.sort_by(slot.column.id)

@@ -228,8 +228,8 @@ class Keymap:
                 if not action.panes or pane in action.panes:
                     yield action
             elif kind is not None and is_object_action(action, kind) and not has_modes:
-                # ``logs`` would only reopen the Logs page.
-                if view in LIST_IDS or view not in (action.id.rpartition(".")[2], action.verb):
+                reopens_page = view not in LIST_IDS and view in (action.id.rpartition(".")[2], action.verb)
+                if not reopens_page:
                     yield replace(action, keys=tuple(key for key in action.keys if self._is_free(key, view, kind)))
 
     def _is_free(self, key: str, view: str, kind: Kind) -> bool:
@@ -335,8 +335,6 @@ def _drop_yielding_keys(actions: tuple[ActionSpec, ...], bindings: Mapping[str, 
 
     This applies only to actions with ``low_priority`` set. For other actions, such a binding is reported as a conflict.
     """
-    leaving = {a.id for *pair, _, view in _pairs(actions) for a in pair if view in a.low_priority_views}
-    actions = tuple(replace(a, views=a.views - a.low_priority_views) if a.id in leaving else a for a in actions)
     lost = {
         (later.id, key)
         for first, second, key, _ in _pairs(actions)

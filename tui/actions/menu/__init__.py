@@ -1,0 +1,1 @@
+"""What the action menu offers, and what typing in it finds."""

@@ -1,0 +1,144 @@
+"""Turns actions into the entries of the action menu."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from enum import IntEnum
+from functools import partial
+
+from backends.model import Key, Kind
+from backends.util.wording import plural
+from tui.actions.handlers import selected
+from tui.actions.keys.help_rows import unshadowed
+from tui.actions.keys.keymap import Keymap, availability, is_object_action, shown_in
+from tui.actions.keys.names import display
+from tui.actions.spec import ActionContext, ActionSpec, Applies, always
+from tui.actions.views import list_of
+from tui.views.details.objects import short_name
+from tui.views.locations import Location
+from tui.views.tabs import title
+
+_SECTIONS = ("Page", "Look", "Change", "Edit", "Its service", "Network", "Shell", "Copy", "View")
+
+
+class Distance(IntEnum):
+    """What an entry acts on."""
+
+    SELECTION = 0
+    ITS_SERVICE = 1
+    PROGRAM = 2
+    OTHER_LIST = 3
+
+
+@dataclass(frozen=True, slots=True)
+class Entry:
+    """An action, with the title and keys that it has in the menu, and what it would run on."""
+
+    action: ActionSpec
+    context: ActionContext
+    distance: Distance
+    note: str = ""
+    """Shown beside a search result."""
+
+    @property
+    def key(self) -> str:
+        return display(self.action.keys[0]) if self.action.keys else ""
+
+    def is_same(self, other: Entry) -> bool:
+        return len({(one.action.id, one.action.title, one.note, one.context.targets) for one in (self, other)}) == 1
+
+    @property
+    def applies(self) -> Applies:
+        return availability(self.action, self.context)
+
+    @property
+    def section(self) -> str:
+        """The heading on the menu's first page; empty if the entry is only found by typing."""
+        action = self.action
+        if self.distance is not Distance.SELECTION:
+            return "Its service" if self.distance is Distance.ITS_SERVICE else ""
+        if action.section or action.heading == "Page":
+            return action.section or "Page"
+        return ("Change" if action.changes else "Look") if action.kinds else "View"
+
+
+def subject(context: ActionContext) -> str:
+    """Names the selection, such as ``service web`` or ``3 services``; empty if there is none."""
+    if (key := context.target) is None or key.kind in (Kind.SWARM, Kind.ENGINE):
+        return ""
+    count = len(context.targets)
+    return plural(count, key.kind.value) if count > 1 else f"{key.kind.value} {short_name(context.snapshot, key)}"
+
+
+def all_entries(keymap: Keymap, context: ActionContext, pane: str = "list", modes: Sequence[str] = ()) -> list[Entry]:
+    view, kind = context.location.view, context.target.kind if context.target else None
+    actions = keymap.actions_in(view=view, kind=kind, pane=pane)
+    keys = {action.id: action.keys for action in unshadowed(keymap, view, actions)}
+    here = [replace(a, keys=keys.get(a.id, ())) for a in actions if kind or not a.kinds]
+    entries = [entry for action in (*keymap.mode_keys.of(modes), *here) for entry in _entries_of(action, context)]
+    entries += _of_service(keymap, context)
+    offered = {entry.action.id for entry in entries}
+    entries += (entry for a in keymap.actions if a.id not in offered for entry in _in_other_lists(a, context))
+    # ``:trace A B`` adds nothing to the selection's own "trace".
+    titles = {entry.action.title for entry in entries if entry.distance is Distance.SELECTION}
+    return [entry for entry in entries if entry.distance is not Distance.PROGRAM or entry.action.title not in titles]
+
+
+def first_page(entries: Sequence[Entry]) -> list[list[Entry]]:
+    """Returns the sections of the entries that apply, each with its most common actions first."""
+    sections: dict[str, list[Entry]] = {name: [] for name in _SECTIONS}
+    for entry in sorted(entries, key=lambda entry: (entry.key != "enter", entry.action.rank)):
+        is_idle = entry.action.searching and not entry.context.location.filter
+        if entry.section and not is_idle and entry.applies is True:
+            sections.setdefault(entry.section, []).append(entry)
+    return [section for section in sections.values() if section]
+
+
+def _entries_of(action: ActionSpec, context: ActionContext) -> Iterator[Entry]:
+    if action.id == "palette" or action.id.startswith("move."):
+        return
+    is_near = action.kinds or action.section or action.heading == "Page" or (action.views and action.footer)
+    distance = Distance.SELECTION if is_near else Distance.PROGRAM
+    note = subject(context) if action.kinds else f":{action.verb}" if action.verb else ""
+    needs_argument = not (action.kinds or action.keys) and action.arguments[:1] not in ("", "[")
+    if action.choices is not None and (needs_argument or action.kinds):
+        for at, choice in enumerate(action.choices(context)):
+            variant = replace(action, title=f"{action.title} {choice}", keys=() if at else action.keys)
+            yield Entry(variant, replace(context, arguments=(choice,)), distance, note)
+    elif needs_argument:
+        yield Entry(replace(action, run=lambda _: context.ui.edit_command(f"{action.verb} ")), context, distance, note)
+    else:
+        yield Entry(action, context, distance, note)
+
+
+def _of_service(keymap: Keymap, context: ActionContext) -> Iterator[Entry]:
+    """Yields the changes to the service of the selected task or container."""
+    service = context.snapshot.services.get(getattr(selected(context), "service_id", ""))
+    if service is None or len(context.targets) > 1:
+        return
+    context = replace(context, targets=(Key(Kind.SERVICE, service.id),), location=Location("services"))
+    for action in keymap.actions:
+        if action.changes and is_object_action(action, Kind.SERVICE) and Kind.TASK not in action.kinds:
+            name = action.title if action.section else f"{action.title} service"
+            yield Entry(replace(action, title=name, keys=()), context, Distance.ITS_SERVICE, subject(context))
+
+
+def _in_other_lists(action: ActionSpec, context: ActionContext) -> Iterator[Entry]:
+    """Yields entries that lead to the lists that have ``action``. One that needs no row, such as "new", just runs."""
+    if action.heading == "Page" or "enter" in action.keys or not (action.kinds or action.changes):
+        return
+    lists = dict.fromkeys(list_of(kind) for kind in Kind if kind not in (Kind.SWARM, Kind.ENGINE))
+    for view in lists if action.kinds != {Kind.PROJECT} or not context.snapshot.in_swarm else ():
+        if shown_in(action, view) and view != context.location.view:
+            shown = replace(action, keys=())
+            if action.kinds:
+                shown = replace(shown, kinds=frozenset(), when=always, run=partial(_lead_to, action))
+            there = replace(context, location=Location(view), targets=())
+            yield Entry(shown, there, Distance.OTHER_LIST, f"in {title(view)}")
+
+
+def _lead_to(action: ActionSpec, context: ActionContext) -> None:
+    context.ui.go(context.location)
+    step = f"press {display(action.keys[0])}" if action.keys else "choose it again"
+    context.ui.call("hint", f"{action.title}: select a row, then {step}")

@@ -1,0 +1,146 @@
+"""Finds actions by whole words and their beginnings, and objects by name, published port, address or ID."""
+
+from __future__ import annotations
+
+import heapq
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from backends.model import Container, Key, Kind, Node, Service, Snapshot, Task, Value
+from tui.actions.line.context import NAMED
+from tui.actions.menu.entries import Distance, Entry
+from tui.actions.opening import in_its_list
+from tui.actions.spec import ActionContext, ActionSpec
+from tui.views.details.objects import get, names
+from tui.views.locations import Location
+from tui.views.scope import in_scope
+
+_MAX_OBJECTS = 30
+#: Minimum length of an ID prefix.
+_SHORTEST_ID = 4
+#: Other words for those in the titles of actions, whatever kind of object they are for.
+_THESAURUS = {
+    "availability": "drain pause activate promote demote maintenance cordon",
+    "clean": "prune unused",
+    "describe": "inspect details",
+    "disk": "prune clean up free space usage",
+    "duplicate": "clone",
+    "edit": "update change settings",
+    "forward": "tunnel",
+    "image": "tag version",
+    "join": "add new node worker manager",
+    "logs": "tail output",
+    "new": "create add run",
+    "remove": "delete rm destroy",
+    "restart": "redeploy force",
+    "revisions": "rollback roll back undo history",
+    "roll": "rollback undo revert",
+    "scale": "replicas stop start",
+    "shell": "exec ssh bash terminal console attach",
+    "tasks": "ps",
+    "tools": "debug",
+    "top": "stats cpu memory load",
+    "trace": "test connection connectivity ping curl reach",
+    "why": "diagnose error failing problem",
+    "yaml": "inspect spec",
+}
+
+
+def find_actions(entries: Sequence[Entry], text: str) -> list[Entry]:
+    """Returns the entries that ``text`` is the key of, or names, best first."""
+    typed = _words(text)
+
+    def rank(entry: Entry) -> tuple[int, ...]:
+        title = _words(entry.action.title)
+        return (
+            not _has_key(entry, text),
+            entry.distance is Distance.OTHER_LIST,
+            title != typed,
+            entry.distance is Distance.PROGRAM,
+            entry.applies is not True,
+            entry.distance,
+            not _begin(typed, title),
+            entry.action.rank,
+        )
+
+    return sorted((entry for entry in entries if _has_key(entry, text) or _is_named(entry, typed)), key=rank)
+
+
+def search(
+    entries: Sequence[Entry], settings: Sequence[Entry], context: ActionContext, text: str, scope: str = ""
+) -> list[Entry]:
+    """Returns actions, objects, ``settings``, and last the actions that only their help text matches."""
+    actions = find_actions(entries, text)
+    objects = [_go_to(*found, context, scope) for found in find_objects(context.snapshot, text)]
+    listed, typed = set(map(id, actions)), _words(text)
+    described = [entry for entry in entries if id(entry) not in listed and _begin(typed, _words(entry.action.help))]
+    # An object's full name outranks a synonym of an action that has nothing to do with the selection.
+    results = sorted(
+        (*actions, *objects),
+        key=lambda e: not (_has_key(e, text) or e.distance < Distance.PROGRAM or _words(e.action.title) == typed),
+    )
+    return [*results, *find_actions(settings, text), *described]
+
+
+def _has_key(entry: Entry, text: str) -> bool:
+    return entry.key == text or (len(text) == 1 and text in entry.action.keys)
+
+
+def _is_named(entry: Entry, typed: Sequence[str]) -> bool:
+    action = entry.action
+    synonyms = (_THESAURUS.get(word, "") for word in _words(action.title))
+    words = _words(" ".join((action.title, action.verb, *action.aliases, action.synonyms, *synonyms)))
+    # The note only narrows a match down, as in "remove volume".
+    return any(_begin([word], words) for word in typed) and _begin(typed, words + _words(entry.note))
+
+
+def _words(text: str) -> list[str]:
+    return re.findall(r"\w+", text.lower())
+
+
+def _begin(typed: Sequence[str], words: Sequence[str]) -> bool:
+    return bool(typed) and all(any(word.startswith(start) for word in words) for start in typed)
+
+
+def find_objects(snapshot: Snapshot, text: str) -> list[tuple[str, Key, str]]:
+    """Returns (name, key, the port, address or ID that matched instead of the name), best first."""
+    text = text.lower().removeprefix("sha256:")
+    words, is_address = text.split(), text[:1].isdigit() or ":" in text
+    number = text.removeprefix(":")
+    found = []
+    for name, key in names(snapshot, NAMED):
+        addresses = [one for one in _addresses(get(snapshot, key)) if one.startswith(number)] if is_address else ()
+        if addresses:
+            found.append((name, key, min(addresses, key=len)))
+        elif all(map(name.lower().__contains__, words)):
+            found.append((name, key, ""))
+        elif len(text) >= _SHORTEST_ID and key.id.rpartition("/")[2].removeprefix("sha256:").startswith(text):
+            found.append((name, key, f"ID {text[:12]}"))
+    return heapq.nsmallest(
+        _MAX_OBJECTS, found, key=lambda f: (number not in (f[0].lower(), f[2]), NAMED.index(f[1].kind), len(f[0]))
+    )
+
+
+def _addresses(obj: Value | None) -> Iterator[str]:
+    """Returns an object's IP addresses and published ports."""
+    values: list[str | int] = []
+    match obj:
+        case Service():
+            values = [*(port.published for port in obj.ports), *(vip.address for vip in obj.virtual_ips)]
+        case Task():
+            values = [address for network in obj.networks for address in network.addresses]
+        case Container():
+            values = [*(port.host_port for port in obj.ports), *(ip for n in obj.networks for ip in (n.ipv4, n.ipv6))]
+        case Node():
+            values = [obj.address]
+    return (str(value).partition("/")[0] for value in values if value)
+
+
+def _go_to(name: str, key: Key, matched: str, context: ActionContext, scope: str) -> Entry:
+    snapshot = context.snapshot
+    node_id = getattr(get(snapshot, key), "node_id", "") if key.kind is not Kind.NODE else ""
+    note = key.kind.value + (f" on {snapshot.node_name(node_id)}" if node_id else "") + (matched and f", {matched}")
+    place = in_its_list(snapshot, key) if in_scope(snapshot, key, scope) else Location("describe", (key,))
+    action = ActionSpec(id="menu.go", title=name, help=f"Goes to {name}.", run=lambda context: context.ui.go(place))
+    return Entry(action, replace(context, targets=(key,)), Distance.OTHER_LIST, note)
