@@ -128,12 +128,12 @@ async def test_guards_follow_the_cluster_on_screen() -> None:
         # WHEN the read-only production cluster is on screen THEN it is marked, and refuses a change
         await s.open("prod")
         assert "PROD" in s.header
-        assert "R/O" in s.header
+        assert "READ-ONLY" in s.header
         await s.line("scale webapp1=5")
         await s.see("read-only")
         await s.pilot.press("escape", "f6")
         # WHEN the other one is back THEN neither applies, and only that cluster is changed
-        await s.until(lambda: "PROD" not in s.header and "R/O" not in s.header, "the header of dev")
+        await s.until(lambda: "PROD" not in s.header and "READ-ONLY" not in s.header, "the header of dev")
         await s.line("scale webapp1=4")
         await s.until(lambda: s.on("dev").replicas("webapp1") == 4, "the change")
         assert s.on("prod").replicas("webapp1") == 3

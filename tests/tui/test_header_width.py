@@ -28,11 +28,11 @@ def test_count_with_faults_outlasts_the_node_name(width: int) -> None:
     # WHEN a node is down and there is no room for all
     row = shown(Counts(nodes=BAD), width)
     # THEN the count is shown, and the name of this node is not
-    assert "nodes 2 ✗1" in row
+    assert "✗ 1 node down" in row
     assert "manager-1" not in row
 
 
 def test_count_without_faults_is_dropped_first() -> None:
     row = shown(Counts(services=(("failing", "err", 1),)), 62)
-    assert "svc 2 ✗1" in row
+    assert "✗ 1 failing" in row
     assert "nodes" not in row

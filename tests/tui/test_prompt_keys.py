@@ -170,7 +170,7 @@ async def test_late_prompt_waits_in_the_header(planning_done: asyncio.Event, key
         planning_done.set()
         # THEN it waits, counted in the header, and takes none of the keys
         await s.until(
-            lambda: "1 pending confirmation (A)" in screen_text(s.app).splitlines()[0], "the prompt in the header"
+            lambda: "1 pending confirmation A open" in screen_text(s.app).splitlines()[0], "the prompt in the header"
         )
         await s.pilot.press("y")
         assert not is_prompting(s)
@@ -179,7 +179,7 @@ async def test_late_prompt_waits_in_the_header(planning_done: asyncio.Event, key
         await s.pilot.press("escape", "escape")
         s.app.workspace.call("question")
         await s.see(RESTART)
-        assert "(A)" not in screen_text(s.app)
+        assert "A open" not in screen_text(s.app)
         assert is_prompting(s)
         await s.pilot.press("y")
         await s.until(lambda: restarted(s), "the restart")
@@ -191,7 +191,7 @@ async def test_quit_reports_a_pending_prompt(clock: ManualClock, planning_done: 
         await s.pilot.press("r", "2")
         planning_done.set()
         await s.until(
-            lambda: "1 pending confirmation (A)" in screen_text(s.app).splitlines()[0], "the prompt in the header"
+            lambda: "1 pending confirmation A open" in screen_text(s.app).splitlines()[0], "the prompt in the header"
         )
         # WHEN the user quits THEN the pending prompt is reported
         clock.advance(1)
@@ -218,7 +218,7 @@ async def test_late_prompt_does_not_take_keys_from_a_form(planning_done: asyncio
         await s.until(lambda: s.app.workspace.page.typing, "the form")
         planning_done.set()
         await s.until(
-            lambda: "1 pending confirmation (A)" in screen_text(s.app).splitlines()[0], "the prompt in the header"
+            lambda: "1 pending confirmation A open" in screen_text(s.app).splitlines()[0], "the prompt in the header"
         )
         # WHEN the user keeps typing THEN that is in the form
         await s.pilot.press(*"yyy", "enter")

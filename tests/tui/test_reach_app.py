@@ -139,7 +139,7 @@ async def test_shell_continues_after_one_yes_that_covers_only_the_nodes_on_scree
     fake.set("n3", LinkState.CONNECTING, obstacle=None)
     async with fake.running() as pilot:
         # GIVEN nodes without SSH THEN only the header mentions them
-        await fake.shows(pilot, "nodes 4, 2 no SSH (A)")
+        await fake.shows(pilot, "2 without SSH A connect")
         assert fake.app.workspace.dialog.content is None
         await pilot.press("x")
         text = await fake.shows(pilot, CONSENT)
@@ -489,7 +489,7 @@ async def test_views_name_the_key_and_show_the_link_until_it_has_ended() -> None
         await pilot.press("2", "D")
         assert "has ended" not in await fake.shows(pilot, "ending the relay service")
         fake.ending.set()
-        await fake.shows(pilot, "the relay service has ended", "2 no SSH")
+        await fake.shows(pilot, "the relay service has ended", "2 without SSH")
 
 
 async def test_demo_reaches_its_node_after_a_yes() -> None:

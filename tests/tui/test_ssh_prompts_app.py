@@ -111,7 +111,7 @@ async def test_background_prompt_waits_until_it_is_opened() -> None:
         answer = asyncio.create_task(nodes.questions.ask(world.PASSPHRASE))
         await notify_links_changed(pilot, app)
         # THEN the header says so, and the keys still go to the list
-        await until(pilot, app, "1 pending login (A)", "needs a passphrase")
+        await until(pilot, app, "1 pending login A open", "needs a passphrase")
         assert not dialog_has_focus(app)
         before = app.workspace.page.targets
         await pilot.press("j")

@@ -79,7 +79,7 @@ async def test_read_only_refuses_changes_with_a_message() -> None:
     ran: list[bool] = []
     action = ActionSpec(id="x", title="scale", help="x.", changes=True, run=lambda context: ran.append(True))
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "R/O"))
+        await until(pilot, shows(app, "READ-ONLY"))
         # WHEN it is run
         app.workspace.run_action_spec(action)
         # THEN it is refused, and nothing ran

@@ -201,12 +201,12 @@ def test_lists_read_before_the_leader_was_lost_stay_with_their_time() -> None:
 def test_header_counts_faults() -> None:
     # WHEN two of three replicas run and a node is down
     shown = header_text(live())
-    # THEN it is spelled out, or shown as symbols where there is less room
-    assert "on manager-1 ★" in shown
-    assert "nodes 2 ✗ 1 down" in shown
+    # THEN it is spelled out, also where there is less room
+    assert "on manager-1 (leader)" in shown
+    assert "nodes 2   ✗ 1 node down" in shown
     assert "services 2" in shown
     assert shown.rstrip().endswith("● live")
-    assert "nodes 2 ✗1" in header_text(live(), 80)
+    assert "✗ 1 node down" in header_text(live(), 80)
 
 
 @pytest.mark.parametrize(

@@ -73,7 +73,7 @@ def test_edit_config_and_add_secret_without_leaking_it(app: Tmux, lab: Lab, tmp_
     app.wait("Create config greeting_v2 and update reader")
     app.answer("Tab", "Enter")
     # THEN the old version can be removed once the service mounts the new one at the same path
-    app.wait("1 pending confirmation (A)")
+    app.wait("1 pending confirmation A open")
     app.keys("A")
     app.wait("No service uses greeting.")
     app.answer("Tab", "Enter")

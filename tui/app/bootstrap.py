@@ -160,7 +160,7 @@ class Composition:
         with contextlib.suppress(BackendError):
             if resolve(None, None, os.environ, self._home).url == spec.url:
                 return ()
-        return ("--host", spec.url) if self._options.host and spec.context == "default" else ("--context", spec.context)
+        return ("--host", spec.url) if spec.origin == "--host" else ("--context", spec.context)
 
     def _session(self, spec: EndpointSpec, prefetch: Prefetch | None, *, named: bool) -> Session:
         """Creates a connection to a Docker engine.

@@ -47,8 +47,12 @@ _COMPARES: Mapping[str, Callable[[float, float], bool]] = {">": gt, ">=": ge, "<
 _FIELD = re.compile(r"([A-Za-z][\w-]*)(!?=)(.*)", re.DOTALL)
 #: Columns whose text changes over time. Plain search words ignore them, so that each row's text can be cached.
 _TIMED = frozenset({"age", "since", "updated", "created", "cpu", "memory", "net", "disk"})
+#: Columns that were added later, and would change the results of ``--filter``.
+_NOT_FOR_SCRIPTS = frozenset({"reserved"})
 #: Columns that the ``haystack`` of tasks and containers covers. These lists are too long to render them again.
 _COVERED = frozenset({"name", "task", "state", "node", "image", "id", "container", "error"})
+#: Shorter words would match, and so cause the redaction of, almost every container's command.
+_MIN_REDACTED = 3
 #: Maximum number of cached row texts; more than any table has.
 _MAX_CACHED = 50_000
 
@@ -134,6 +138,11 @@ def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False, scr
             # A plain word such as "db" could match the random ending of any task container's name.
             if spec.kind is Kind.CONTAINER and _FULL_NAME.search(body):
                 test, only_words = _or_field(test, matcher, spec.filters.get("name")), False
+            if not script and (slow := next((column for column in spec.columns if column.unredacted), None)):
+                if len(body) < _MIN_REDACTED:
+                    only_words = False  # a longer word may match more rows
+                else:
+                    test = haystack.or_redacted(test, matcher, slow)
             if not script and _ID.fullmatch(body):
                 test, only_words = _or_field(test, matcher, spec.filters.get("id")), False
             if not negative:
@@ -156,7 +165,7 @@ def _name_reader(spec: TableSpec[Any]) -> Reader:
 def fields(spec: TableSpec[Any], *, script: bool = False) -> tuple[str, ...]:
     """Returns the field names that a table accepts in a ``field=value`` filter."""
     related = ("label", *RELATED) if (spec.kind or spec.objects) and not script else ()
-    return tuple(dict.fromkeys((*spec.filters, *(column.id for column in spec.columns), *related)))
+    return tuple(dict.fromkeys((*spec.filters, *related, *(column.id for column in spec.columns))))
 
 
 def available_values(text: str, spec: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext) -> str:
@@ -420,19 +429,29 @@ class _Haystack:
         of = self.of
         return lambda row, ctx: matcher(*of(row, ctx))
 
+    def or_redacted(self, test: Test, matcher: Callable[[str, str], bool], column: Column[Any]) -> Test:
+        def in_cell(row: Any, ctx: RenderContext) -> bool:
+            if column.unredacted is None or not matcher(raw := column.unredacted(row), raw.lower()):
+                return False
+            if -id(row) not in self._texts:  # negated, to share the cache with the row's other text
+                self._texts[-id(row)] = (row, text := _text(column, row, ctx), text.lower())
+            return matcher(*self._texts[-id(row)][1:])
+
+        return lambda row, ctx: test(row, ctx) or in_cell(row, ctx)
+
 
 def _searched(spec: TableSpec[Any], script: bool) -> list[Reader]:
     """Returns the parts of a row that a plain word is searched in."""
     own: list[Reader] = [spec.haystack] if spec.haystack else []
     columns = {column.id: column for column in spec.columns if column.id not in _TIMED}
     if script:
-        return own or [partial(_text, column) for column in columns.values()]
+        return own or [partial(_text, column) for id, column in columns.items() if id not in _NOT_FOR_SCRIPTS]
     covered = _COVERED if own and spec.kind in (Kind.TASK, Kind.CONTAINER) else ()
     own += [spec.filters[id] for id in ("address", "port") if id in spec.filters and _plural(id) not in columns]
     return own + [
         column.text or partial(_text, column)
         for id, column in columns.items()
-        if id not in covered and not column.group
+        if id not in covered and not (column.group or column.unredacted)
     ]
 
 

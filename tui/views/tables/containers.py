@@ -214,7 +214,15 @@ _COLUMNS: tuple[Column[ContainerRow], ...] = (
     *metric_columns(lambda r: r.key, shown=4),
     image_column(24, lambda r: r.container.image, drop_order=2, sort_key="I", narrow=18),
     text_column("addresses", "ADDRESSES", 20, _addresses, "muted", drop_order=1, sort_key="Y"),
-    text_column("command", "COMMAND", 24, _command, "muted", wide=True),
+    Column(
+        "command",
+        "COMMAND",
+        24,
+        lambda r, ctx: muted(_command(r, ctx)),
+        _command,
+        wide=True,
+        unredacted=lambda r: r.container.command,
+    ),
     text_column("ports", "PORTS", 12, lambda r, ctx: _ports(r), wide=True, sort_key="P"),
     Column("id", "ID", 12, lambda r, ctx: muted(r.container.id[:12]), lambda r, ctx: r.container.id, wide=True),
     text_column(

@@ -66,6 +66,8 @@ class Column(Struct, Generic[R], frozen=True):
     """
     text: Callable[[R, RenderContext], str] | None = None
     """Returns the cell's plain text, if that is faster than rendering it."""
+    unredacted: Callable[[R], str] | None = None
+    """Lets a filter skip the slow redaction of cells that cannot match. Never shown."""
     wraps: bool = False
     """Whether text that does not fit continues below the row. Requires ``truncate="w"`` and ``TableSpec.extra_lines``.
     """

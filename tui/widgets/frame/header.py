@@ -352,7 +352,7 @@ def _quorum(ctx: RenderContext, wide: bool, gap: str) -> list[BarItem]:
         return [BarItem(line((f"{sym('fail')} {label}", "err bold"), (up, "muted"), gap), "overview")]
     text = f"{status.reachable} of {plural(status.managers, 'manager')} up"
     if status.reachable < status.managers:
-        return [BarItem(line((f"{sym('look')} {text}", "warn bold"), gap), "overview", _PROBLEM + 3)]
+        return [BarItem(line((f"{sym('look')} {text}", "warn bold"), gap), "overview", _PROBLEM)]
     return [BarItem(line((sym("ok"), "ok"), f" {text}", gap), "overview", 2)] if wide else []
 
 

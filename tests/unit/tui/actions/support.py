@@ -117,6 +117,7 @@ class FakeUi:
     readonly: bool | str = False
     is_replay: bool = False
     on_detail: bool = False
+    stack_scope: str = ""
     calls: list[tuple[Any, ...]] = field(default_factory=list)
 
     @property

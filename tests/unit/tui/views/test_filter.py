@@ -75,7 +75,7 @@ def test_unknown_field_lists_the_valid_ones() -> None:
     row_filter = compile_filter("stat=failing", services_table())
     # THEN the error lists the fields and the closest match
     assert row_filter.error == (
-        "Services has no field stat; fields are state, label, name, image, replicas, age. Did you mean state?"
+        "Services has no field stat; fields are state, label, stack, service, node, name, image, replicas, age. Did you mean state?"
     )
 
 
@@ -117,7 +117,17 @@ def test_an_empty_filter_is_false() -> None:
 
 
 def test_fields_are_declared_ones_then_labels_then_columns() -> None:
-    assert fields(services_table()) == ("state", "label", "name", "image", "replicas", "age")
+    assert fields(services_table()) == (
+        "state",
+        "label",
+        "stack",
+        "service",
+        "node",
+        "name",
+        "image",
+        "replicas",
+        "age",
+    )
 
 
 @given(st.text(max_size=40), st.booleans())

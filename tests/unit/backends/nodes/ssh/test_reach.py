@@ -168,11 +168,11 @@ def test_header_counts_engines_and_pending_logins() -> None:
     counts = Tally().count(state, world.NOW)
     wide = header(ctx, session, counts, 160)
     text = "".join(plain(piece.row) for piece in wide.right)
-    assert "▲ 1 pending login (A)" in text
+    assert "▲ 1 pending login A open" in text
     assert "ssh 3 of 10" in text
     # AND it still fits at 80 columns
     narrow = "".join(plain(piece.row) for piece in header(ctx, session, counts, 80).right)
-    assert "▲ 1 pending login (A)" in narrow
+    assert "▲ 1 pending login A open" in narrow
 
 
 @pytest.mark.parametrize("question", [world.PASSPHRASE, world.PASSWORD, world.HOST_KEY])
