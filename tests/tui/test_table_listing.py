@@ -44,9 +44,9 @@ def go(listing: TableLayout, id: str) -> None:
 def test_list_has_a_header_and_rows() -> None:
     world = World(Thing("1", "web", cpu=12), Thing("2", "a-very-long-name-indeed", state="failing"))
     assert text(listing_of(world, 41, 5)) == [
-        "  NAME           STATE        CPU   AGE",
-        "▌ a-very…indeed  ✗ failing    0 %    1m",
-        "  web            ● healthy   12 %    1m",
+        "  NAME             STATE       CPU  AGE",
+        "▌ a-very-long-na…  ✗ failing   0 %   1m",
+        "  web              ● healthy  12 %   1m",
         "",
         "",
     ]

@@ -244,6 +244,8 @@ def _breaks(text: str, first: int, cells: int) -> list[tuple[int, int]]:
             space = piece.rfind(" ")
             if space > 0 and piece[:space].strip():
                 end = start + space
+            elif (slash := piece.rfind("/")) > len(piece) // 3:
+                end = start + slash + 1
         stop = end
         while stop > start and text[stop - 1] == " ":
             stop -= 1
@@ -258,7 +260,8 @@ def _breaks(text: str, first: int, cells: int) -> list[tuple[int, int]]:
 def wrap(text: str, cells: int, *, limit: int = 0) -> list[str]:
     """Wraps ``text`` into lines of at most ``cells`` terminal columns.
 
-    Existing line breaks are kept. Words longer than a line are split. Empty text gives an empty list.
+    Existing line breaks are kept. Words longer than a line are split, preferably after a slash.
+    Empty text gives an empty list.
 
     A nonzero ``limit`` is the maximum number of lines. If text is cut off, the last line ends in ``…``.
     """

@@ -9,14 +9,14 @@ from itertools import count, groupby, pairwise
 from os.path import commonprefix
 
 from tui.text.clean import clean
-from tui.text.fit import ELLIPSIS, cut_text, head, width
+from tui.text.fit import ELLIPSIS, cut_text, fit, head, width
 from tui.text.span import Line, plain
 
 #: A task's ID after its slot, or a digest after a tag. The groups are the text to keep.
 _RANDOM = re.compile(r"(\.\w+)\.[a-z0-9]{25}\b|(\.\d+)\.(?!\d+\b)[a-z0-9]{4,12}(?!\S)|(:[\w.-]+)@sha256:\w+")
 #: These split a name into an owner (path or stack), a base (repository or service) and an instance (tag or slot).
 _IMAGE = re.compile(r"(.*/(?=.)|)([^:@]*)(.*)")
-_OBJECT = re.compile(r"([^_]+_(?=.)|)(.*?)(\.\d.*|[-_]\d+|)")
+_OBJECT = re.compile(r"([^_]+_(?=.)|)(.*?)((?:[.:]\d.*|[-_]\d+)?[,;]?)")
 _HOST = re.compile(r"[a-zA-Z][^._/:]*(\.[^._/:]+)*\.[a-z]{2,}")
 _WORD = re.compile(r"[^\W_]+")
 #: Cells in which a part of a name is still recognizable, as in ``…prod…_``.
@@ -44,12 +44,11 @@ def shorten_names(names: Iterable[str], cells: int, taken: Container[str] = ()) 
             if name not in short and uses[text] == 1 and text not in used and text not in taken:
                 short[name] = text
                 used.add(text)
-    marks = (f"{ELLIPSIS}#{number}" for number in count(1))
-    for name, text in texts.items():
+    numbers = count(1)
+    for name in texts:
         while name not in short:
-            mark = next(marks)
-            numbered = _by_parts([text], cells - len(mark) + 1)[0].rstrip(ELLIPSIS)
-            numbered += mark[1:] if width(numbered + mark) > cells else mark
+            mark = f"#{next(numbers)}"
+            numbered = cut_text(proposed[name] + ELLIPSIS * cells, cells - len(mark)).rstrip(ELLIPSIS) + ELLIPSIS + mark
             if numbered not in used and numbered not in taken:
                 short[name] = head(numbered, cells)
     return short
@@ -58,6 +57,11 @@ def shorten_names(names: Iterable[str], cells: int, taken: Container[str] = ()) 
 def shorten_name(name: str, cells: int, among: Iterable[str] = ()) -> str:
     """Shortens one name so that it cannot be mistaken for any of ``among``."""
     return text if width(text := clean(name)) <= cells else shorten_names((name, *among), cells)[name]
+
+
+def fit_names(names: Iterable[str], cells: int) -> dict[str, str]:
+    """Like ``shorten_names``, but pads each text to ``cells`` columns."""
+    return {name: fit(text, cells) for name, text in shorten_names(names, cells).items()}
 
 
 def shorten_line(row: Line, cells: int) -> Line:
@@ -143,7 +147,7 @@ def _forks(texts: Iterable[str]) -> dict[str, int]:
     """Returns the index at which each text departs from the most similar other one."""
     forks = dict.fromkeys(sorted(set(texts)), 0)
     for first, second in pairwise(forks):
-        forks[second] = len(commonprefix((first, second)))
+        forks[second] = len(commonprefix((first, second)))  # noqa: RUF071
         forks[first] = max(forks[first], forks[second])
     return forks
 

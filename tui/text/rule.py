@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from tui.text.fit import cut_line, line_width
+from tui.text.names import shorten_line
 from tui.text.span import Line, Span
 
 
 def rule_line(left: Line, right: Line, width: int, active: bool, warn: bool, junctions: Mapping[int, str]) -> Line:
     """Renders a pane's title bar, such as ``━━ Services ━━━━━ 12 ━━``, ``width`` cells wide.
 
-    The left text is truncated first; the right text is dropped if there is not enough room. ``junctions`` maps columns
+    The left text is shortened first; the right text is dropped if there is not enough room. ``junctions`` maps columns
     to junction characters such as ``┬``.
     """
     char, rule_style = ("━", "warn" if warn else "accent") if active else ("─", "warn" if warn else "line")
@@ -22,7 +23,7 @@ def rule_line(left: Line, right: Line, width: int, active: bool, warn: bool, jun
     if second and line_width(second) + 2 + 8 > room:
         second = ()
     tail = line_width(second) + 2 if second else 0
-    first = cut_line(first, max(0, room - tail - 2)) if first else ()
+    first = _title(first, max(0, room - tail - 2)) if first else ()
     out: list[Span] = [(char * min(2, width), rule_style)]
     if first:
         out += [(" ", ""), *first, (" ", "")]
@@ -32,6 +33,15 @@ def rule_line(left: Line, right: Line, width: int, active: bool, warn: bool, jun
     if second:
         out += [(" ", ""), *second, (" ", ""), (char * 2, rule_style)]
     return _joined(tuple(out), junctions, "warn" if warn and not active else "line") if junctions else tuple(out)
+
+
+def _title(title: Line, cells: int) -> Line:
+    """Shortens the names in a title. A search term at its end stays whole if it takes at most half the room."""
+    if line_width(title) <= cells:
+        return title
+    at = next((at for at, (text, _) in enumerate(title) if at and text.lstrip().startswith("/")), len(title))
+    start = shorten_line(title[:at], cells - min(line_width(title[at:]), cells // 2))
+    return (*start, *cut_line(title[at:], cells - line_width(start), "l"))
 
 
 def _joined(row: Line, junctions: Mapping[int, str], style: str) -> Line:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import Any, NamedTuple
 
@@ -11,6 +11,7 @@ from msgspec import Struct
 
 from tui.text.clean import clean
 from tui.text.fit import ELLIPSIS, fit, head, line_width, width, without_head, words_within, wrap_line
+from tui.text.names import share_width, shorten_name, styled_like
 from tui.text.span import Line, Span, plain, restyle
 from tui.views.render import RenderContext
 from tui.views.tables.spec import Column, TableSpec
@@ -53,9 +54,11 @@ class ColumnMeasurements(Struct, frozen=True):
     """Width of the widest cell, by column ID."""
     filled: frozenset[str] = frozenset()
     """IDs of the columns that had text in at least half of the rows."""
+    essential: Mapping[str, int] = {}
+    """Width of the widest image without its registry and path, by column ID."""
 
 
-def _cell(column: Column[Any], row: Any, ctx: RenderContext) -> Line:
+def cell_line(column: Column[Any], row: Any, ctx: RenderContext) -> Line:
     value = column.cell(row, ctx)
     return ((value, ""),) if isinstance(value, str) else value
 
@@ -65,17 +68,20 @@ def measure(
 ) -> ColumnMeasurements:
     """Measures the width of each column's content in ``rows``.
 
-    The argument ``before`` holds earlier measurements, which are merged into the result. Right-aligned columns are
-    skipped, since they are never resized.
+    The argument ``before`` holds earlier measurements, which are merged into the result. Metrics are skipped: they
+    change all the time, so their columns are never resized.
     """
-    widths, filled = dict(before.widths), set(before.filled)
+    widths, filled, essential = dict(before.widths), set(before.filled), dict(before.essential)
     for column in columns:
-        if column.align != "r":
-            sizes = [line_width(_cell(column, row, ctx)) for row in rows]
-            widths[column.id] = max([widths.get(column.id, 0), *sizes])
-            if 2 * sizes.count(0) <= len(sizes):
+        if not column.group:
+            texts = [clean(plain(cell_line(column, row, ctx))) for row in rows]
+            widths[column.id] = max([widths.get(column.id, 0), *map(width, texts)])
+            if 2 * texts.count("") <= len(texts):
                 filled.add(column.id)
-    return ColumnMeasurements(widths, frozenset(filled))
+            if column.truncate == "l":
+                sizes = (width(text.rpartition("/")[2]) for text in texts)
+                essential[column.id] = max([essential.get(column.id, 0), *sizes])
+    return ColumnMeasurements(widths, frozenset(filled), essential)
 
 
 def place_columns(
@@ -115,14 +121,17 @@ def place_columns(
     while True:
         declared = [size(column) for column in shown]
         sizes = _stretch(shown, list(declared), room - needed())
-        if content is None or _widen_names(shown, sizes, declared, room, content):
+        if content is None:
             break
-        sparse = [
-            column for column in droppable if column in shown and column.id in content.widths.keys() - content.filled
-        ]
-        if not sparse or wide:
+        sizes, cut = _follow_content(shown, sizes, declared, room, content)
+        # An empty column gives way to any text, and a mostly empty one to names.
+        sparse = [column for column in shown[1:] if column.id in content.widths.keys() - content.filled]
+        idle = [column for column in sparse if not content.widths[column.id]]
+        if any(column.keep and holds_names(column) for column in cut) and not wide:
+            idle += [column for column in droppable if column in sparse]
+        if not cut or not idle:
             break
-        shown.remove(sparse[0])
+        shown.remove(idle[0])
     out: list[PlacedColumn] = []
     x = LEFT
     for column, cells_of in zip(shown, sizes, strict=True):
@@ -159,38 +168,31 @@ def _stretch(columns: Sequence[Column[Any]], sizes: list[int], spare: int) -> li
     return sizes
 
 
-def _widen_names(
-    columns: Sequence[Column[Any]], sizes: list[int], declared: Sequence[int], room: int, content: ColumnMeasurements
-) -> bool:
-    """Widens truncated name columns, then image columns, using space that other columns do not need.
+def holds_names(column: Column[Any]) -> bool:
+    return column.truncate in ("m", "l")
 
-    ``sizes`` holds the current column widths, and is updated in place. ``declared`` holds the columns' default widths.
-    ``room`` is the total width available. Returns whether all names now fit.
+
+def _follow_content(
+    columns: Sequence[Column[Any]], usual: list[int], declared: Sequence[int], room: int, content: ColumnMeasurements
+) -> tuple[list[int], list[Column[Any]]]:
+    """Divides ``room`` so that no text is cut while another column has space to spare.
+
+    ``usual`` holds the widths for content that fits. Returns the widths, and the columns that still lose needed text.
     """
-    spare = max(0, room - sum(sizes) - GAP * (len(columns) - 1))
-    widths = [content.widths.get(column.id, size) for column, size in zip(columns, sizes, strict=True)]
-    # First take space that a column's text has never used. Take it from columns such as STATE last, because their text
-    # changes often.
-    unused = [
-        (at, max(widths[at], len(column.title), 1)) for at, column in enumerate(columns) if column.id in content.widths
-    ]
-    unused.sort(key=lambda donor: columns[donor[0]].keep and columns[donor[0]].width > 0)
-    stretched = [
-        (at, declared[at] if shown.width else max(declared[at], shown.narrow or 0, _SPARSE_WIDTH))
-        for at, shown in enumerate(columns)
-        if (not shown.keep if shown.width else shown.wraps or shown.id not in content.filled)
-    ]
-    names = [at for at, column in enumerate(columns) if column.truncate in ("m", "l")]
-    for at in sorted(names, key=lambda at: not columns[at].keep):
-        optional = [donor for donor in unused if not columns[donor[0]].keep]
-        for donor, floor in (*unused, *stretched) if columns[at].keep else optional:
-            taken = max(0, min(widths[at] - sizes[at] - spare, sizes[donor] - floor))
-            sizes[donor] -= taken
-            spare += taken
-        given = max(0, min(widths[at] - sizes[at], spare))
-        sizes[at] += given
-        spare -= given
-    return all(sizes[at] >= widths[at] for at in names if columns[at].keep)
+    sizes, first, essential, whole = list[int](), list[int](), list[int](), list[int]()
+    for column, size, least in zip(columns, usual, declared, strict=True):
+        title = min(size, max(len(column.title), 1))
+        whole.append(max(title, content.widths.get(column.id, size)))
+        essential.append(max(title, content.essential.get(column.id, whole[-1])))
+        sizes.append(min(essential[-1], size, least if column.width else max(least, column.narrow or 0, _SPARSE_WIDTH)))
+        yields = column.wraps or not (column.keep if column.width else column.id in content.filled)
+        first.append(0 if yields else essential[-1])
+    spare = room - sum(sizes) - GAP * (len(columns) - 1)
+    for goals in (first, essential, whole, usual):
+        shares = share_width([max(0, goal - size) for goal, size in zip(goals, sizes, strict=True)], spare)
+        sizes = [size + share for size, share in zip(sizes, shares, strict=True)]
+        spare -= sum(shares)
+    return sizes, [column for column, size, need in zip(columns, sizes, essential, strict=True) if size < need]
 
 
 def head_line(slots: Sequence[PlacedColumn], sort: str, up: bool) -> Line:
@@ -251,7 +253,7 @@ def under_lines(
     start, room = under_room(spec, slots, cells)
     out: list[Line] = []
     for column, x, size in slots:
-        if column.wraps and (rest := _overflow(_cell(column, row, ctx), size)):
+        if column.wraps and (rest := _overflow(cell_line(column, row, ctx), size)):
             # Aligned with its column, unless that leaves too little room.
             indent, text_room = (0, room) if expands_on_cursor(spec, cells) or size < 20 else (x - start, size)
             out += [((" " * indent, ""), *part) for part in wrap_line(rest, text_room)]
@@ -295,27 +297,32 @@ def render(
     slots: Sequence[PlacedColumn],
     cells: int,
     measured: RenderedRow | None = None,
+    shorten: Callable[[PlacedColumn, str], str] = lambda slot, name: shorten_name(name, slot.width),
 ) -> RenderedRow:
     """Renders a table row. ``slots`` holds the visible columns.
 
     ``measured`` is an optional earlier rendering of the same row. Pass it if only metrics, such as CPU usage, have
-    changed. All cells other than metrics are then reused.
+    changed. All cells other than metrics are then reused. ``shorten`` returns the text to show for a name.
     """
     style = spec.style(row, ctx) if spec.style is not None else ""
     out: list[Line] = []
     truncated: list[tuple[str, int]] = []
     wrapped = -1
-    for column, _, size in slots:
+    for slot in slots:
+        column, _, size = slot
         if measured is not None and not column.group:
             out.append(measured.cells[len(out)])
             continue
         value = column.cell(row, ctx)
+        if not column.group:
+            text = clean(value if isinstance(value, str) else plain(value))
+            if width(text) > size:
+                truncated.append((column.id, width(text)))
+                wrapped = len(out) if column.wraps else wrapped
+            if holds_names(column) and (short := shorten(slot, text)) != text:
+                value = short if isinstance(value, str) else styled_like(value, short)
         fitted = fit(value, size, column.align, column.truncate)
         line: Line = ((fitted, ""),) if isinstance(fitted, str) else fitted
-        for text, _ in line:
-            if ELLIPSIS in text and column.align != "r" and (full := line_width(_cell(column, row, ctx))) > size:
-                truncated.append((column.id, full))
-                wrapped = len(out) if column.wraps else wrapped
         out.append(restyle(line, style) if style else line)
     if measured is not None:
         return RenderedRow(tuple(out), measured.extra_lines, measured.truncated, measured.expanded)

@@ -10,14 +10,16 @@ from typing import Any
 from msgspec import Struct
 
 from backends.model import Key
+from tui.text.clean import clean
 from tui.text.fit import cut_line, line_width, wrap_line
 from tui.text.span import Line, Span, plain, restyle
 from tui.views.details.objects import name_of
 from tui.views.locations import Location
 from tui.views.render import RenderContext
 from tui.views.tables.model import Delta, TableModel
-from tui.views.tables.spec import TableSpec
+from tui.views.tables.spec import Column, TableSpec
 from tui.widgets import rows
+from tui.widgets.column_names import BATCH, ColumnNames
 from tui.widgets.row_lines import RowLines
 from tui.widgets.scroll import Scroll
 
@@ -78,6 +80,9 @@ class TableLayout:
         """Column measurements. ``None`` until a cell is truncated, since most lists never need measuring."""
         self._measure_at = inf
         """Time at which the columns are next measured."""
+        self._empty_columns: list[Column[Any]] = []
+        """Columns that are hidden until a row has text for them."""
+        self._names: dict[tuple[str, int], ColumnNames] = {}
         self._opened: Key | None = None
         """Key of the row whose extra lines, such as an error, are shown. Used if only the selected row shows them."""
         self._blocks: dict[Key, rows.RenderedRow] = {}
@@ -291,12 +296,28 @@ class TableLayout:
         ctx = self.model.ctx
         assert ctx is not None
         self.rendered += 1
-        block = rows.render(self.spec, self.model.rows[key], ctx, self.slots, self.width, measured)
+        block = rows.render(self.spec, self.model.rows[key], ctx, self.slots, self.width, measured, self._shorten)
         self._blocks[key] = block
         known = self._content.widths if self._content is not None else {}
         if any(size > known.get(id, 0) for id, size in block.truncated) and not self.spec.fixed_columns:
             self._measure_at = -inf
+        if any(plain(rows.cell_line(column, self.model.rows[key], ctx)) for column in self._empty_columns):
+            self._measure_at = -inf
         return block
+
+    def _shorten(self, slot: rows.PlacedColumn, name: str) -> str:
+        model, ctx = self.model, self.model.ctx
+        if ctx is None or (self._content is None and not self.spec.fixed_columns):
+            return name  # if it is too long, the columns are measured and the row is rendered again
+
+        def batch() -> list[str]:
+            start = max(0, min(self.visible().start - BATCH // 3, len(model.order) - BATCH))
+            keys = (key for key in model.order[start : start + BATCH] if key in model.rows)
+            return [clean(plain(rows.cell_line(slot.column, model.rows[key], ctx))) for key in keys]
+
+        if (place := (slot.column.id, slot.width)) not in self._names:
+            self._names[place] = ColumnNames(slot.width)
+        return self._names[place].get(name, batch, len(model.order))
 
     def _fit_columns(self, clock: float) -> bool:
         """Resizes the columns to fit their content, and returns whether the column layout changed.
@@ -311,14 +332,17 @@ class TableLayout:
         columns = [slot.column for slot in rows.place_columns(self.spec, self.width, self._wide, self.first)]
         sample = [model.rows[key] for key in keys]
         content = rows.measure(columns, sample, model.ctx, self._content or rows.ColumnMeasurements())
+        was_measured = self._content is not None
         # The sort column stays on screen, however empty it is.
-        self._content = rows.ColumnMeasurements(content.widths, content.filled | {model.sort})
+        self._content = rows.ColumnMeasurements(content.widths, content.filled | {model.sort}, content.essential)
         slots = rows.place_columns(self.spec, self.width, self._wide, self.first, self._content)
         self._measure_at = clock + _MEASURE_INTERVAL if len(slots) < len(columns) else inf
-        if slots == self.slots:
+        shown = {slot.column.id for slot in slots}
+        self._empty_columns = [one for one in columns if one.id not in shown and not content.widths.get(one.id)]
+        if was_measured and slots == self.slots:
             return False
         anchor, self.slots = self.anchor(), slots
-        for cache in (self._blocks, self._before, self._under, self._highlights):
+        for cache in (self._blocks, self._before, self._under, self._highlights, self._names):
             cache.clear()
         self.relayout(anchor)
         return True
@@ -382,6 +406,9 @@ class TableLayout:
         else:
             body = self._rows(view, clock)
             if self._fit_columns(clock):
+                body = self._rows(view, clock)
+            for names in [names for names in self._names.values() if names.revised]:
+                names.revised, self._blocks, self._before = False, {}, {}
                 body = self._rows(view, clock)
             head = rows.head_line(self.slots, self.model.sort, self._upwards())
         self._before.clear()

@@ -1,0 +1,73 @@
+"""Lists with long names: no two look alike, and no cell is cut while there is room."""
+
+
+def long_world():
+    """Returns the sample swarm with names that differ only in the middle."""
+    base = world()
+
+    def renamed(objects, **patterns):
+        return {
+            id: replace(one, **{field: pattern.format(getattr(one, field)) for field, pattern in patterns.items()})
+            for id, one in objects.items()
+        }
+
+    name, image = "storefront-production-{}-recommendation-engine", "registry.example.com:5000/platform-engineering/{}"
+    return world(
+        nodes=renamed(base.nodes, hostname="swarm-production-{}.eu-central-1.example.com"),
+        services=renamed(base.services, name=name, image=image),
+        containers=renamed(base.containers, name=name, image=image),
+        tasks=renamed(base.tasks, image=image),
+        **{kind: renamed(getattr(base, kind), name=name) for kind in ("networks", "configs", "secrets")},
+    )
+
+
+@pytest.mark.parametrize(("cells", "wide"), [(80, False), (160, False), (160, True)])
+@pytest.mark.parametrize("location", PLACES, ids=lambda location: location.view)
+def test_every_list_uses_its_room_and_keeps_names_apart(location, cells, wide):
+    table = TableLayout(table_of(location, Log(*EVENTS)), location)
+    table.resize(cells, 500, wide)
+    table.changed(table.model.set(render_context(long_world())), (None, 0))
+    table.screen(TableLook(), 0)
+    keys = [key for key in table.model.order if key in table.model.rows]
+    cut, slack, empty = [], [], []
+    for at, (column, _, size) in enumerate(table.slots):
+        if column.group or not keys:
+            continue
+        whole = [clean(plain(rows.cell_line(column, table.model.rows[key], table.model.ctx))) for key in keys]
+        shown = [plain(table._blocks[key].cells[at]) for key in keys]
+        if rows.holds_names(column) or any("production" in text and " " not in text for text in whole):
+            assert len(set(shown)) == len(set(whole)), (column.id, shown)
+        cut += [(text, size) for text in whole if width(text) > size]
+        slack += [column.id] * (size > max(map(width, (column.title, *whole))))
+        empty += [column.id] * (not any(whole))
+    if cut:
+        assert not slack
+        assert table.slots[-1].x + table.slots[-1].width >= cells - rows.RIGHT
+        assert not empty or all(width(text.rpartition("/")[2]) <= size for text, size in cut)
+
+
+def test_a_long_list_is_shortened_as_it_scrolls_and_never_repeats_a_text(monkeypatch):
+    sizes = []
+    shorten = column_names.shorten_names
+
+    def counting(names, *rest):
+        sizes.append(len(short := shorten(names, *rest)))
+        return short
+
+    monkeypatch.setattr(column_names, "shorten_names", counting)
+    things = [Thing(str(n), f"customer-{n // 300}-production_recommendation-engine.{n % 300}") for n in range(900)]
+    table = listing_of(World(*things), 44, 31)
+    seen = set()
+    for table.scroll.top in range(0, 900, 30):
+        seen |= {plain(line)[2:].split()[0] for line, _ in table.screen(TableLook(), 0)[1:]}
+    assert len(seen) == sum(sizes) == 900
+    assert max(sizes) <= column_names.BATCH
+
+
+def test_an_empty_column_returns_with_its_first_text():
+    things = World(Thing("1", "storefront-production_recommendation-engine"))
+    error = Column("error", "ERROR", 0, lambda thing, _: thing.error, keep=True)
+    table = listing_of(things, 44, columns=(things.spec().columns[0], error))
+    assert text(table)[0].split() == ["NAME"]
+    update(table, things, things.change("1", error="no space"))
+    assert text(table)[1].endswith("no space")
