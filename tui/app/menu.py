@@ -118,7 +118,7 @@ class ActionMenu(Dialog):
 
         context = self._context
         actions = field_actions(context.target.kind) if context.target and not self._workspace.page.modes else ()
-        return [Entry(action, context, Distance.SELECTION, subject(context)) for action in actions]
+        return [Entry(action, context, Distance.SELECTION, "setting") for action in actions]
 
     def _load(self, kinds: frozenset[Kind]) -> None:
         subscriptions = self._workspace.subscriptions

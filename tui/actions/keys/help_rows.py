@@ -131,7 +131,7 @@ def help_groups(
         groups.append(_more(keymap) if fold else dock)
     signs = tuple(HelpRow(SYMBOLS[name][ascii], text, style=style) for name, style, text in LEGEND)
     signs += (
-        HelpRow(SYMBOLS["look"][ascii], "on a metric: throttled, or near limit", style="warn"),
+        HelpRow(SYMBOLS["look"][ascii], "metric: throttled, or near limit", style="warn"),
         HelpRow(ASCII["≥"] if ascii else "≥", "at least: some nodes not connected", style="muted"),
     )
     groups.append(HelpGroup("Symbols", signs))

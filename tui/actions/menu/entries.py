@@ -20,6 +20,8 @@ from tui.views.locations import Location
 from tui.views.tabs import title
 
 _SECTIONS = ("Page", "Look", "Change", "Edit", "Its service", "Network", "Shell", "Copy", "View")
+#: Footer position from which an action of the view is only found by typing.
+_MINOR = 14
 
 
 class Distance(IntEnum):
@@ -57,7 +59,7 @@ class Entry:
         """The heading on the menu's first page; empty if the entry is only found by typing."""
         action = self.action
         if self.distance is not Distance.SELECTION:
-            return "Its service" if self.distance is Distance.ITS_SERVICE else ""
+            return "Its service" if self.distance is Distance.ITS_SERVICE and action.footer else ""
         if action.section or action.heading == "Page":
             return action.section or "Page"
         return ("Change" if action.changes else "Look") if action.kinds else "View"
@@ -81,8 +83,12 @@ def all_entries(keymap: Keymap, context: ActionContext, pane: str = "list", mode
     offered = {entry.action.id for entry in entries}
     entries += (entry for a in keymap.actions if a.id not in offered for entry in _in_other_lists(a, context))
     # ``:trace A B`` adds nothing to the selection's own "trace".
-    titles = {entry.action.title for entry in entries if entry.distance is Distance.SELECTION}
-    return [entry for entry in entries if entry.distance is not Distance.PROGRAM or entry.action.title not in titles]
+    titles = {entry.action.title for entry in entries if entry.key}
+    return [
+        entry
+        for entry in entries
+        if entry.key or entry.distance is not Distance.PROGRAM or entry.action.title not in titles
+    ]
 
 
 def first_page(entries: Sequence[Entry]) -> list[list[Entry]]:
@@ -98,9 +104,13 @@ def first_page(entries: Sequence[Entry]) -> list[list[Entry]]:
 def _entries_of(action: ActionSpec, context: ActionContext) -> Iterator[Entry]:
     if action.id == "palette" or action.id.startswith("move."):
         return
-    is_near = action.kinds or action.section or action.heading == "Page" or (action.views and action.footer)
+    is_near = (
+        action.kinds or action.section or action.heading == "Page" or (action.views and 0 < action.footer < _MINOR)
+    )
     distance = Distance.SELECTION if is_near else Distance.PROGRAM
-    note = subject(context) if action.kinds else f":{action.verb}" if action.verb else ""
+    note = f":{action.verb}" if action.verb else ""
+    if action.kinds and context.target:
+        note = f"{'edit ' * (action.section == 'Edit')}selected {context.target.kind.value}"
     needs_argument = not (action.kinds or action.keys) and action.arguments[:1] not in ("", "[")
     if action.choices is not None and (needs_argument or action.kinds):
         for at, choice in enumerate(action.choices(context)):
@@ -120,8 +130,7 @@ def _of_service(keymap: Keymap, context: ActionContext) -> Iterator[Entry]:
     context = replace(context, targets=(Key(Kind.SERVICE, service.id),), location=Location("services"))
     for action in keymap.actions:
         if action.changes and is_object_action(action, Kind.SERVICE) and Kind.TASK not in action.kinds:
-            name = action.title if action.section else f"{action.title} service"
-            yield Entry(replace(action, title=name, keys=()), context, Distance.ITS_SERVICE, subject(context))
+            yield Entry(replace(action, keys=()), context, Distance.ITS_SERVICE, subject(context))
 
 
 def _in_other_lists(action: ActionSpec, context: ActionContext) -> Iterator[Entry]:

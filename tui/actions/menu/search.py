@@ -30,6 +30,7 @@ _THESAURUS = {
     "forward": "tunnel",
     "image": "tag version",
     "join": "add new node worker manager",
+    "limits": "memory cpu",
     "logs": "tail output",
     "new": "create add run",
     "remove": "delete rm destroy",
@@ -56,7 +57,7 @@ def find_actions(entries: Sequence[Entry], text: str) -> list[Entry]:
         return (
             not _has_key(entry, text),
             entry.distance is Distance.OTHER_LIST,
-            title != typed,
+            title != typed and not (entry.action.kinds and [entry.action.verb] == typed),
             entry.distance is Distance.PROGRAM,
             entry.applies is not True,
             entry.distance,
@@ -89,7 +90,7 @@ def _has_key(entry: Entry, text: str) -> bool:
 
 def _is_named(entry: Entry, typed: Sequence[str]) -> bool:
     action = entry.action
-    synonyms = (_THESAURUS.get(word, "") for word in _words(action.title))
+    synonyms = (_THESAURUS.get(word, "") for word in _words(action.title) if action.group != "List")
     words = _words(" ".join((action.title, action.verb, *action.aliases, action.synonyms, *synonyms)))
     # The note only narrows a match down, as in "remove volume".
     return any(_begin([word], words) for word in typed) and _begin(typed, words + _words(entry.note))
