@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+from tui.app.palette import closest
 
 from backends.model import Container, Key, Kind
 from tests.tui.stage import live, make_app
 from tests.tui.test_app_start import shows, until
-from tui.app.palette import closest
 
 MANY = [f"shop_worker.{number}" for number in range(10_000)]
 

@@ -7,6 +7,7 @@ from tui.actions.arrange import ARRANGE, Tables, sort_actions
 from tui.actions.changing import CHANGING
 from tui.actions.containers import CONTAINERS
 from tui.actions.dock import DOCK
+from tui.actions.events import EVENT_ACTIONS
 from tui.actions.files import FILES
 from tui.actions.forms import FORM_ACTIONS
 from tui.actions.handlers import CallHandler
@@ -59,6 +60,7 @@ ACTIONS: tuple[ActionSpec, ...] = (
     *SWARM,
     *CHANGING,
     *CONTAINERS,
+    *EVENT_ACTIONS,
     *JOURNAL,
     *TIMELINE_ACTIONS,
     *ALARMS,

@@ -77,13 +77,13 @@ class PageHost(PlannedWidget):
         """
         workspace = self._workspace
         view, columns, plain = location.view, workspace.settings.columns, is_standalone(workspace.cluster.snapshot)
-        if (view == "stacks" and plain) or not (view in ("contexts", "events") or columns.get(view)):
+        if (view == "stacks" and plain) or not (view == "contexts" or columns.get(view)):
             return table_of(location, plain=plain)
         if view not in self._tables:
             self._tables[view] = (
                 contexts_table(workspace.app.clusters.context_rows)
                 if view == "contexts"
-                else table_of(location, workspace.cluster.events, columns)
+                else table_of(location, columns=columns)
             )
         return self._tables[view]
 

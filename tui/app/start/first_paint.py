@@ -21,7 +21,7 @@ from tui.views.tables.spec import TableSpec
 from tui.views.tabs import family
 from tui.widgets.frame import states, titles
 from tui.widgets.frame.header import Banner, header, tab_items
-from tui.widgets.frame.layout import WIDE, Area, Layout, junctions, layout, list_areas, overview_areas
+from tui.widgets.frame.layout import WIDE, Area, Layout, junctions, layout, list_areas, overview_areas, yield_to_list
 from tui.widgets.frame.page_tabs import PageTabs
 from tui.widgets.frame.tally import Tally
 from tui.widgets.rows import lines_needed
@@ -87,6 +87,7 @@ def _page(
         areas = overview_areas(width, height, findings, shape, len(summary))
         counts = titles.findings(len(rows), len(rows))
     else:
+        shape = yield_to_list(shape, height, len(rows), spec.detail_rows)
         areas = list_areas(width, height, shape, shape.events, spec.detail is not None)
         counts = titles.counts(spec, location, ctx, shown=len(rows), total=len(rows), marked=0, sort=("", False))
     area = areas["list"]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import islice
 
 from backends.model import ContainerDetail, Key, Kind, LinkState
 from backends.model.api import Interest
@@ -13,6 +14,7 @@ from backends.state.relations import node_of
 from tui.screens.pages.equivalent import CommandReader, copy_command
 from tui.screens.pages.facts import ABSENT, GONE, InspectPage
 from tui.text.span import BLANK, Line
+from tui.views.details.activity import activity_lines, happened
 from tui.views.details.describe import describe
 from tui.views.details.machines.access import is_blocked, missing_line
 from tui.views.details.objects import name_of
@@ -63,7 +65,7 @@ class DescribePage(InspectPage):
         detail = describe(key, self._command.supply(self.ui, ctx, key), width, self._container)
         if detail is not None:
             if self._content is None:
-                return detail.lines
+                return (*detail.lines, *self._events(key, ctx, width))
             state, *rest = detail.lines
             return (state, *content_rows(self._content), BLANK, *rest)
         node = ctx.snapshot.nodes.get(node_of(ctx.snapshot, key)) if key.kind is Kind.CONTAINER else None
@@ -73,6 +75,10 @@ class DescribePage(InspectPage):
         if key.kind in _LISTED and not self._is_fully_listed(ctx, key.kind):
             return not_recorded(ctx, {key.kind}) if ctx.replay else (BLANK, connecting(ctx, self.ui.session))
         return ABSENT if ctx.replay else GONE
+
+    def _events(self, key: Key, ctx: RenderContext, width: int) -> Sequence[Line]:
+        lines = activity_lines(islice(happened(self.ui.cluster.events, ctx.snapshot, key), 10), ctx, width)
+        return (BLANK, (("Events", "strong bold"),), *lines) if lines else ()
 
     def _is_fully_listed(self, ctx: RenderContext, kind: Kind) -> bool:
         """Returns whether all Docker objects of one kind have been loaded.

@@ -4,13 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
-from typing import Any
+from itertools import islice
+from typing import TYPE_CHECKING, Any
 
 from textual.app import ComposeResult
 from textual.geometry import Region
 
 from backends.model import Key, Kind, LinkState
 from backends.model.api import Interest
+from backends.state.activity.wording import sentence
+from backends.state.secrets import service_id_of
+from tui.actions.events import FOLLOWING_VIEWS
 from tui.screens.page import Page
 from tui.screens.pages.equivalent import CommandReader, copy_command
 from tui.screens.panes import regions_of
@@ -18,7 +22,8 @@ from tui.text import hints
 from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line
 from tui.views.bridge import Frame
-from tui.views.details.events import event_action, event_line, newest
+from tui.views.details.activity import activity_lines, happened
+from tui.views.details.objects import short_name
 from tui.views.filter import Filter, available_values, compile_filter
 from tui.views.locations import Location
 from tui.views.render import Detail, RenderContext
@@ -28,11 +33,14 @@ from tui.views.tables.unconnected import coverage_gaps, coverage_note
 from tui.widgets.events import EventStrip
 from tui.widgets.frame import states, titles
 from tui.widgets.frame.dock import News
-from tui.widgets.frame.layout import Layout, junctions, list_areas
+from tui.widgets.frame.layout import Layout, junctions, list_areas, yield_to_list
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule, VLine
 from tui.widgets.scrolling import MOVES
 from tui.widgets.table import ResourceTable
+
+if TYPE_CHECKING:
+    from tui.views.tables.activity import EventTables
 
 #: Seconds between a cursor move and the update of the detail pane, so that a held arrow key does not render every row.
 FOLLOW_DELAY = 0.03
@@ -77,13 +85,20 @@ class ListPage(Page):
         self.shown_key: Key | None = None
         self._command = CommandReader(self, self.show_detail)
         self._following = False
-        self._seen_events = 0
+        self._seen_events: dict[int, int] = {}
+        self._event_tables: EventTables | None = None
+        self._events_follow = False
+        self._most_rows = 0
+        """The most rows that this list has had, so that the panes do not move back and forth."""
         self._unread: frozenset[str] = frozenset()
         self._page_actions |= {
             "mark": self.table.mark,
             "mark-range": self.table.mark_range,
             "clear-marks": self.table.clear_marks,
             "activate": self._activate,
+            "events-expand": self._expand_events,
+            "events-raw": self._toggle_raw_events,
+            "events-follow": self._toggle_events_follow,
             "toggle-wide": lambda: self._wide(not self.table.wide),
             "next-pane": self._other_pane,
             "previous-pane": self._other_pane,
@@ -112,11 +127,16 @@ class ListPage(Page):
         return self.spec.detail is not None and bool(shape.detail_width or shape.detail_height or shape.only_detail)
 
     def regions(self, width: int, height: int) -> dict[str, Region]:
-        events = self.pane_layout.events if self.has_events else 0
-        areas = list_areas(width, height, self.pane_layout, events, self.spec.detail is not None)
+        shape = yield_to_list(self.pane_layout, height, self._most_rows, self.spec.detail_rows)
+        areas = list_areas(width, height, shape, shape.events if self.has_events else 0, self.spec.detail is not None)
         if "line" in areas:
             self.line.show(junctions(areas))
         return regions_of(areas)
+
+    def _make_room(self) -> None:
+        if (rows := min(self.table.total, self.app.size.height)) > self._most_rows:
+            self._most_rows = rows
+            self.relayout()
 
     # The list
 
@@ -230,6 +250,17 @@ class ListPage(Page):
 
     # The events
 
+    @property
+    def event_subject(self) -> Key | None:
+        """The object to which the event pane is limited."""
+        follows = self._events_follow and self.location.view in FOLLOWING_VIEWS
+        return self.table.cursor_key if follows else None
+
+    @property
+    def reported(self) -> Collection[Key]:
+        """The objects whose failures the page itself shows, and the event pane therefore omits."""
+        return ()
+
     def show_events(self) -> None:
         """Draws the latest events, newest first."""
         ctx = self.ctx
@@ -237,20 +268,53 @@ class ListPage(Page):
             return
         rows = self.strip.size.height or self.pane_layout.events
         width = max(10, self.strip.text_width)
-        latest = newest(self.ui.cluster.events, rows)
-        self.strip.show([event_line(event, ctx, width) for event in latest], stale=self.disconnected)
-        key = self.ui.keymap.key("view.events")
-        right = hints.keys((key and f"{key}:", "all events"))
+        subject, reported = self.event_subject, {key.id for key in self.reported}
+        latest = (
+            one
+            for one in happened(self.ui.cluster.events, ctx.snapshot, subject, ctx.stack_scope)
+            if (service_id_of(one.lead) or one.lead.id) not in reported or not (one.ends or one.lead.severity == "err")
+        )
+        self.strip.show(activity_lines(islice(latest, rows), ctx, width), stale=self.disconnected)
+        key = self.ui.keymap.key
+        follow = key("events.follow") if self.location.view in FOLLOWING_VIEWS else ""
+        right = hints.keys((follow, "any row" if subject else "this row"), (key("view.events"), "all events"))
         if self.disconnected:
             right = titles.stream_ended(ctx)
-        elif rows > 1:
+        elif rows > 1 and not subject:
             note = coverage_note(ctx, Location("events"), ", ") if ctx.snapshot.links else ""
             live = "recorded" if ctx.replay else "live"
             live += note
             if note and (gaps := coverage_gaps(ctx)):
                 live += f" ({gaps})"
             right = ((live, "muted"), ("   ", "line"), *right)
-        self.events_rule.show(titles.events(rows), right, active=False)
+        title = ((f"Events of {short_name(ctx.snapshot, subject)}", ""),) if subject else titles.events(rows)
+        self.events_rule.show(title, right, active=False)
+
+    def _toggle_events_follow(self) -> None:
+        if not self.has_events:
+            self.ui.hint("the window is too small for the event pane")
+            return
+        self._events_follow = not self._events_follow
+        self.show_events()
+
+    @property
+    def _shows_raw_events(self) -> bool:
+        return self._event_tables is not None and self.spec is self._event_tables.raw
+
+    @property
+    def idle_actions(self) -> frozenset[str]:
+        return super().idle_actions | ({"events.expand"} if self._shows_raw_events else set())
+
+    def _toggle_raw_events(self) -> None:
+        location = replace(self.location, argument="" if self._shows_raw_events else "raw", cursor=None)
+        self.ui.go(replace(location, filter="") if self.table_for(location) is self.spec else location, replace=True)
+
+    def _expand_events(self) -> None:
+        if self._event_tables is None or self._shows_raw_events or self.table.cursor_row is None:
+            self.ui.hint("there is nothing to expand")
+            return
+        self.table.move_to(self._event_tables.toggle(self.table.cursor_row))
+        self.reload_rows()
 
     def reload_rows(self) -> None:
         """Rebuilds and redraws the table.
@@ -278,6 +342,7 @@ class ListPage(Page):
             self.spec = spec
             self.shown = self.shown_key = None
             self.table.show(spec, location, ctx)
+            self._most_rows = self.table.total
             self.relayout()
         else:
             self.table.update(ctx)
@@ -343,13 +408,23 @@ class ListPage(Page):
         self.call_after_refresh(self.show_all)
 
     def news(self) -> News:
-        log = self.ui.cluster.events
-        fresh, self._seen_events = log.after(self._seen_events) if self.spec.id == "events" else (), log.total
-        if any(style == "err" for event in fresh for _, style in event_action(event)):
+        if self.spec.id != "events":
+            return News.NONE
+        snapshot, subject = self.ui.cluster.snapshot, next(reversed(self.location.scope), None)
+        latest = list(islice(happened(self.ui.cluster.events, snapshot, subject, self.ui.ctx.stack_scope), 100))
+        fresh = [one for one in latest if self._seen_events.get(one.id) != one.lead.order]
+        self._seen_events = {one.id: one.lead.order for one in latest}
+        if any(sentence(one, snapshot).severity == "err" for one in fresh):
             return News.ERROR
         return News.OUTPUT if fresh else News.NONE
 
     def table_for(self, location: Location) -> TableSpec[Any]:
+        if location.view == "events":
+            from tui.views.tables.activity import EventTables, is_raw
+
+            if self._event_tables is None or self._event_tables.stack != self.ui.ctx.stack_scope:
+                self._event_tables = EventTables(self.ui.cluster.events, self.ui.ctx.stack_scope)
+            return self._event_tables.raw if is_raw(location) else self._event_tables.folded
         return self._table_of(location) if self._table_of else self.spec
 
     # Queried by the screen
@@ -422,6 +497,8 @@ class ListPage(Page):
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
         self.location = replace(self.location, filter=text)
+        if self.spec.id == "events" and self.ctx is not None and self.table_for(self.location) is not self.spec:
+            self.open(replace(self.location, cursor=None), self.ctx)
         self.edit = edit
         error = self._apply_list_filter(text)
         self.show_rules()
@@ -514,6 +591,8 @@ class ListPage(Page):
         if self.table.cursor_key != self.shown_key:
             self.show_detail()
             self.show_rules()
+        if self._events_follow:
+            self.show_events()
         self.ui.cursor_moved()
 
     def on_resource_table_sorted(self, message: ResourceTable.Sorted) -> None:
@@ -523,6 +602,7 @@ class ListPage(Page):
 
     def on_resource_table_counted(self, message: ResourceTable.Counted) -> None:
         message.stop()
+        self._make_room()
         self.show_rules()
 
     def on_descendant_focus(self) -> None:
@@ -545,7 +625,7 @@ class ListPage(Page):
 
     def on_event_strip_clicked(self, message: EventStrip.Clicked) -> None:
         message.stop()
-        self.ui.go(Location("events"))
+        self.ui.go(Location("events", (self.event_subject,) if self.event_subject else ()))
 
     def on_title_rule_clicked(self, message: TitleRule.Clicked) -> None:
         """Focuses the pane whose title was clicked. A click on the title of the events pane opens the Events view
@@ -553,6 +633,6 @@ class ListPage(Page):
         """
         message.stop()
         if message.rule is self.events_rule:
-            self.ui.go(Location("events"))
+            self.ui.go(Location("events", (self.event_subject,) if self.event_subject else ()))
         else:
             (self.detail if message.rule is self.detail_rule else self.table).focus()

@@ -17,13 +17,11 @@ from tui.screens.panes import regions_of
 from tui.text import hints
 from tui.text.span import Line
 from tui.views.bridge import Frame
-from tui.views.details.events import event_line, newest_of
 from tui.views.details.rollout.rollout import compact_lines, head_lines
 from tui.views.details.rollout.timeline import timeline
 from tui.views.locations import Location
 from tui.views.render import RenderContext
 from tui.views.tables.rollout import AttemptRow, rollout_table
-from tui.widgets.frame import titles
 from tui.widgets.frame.dock import News
 from tui.widgets.frame.layout import list_areas
 from tui.widgets.lines import LinesView
@@ -274,19 +272,9 @@ class RolloutPage(ListPage):
         self.time.show(rows, stale=self.stale)
         self.time_rule.show((("Timeline", ""),), ((unit, ""),) if unit else (), active=False, warn=self.stale)
 
-    def show_events(self) -> None:
-        ctx, key = self.ctx, self._key
-        if ctx is None or key is None or not self.has_events:
-            return
-        rows = self.strip.size.height or self.pane_layout.events
-        width = max(10, self.strip.text_width)
-        events = newest_of(self.ui.cluster.events, key.id, rows)
-        self.strip.show([event_line(event, ctx, width) for event in events], stale=self.disconnected)
-        events_key = self.ui.keymap.key("view.events")
-        right = hints.keys((events_key and f"{events_key}:", "all events"))
-        if self.disconnected:
-            right = titles.stream_ended(ctx)
-        self.events_rule.show((("Last event" if rows == 1 else "Service events", ""),), right, active=False)
+    @property
+    def event_subject(self) -> Key | None:
+        return self._key
 
     def on_lines_view_resized(self, message: LinesView.Resized) -> None:
         super().on_lines_view_resized(message)

@@ -1,17 +1,14 @@
-"""Formats Docker events as rows for the event list and the panels of recent events."""
+"""Formats Docker events for the list of raw events."""
 
 from __future__ import annotations
 
 import re
-from itertools import islice
 
 from backends.model import Event, EventSource, Key, Kind, Snapshot
-from backends.model.api import EventLog
 from backends.model.relay import NAME_PREFIX
 from backends.state.describe import relay_text
 from backends.state.secrets import service_secrets
 from tui.text.ago import clock, duration
-from tui.text.clean import clean
 from tui.text.fit import cut_line, fit, line_width
 from tui.text.span import Line, line
 from tui.text.symbols import sym
@@ -23,16 +20,11 @@ _ENDS = frozenset(
     | {"shutdown", "complete"}
 )
 _SHORT = {"health_status": "health", "updatestate": "update"}
-#: Maximum number of events scanned to fill a panel of recent events.
-_LOOK_BACK = 1000
 _TASK_ID_SUFFIX = re.compile(r"(\.[a-z0-9]{4})[a-z0-9]{21}$")
-_SYMBOLS = {"ok": "ok", "chg": "changing", "warn": "look", "err": "fail"}
+SYMBOLS = {"ok": "ok", "chg": "changing", "warn": "look", "err": "fail"}
 
 #: Clock skew in seconds that is tolerated without a warning.
 MAX_CLOCK_SKEW = 2.0
-
-#: Column widths (time, node, type, object, action) for wide, medium and narrow panels. 0 hides a column.
-_WIDE, _MIDDLE, _NARROW = (8, 10, 9, 20, 13), (8, 9, 0, 19, 12), (8, 0, 0, 19, 12)
 
 #: Object kinds by the engine's event type.
 _KINDS = {kind.value: kind for kind in Kind if kind not in (Kind.STACK, Kind.PROJECT, Kind.SWARM, Kind.ENGINE)}
@@ -45,7 +37,7 @@ def event_key(event: Event) -> Key | None:
     returns ``None`` for the relay service, because no list shows that service.
     """
     kind = _KINDS.get(event.type)
-    if kind is None or not event.id or event.source in (EventSource.GAP, EventSource.STREAM):
+    if kind is None or not event.id or is_mark(event):
         return None
     if _is_relay_event(event):
         return None
@@ -102,9 +94,9 @@ def event_action(event: Event) -> Line:
     action = _SHORT.get(action, action)
     if event.source is EventSource.GAP:
         return ((f"{sym('look')} gap", "warn"),)
-    style = event.severity if event.severity in _SYMBOLS else ""
+    style = event.severity if event.severity in SYMBOLS else ""
     if style:
-        return ((f"{sym(_SYMBOLS[style])} {action}", style),)
+        return ((f"{sym(SYMBOLS[style])} {action}", style),)
     symbol = sym("ended") if action in _ENDS else " "
     return ((f"{symbol} {action}", "muted"),)
 
@@ -124,51 +116,9 @@ def event_node(event: Event, snapshot: Snapshot) -> str:
     return snapshot.node_name(event.node_id) if event.node_id else ""
 
 
-def _is_noise(event: Event) -> bool:
-    idle = event.type == "node" and event.action == "update" and not event.text
-    return idle or event.action.startswith(("exec_", "archive-path"))  # a diagnosis reads files
-
-
-def newest(log: EventLog, count: int) -> list[Event]:
-    """Returns the newest ``count`` events for a recent-events panel, newest first.
-
-    Skips noise that would crowd out the rest: exec events (three per health check) and node updates without a visible
-    change. The full event list still shows them.
-    """
-    window = 4 * count
-    while True:
-        candidates = (event for event in reversed(log.tail(window)) if not _is_noise(event))
-        selected = list(islice(candidates, count))
-        if len(selected) == count or window >= _LOOK_BACK:
-            return selected
-        window = min(_LOOK_BACK, 4 * window)
-
-
-def newest_of(log: EventLog, service_id: str, count: int) -> list[Event]:
-    """Returns the newest ``count`` events of a service, its tasks and their containers, newest first."""
-    matching = (event for event in reversed(log.tail(_LOOK_BACK)) if not _is_noise(event) and _is_of(event, service_id))
-    return list(islice(matching, count))
-
-
-def _is_of(event: Event, service_id: str) -> bool:
-    attributes = event.attributes
-    return service_id in (event.id, attributes.get("service"), attributes.get("com.docker.swarm.service.id"))
-
-
-def event_line(event: Event, ctx: RenderContext, width: int) -> Line:
-    """Formats a Docker event as one row of at most ``width`` columns. The node and type are shown only if they fit."""
-    if event.source in (EventSource.GAP, EventSource.STREAM):
-        return mark_line(event, ctx, width)
-    time, node, kind, name, action = _WIDE if width >= 130 else _MIDDLE if width >= 90 else _NARROW
-    # Use few styled spans: each one adds rendering time, and every new event redraws all rows of the panel.
-    origin = ((clock(event.at, ctx.now), time), (event_node(event, ctx.snapshot), node), (event.type, kind))
-    row = (
-        ("".join([f"{fit(text, size)}  " for text, size in origin if size]), "muted"),
-        (f"{fit(event_object(event), name, truncate='m')}  ", ""),
-        *fit(event_action(event), action),
-        (f"  {clean(short_event_text(event, ctx.snapshot))}", ""),
-    )
-    return cut_line(row, width)
+def is_mark(event: Event) -> bool:
+    """Returns whether an entry is dnet-tui's notice of missing events, or of a lost or restored connection."""
+    return event.source in (EventSource.GAP, EventSource.STREAM)
 
 
 def mark_line(event: Event, ctx: RenderContext, width: int) -> Line:

@@ -10,11 +10,13 @@ from typing import Unpack
 
 from backends.model import Changes, Event, EventSource, Key, Kind, RelayService, Snapshot, Value
 from backends.model.api import EventLog, Json
+from backends.state.activity.fold import event_stack
 from backends.state.secrets import redacted_in
 from backends.util.quoting import command_line
 from tui.text.ago import clock, stamp
 from tui.text.span import Line, line, muted, plain
 from tui.text.symbols import bullet, sym
+from tui.views.details.activity import concerns, is_for_all_stacks
 from tui.views.details.events import (
     event_action,
     event_key,
@@ -22,6 +24,7 @@ from tui.views.details.events import (
     event_object,
     event_text,
     format_clock_skew,
+    is_mark,
     mark_text,
     short_event_text,
 )
@@ -51,11 +54,7 @@ class EventRow(Value, frozen=True, kw_only=True):
 
     @property
     def is_mark(self) -> bool:
-        """Whether the row is a notice from dnet-tui instead of a Docker event.
-
-        Such a notice says that events may be missing, or that the event stream was disconnected or reconnected.
-        """
-        return self.event.source in (EventSource.GAP, EventSource.STREAM)
+        return is_mark(self.event)
 
 
 class NoEvents:
@@ -70,14 +69,14 @@ class NoEvents:
         return ()
 
 
-class _EventRows:
+class EventRows:
     """Builds the rows of the Docker events table.
 
     It remembers how many events it has read, so that a refresh can add rows for just the new ones.
     """
 
-    def __init__(self, log: EventLog) -> None:
-        self._log = log
+    def __init__(self, log: EventLog, stack: str) -> None:
+        self._log, self._stack = log, stack
         self._seen = 0
         self._batch: dict[int, Event] = {}
         self._relays: Mapping[str, RelayService] = {}
@@ -87,9 +86,14 @@ class _EventRows:
         events = self._log.tail(LIMIT)
         self._seen, self._relays = self._log.total, snapshot.relays
         first, self._last_gap = self._seen - len(events), None
-        self._note_gaps(events)
+        self.note_gaps(events)
         rows = (EventRow(number=first + i, event=event) for i, event in enumerate(events))
-        return [row for row in rows if _in_scope(row.event, location)]
+        return [row for row in rows if self._shows(row.event, snapshot, location)]
+
+    def _shows(self, event: Event, snapshot: Snapshot, location: Location) -> bool:
+        if location.scope:
+            return concerns(event, location.scope[-1], snapshot)
+        return not self._stack or is_for_all_stacks(event) or event_stack(event, snapshot) == self._stack
 
     def affected(self, snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:
         if snapshot.relays != self._relays or any(key.kind is Kind.NODE for key in changes.keys):
@@ -101,12 +105,12 @@ class _EventRows:
         if total < seen or len(events) != total - seen or len(events) > _REBUILD_THRESHOLD:
             return None
         self._seen = total
-        self._note_gaps(events)
+        self.note_gaps(events)
         self._batch = {seen + i: event for i, event in enumerate(events)}
         evicted = range(max(0, seen - LIMIT), max(0, total - LIMIT))
         return [Key(Kind.ENGINE, f"event/{number}") for number in (*self._batch, *evicted)]
 
-    def _note_gaps(self, events: Sequence[Event]) -> None:
+    def note_gaps(self, events: Sequence[Event]) -> None:
         if times := [event.at for event in events if event.source is EventSource.GAP]:
             self._last_gap = max(self._last_gap or 0.0, *times)
 
@@ -125,7 +129,7 @@ class _EventRows:
     def row_for(self, snapshot: Snapshot, location: Location, key: Key) -> EventRow | None:
         number = int(key.id.partition("/")[2])
         event = self._batch.get(number)
-        return EventRow(number=number, event=event) if event is not None and _in_scope(event, location) else None
+        return EventRow(number=number, event=event) if event and self._shows(event, snapshot, location) else None
 
     def detail(self, row: EventRow, ctx: RenderContext, cells: int) -> Detail:
         """Renders the detail pane for an event, including related events from 10 seconds before to 10 seconds after."""
@@ -191,23 +195,9 @@ def _group_name(event: Event) -> str:
     return event.name or event.id
 
 
-def _in_scope(event: Event, location: Location) -> bool:
-    if not location.scope:
-        return True
-    scope = location.scope[-1]
-    if scope.kind is Kind.NODE:
-        return scope.id in (event.node_id, event.id)
-    if event.source is EventSource.GAP:
-        return True
-    if scope.kind is Kind.STACK:
-        return event.attributes.get("com.docker.stack.namespace") == scope.id or event.name.startswith(f"{scope.id}_")
-    object_id = scope.id.rpartition("/")[2] if scope.kind in (Kind.VOLUME, Kind.IMAGE) else scope.id
-    return object_id in (
-        event.id,
-        event.attributes.get("com.docker.swarm.service.id"),
-        event.attributes.get("com.docker.swarm.task.id"),
-        event.attributes.get("container"),
-    )
+def event_search_text(event: Event, ctx: RenderContext) -> str:
+    text, node = event_text(event, ctx.snapshot), event_node(event, ctx.snapshot)
+    return "\n".join((event.type, event.name, event.action, text, node, event.id[:12]))
 
 
 def _precise_time(time: float, ctx: RenderContext) -> Line:
@@ -288,8 +278,8 @@ def _record(row: EventRow, ctx: RenderContext) -> Record:
     }
 
 
-def events_table(log: EventLog) -> TableSpec[EventRow]:
-    rows = _EventRows(log)
+def events_table(log: EventLog, stack: str = "") -> TableSpec[EventRow]:
+    rows = EventRows(log, stack)
     return TableSpec(
         id="events",
         title="Events",
@@ -320,18 +310,17 @@ def events_table(log: EventLog) -> TableSpec[EventRow]:
             "name": lambda r, ctx: r.event.name,
             "scope": lambda r, ctx: r.event.scope,
             "service": lambda r, ctx: r.event.attributes.get("com.docker.swarm.service.name", ""),
+            "stack": lambda r, ctx: event_stack(r.event, ctx.snapshot),
             "source": lambda r, ctx: r.event.source.value,
             "state": lambda r, ctx: r.event.severity,
             "id": lambda r, ctx: r.event.id,
         },
-        haystack=lambda r, ctx: (
-            f"{r.event.type}\n{r.event.name}\n{r.event.action}\n{event_text(r.event, ctx.snapshot)}\n"
-            f"{event_node(r.event, ctx.snapshot)}\n{r.event.id[:12]}"
-        ),
+        haystack=lambda r, ctx: event_search_text(r.event, ctx),
         fault=lambda r, ctx: r.event.severity in ("err", "warn") or r.is_mark,
         record=_record,
         fields=_FIELDS,
         detail=rows.detail,
+        detail_rows=4,
         footer=rows.footer,
         empty=("No events since dnet-tui started.", ":timeline shows earlier incidents."),
         shows_ages=False,

@@ -220,6 +220,7 @@ SERVICES: TableSpec[ServiceRow] = TableSpec(
     fields=_FIELDS,
     cli_columns="id name mode replicas state updated+ image networks+ ports reason+",
     detail=lambda r, ctx, cells: service_detail(r.service, ctx, cells),
+    detail_rows=4,
     empty=("No services in this swarm yet.", "Press n to create one, like docker service create."),
     needs=frozenset({Kind.SERVICE}),
 )

@@ -154,6 +154,8 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
     """Returns whether the command-line interface prints a row without ``--all``."""
     detail: Callable[[R, RenderContext, int], Detail] | None = None
     """Returns the content of the detail pane for a row, given the pane's width."""
+    detail_rows: int = 6
+    """The rows that most compact details fill. A list that scrolls takes the others."""
     note: Callable[[RenderContext, Location], str] | None = None
     """Returns text to show after the row count in the table's title, such as ``on 6 of 8 nodes``."""
     footer: Callable[[RenderContext, Location, int], Sequence[Line]] | None = None

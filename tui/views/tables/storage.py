@@ -175,6 +175,7 @@ def _per_node_table(
         fields=fields,
         cli_columns=column_spec,
         detail=detail,
+        detail_rows=4,
         style=lambda r, ctx: "faint" if is_stale(r.node_id, ctx) else "",
         note=coverage_note,
         footer=lambda ctx, p, cells: unconnected_rows(ctx, p, kind, cells),
@@ -260,6 +261,7 @@ def _swarm_table(kind: Kind) -> TableSpec[Any]:
         },
         cli_columns="id name stack age used labels+",
         detail=data_detail,
+        detail_rows=3,
         empty=(f"No {kind.value}s in this swarm yet.", f"docker {kind.value} create NAME FILE creates one."),
         needs=frozenset({kind, Kind.SERVICE}),
     )

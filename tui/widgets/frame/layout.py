@@ -6,11 +6,13 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 #: Sizes of the detail pane, in the order that ``v`` cycles through them.
 DETAIL_SIZES = ("normal", "bigger", "off")
 #: Minimum terminal width for wide columns.
 WIDE = 200
+_COMPACT = 6
 
 
 class Area(NamedTuple):
@@ -65,13 +67,22 @@ def layout(width: int, height: int, detail: str = "normal") -> Layout:
     elif width >= 120:
         detail_width = {"normal": min(54, max(44, width // 3)), "bigger": width // 2, "off": 0}[detail]
     elif width >= 80:
-        small = 6 if height >= 20 else (3 if height >= 15 else 0)
+        small = _COMPACT if height >= 20 else (3 if height >= 15 else 0)
         detail_height = {"normal": small, "bigger": max(6, body // 2), "off": 0}[detail]
         if height < 15 and detail == "bigger":
             detail_height, only_detail = 0, True
     else:
         only_detail = detail == "bigger"
     return Layout(detail_width, detail_height, events, only_detail, tabs)
+
+
+def yield_to_list(shape: Layout, height: int, rows: int, detail_rows: int) -> Layout:
+    """Shrinks the panes below a list of ``rows`` objects that would not fit. The cursor and filter play no part."""
+    # Allow for the titles, and for group headings, errors and notes.
+    needed = rows + rows // 4 + 5 + (shape.detail_height and shape.detail_height + 1)
+    events = min(shape.events, max(height // 10, height - needed))
+    is_compact = shape.detail_height == _COMPACT and needed + events > height
+    return replace(shape, events=events, detail_height=detail_rows if is_compact else shape.detail_height)
 
 
 def list_areas(width: int, height: int, shape: Layout, events: int, detail: bool = True) -> dict[str, Area]:

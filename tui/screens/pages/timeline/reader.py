@@ -12,11 +12,11 @@ from msgspec.structs import replace
 
 from backends.history.timeline.incident import Timeline
 from backends.model import Key, Kind, LinkState
+from backends.state.activity.fold import activities
 from backends.state.waiting import wait_until
 from backends.util.errors import BackendError
 from tui.screens.protocol import PageUi
 from tui.screens.tasks import TaskSlot
-from tui.views.details.events import newest
 from tui.widgets.frame import states
 
 #: Seconds between refreshes while the cluster is changing, and while it is idle. A refresh runs commands on the nodes.
@@ -180,7 +180,10 @@ class TimelineReader:
         """Returns a value that changes when something happens in the cluster."""
         cluster = self._ui.cluster
         running = sum(service.running for service in cluster.snapshot.services.values())
-        return newest(cluster.events, 1), running, [known.sentence for known in cluster.snapshot.diagnoses.values()]
+        news = [
+            (one.id, len(one.events)) for one in activities(cluster.events, cluster.snapshot) if one.topic != "exec"
+        ]
+        return news, running, [known.sentence for known in cluster.snapshot.diagnoses.values()]
 
     async def _read(self) -> None:
         earlier, problems = self.timeline, list[str]()

@@ -1,0 +1,83 @@
+"""Selects and renders the lines of what happened, for the event pane, the Events view and descriptions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from msgspec.structs import replace
+
+from backends.model import Event, EventSource, Key, Kind, Snapshot
+from backends.model.api import EventLog
+from backends.model.container import TASK_LABEL
+from backends.state.activity.fold import Activity, activities, event_stack
+from backends.state.activity.wording import Sentence, sentence
+from backends.state.secrets import service_id_of
+from tui.text.ago import clock
+from tui.text.clean import clean
+from tui.text.fit import cut_line, width
+from tui.text.names import shorten_name
+from tui.text.span import Line
+from tui.text.symbols import sym
+from tui.views.details.events import SYMBOLS, is_mark, mark_line
+from tui.views.render import RenderContext
+
+
+def concerns(event: Event, key: Key, snapshot: Snapshot) -> bool:
+    if key.kind is Kind.NODE:
+        return key.id == event.id or (key.id == event.node_id and (event.scope != "swarm" or event.type == "task"))
+    if event.source is EventSource.GAP:
+        return True
+    if key.kind in (Kind.STACK, Kind.PROJECT):
+        return event_stack(event, snapshot) == key.id
+    if key.kind in (Kind.VOLUME, Kind.IMAGE):
+        return key.id == f"{event.node_id}/{event.id}"
+    values = event.attributes
+    return key.id in (event.id, service_id_of(event), values.get(TASK_LABEL), values.get("container"))
+
+
+def is_for_all_stacks(event: Event) -> bool:
+    return event.type == "node" or is_mark(event)
+
+
+def happened(log: EventLog, snapshot: Snapshot, key: Key | None = None, stack: str = "") -> Iterator[Activity]:
+    """Yields the activities of one object, or else of a stack, newest first."""
+    for one in activities(log, snapshot):
+        if key is None:
+            if stack in ("", one.stack) or is_for_all_stacks(one.lead):
+                yield one
+        elif any(concerns(event, key, snapshot) for event in one.events):
+            if key.kind is Kind.SERVICE and one.topic == "change":  # only its part of a deploy
+                events = [event for event in one.events if concerns(event, key, snapshot)]
+                yield replace(one, events=events, lead=one.lead if one.lead.id == key.id else events[0])
+            else:
+                yield one
+
+
+def symbol_of(said: Sentence) -> str:
+    return sym(SYMBOLS.get(said.severity, "ended"))
+
+
+def activity_lines(shown: Iterable[Activity], ctx: RenderContext, cells: int) -> list[Line]:
+    """Renders one line each. The detail gives way first, then the node and the name, and last what happened."""
+    return [mark_line(one.lead, ctx, cells) if is_mark(one.lead) else _line(one, ctx, cells) for one in shown]
+
+
+def _line(activity: Activity, ctx: RenderContext, cells: int) -> Line:
+    said, time = sentence(activity, ctx.snapshot), clock(activity.lead.at, ctx.now)
+    name, room = said.name, max(12, cells - len(time) - width(said.what) - 4)
+    bare = name.removeprefix(activity.stack)
+    if ctx.stack_scope:
+        name = name.removeprefix(f"{ctx.stack_scope}_")
+    node = f" on {said.node}" if said.node and len(ctx.snapshot.nodes) > 1 else ""
+    node = node if min(width(name), width(bare) + 8) + width(node) <= room else ""
+    room -= width(node)
+    if said.detail:
+        room = min(room, max(width(bare) + 12, room - width(said.detail) - 2))
+    name = shorten_name(name, room, (stack + bare for stack in ctx.snapshot.stacks))
+    row = (
+        (f"{time} ", "muted"),
+        (symbol_of(said), said.severity or "muted"),
+        (clean(f" {name}{node} {said.what}"), ""),
+        (clean(f": {said.detail}") if said.detail else "", "muted"),
+    )
+    return cut_line(row if width(time + row[2][0]) + 6 < cells else row[:3], cells)
