@@ -1,5 +1,20 @@
 """Lists with long names: no two look alike, and no cell is cut while there is room."""
 
+import pytest
+from msgspec.structs import replace
+
+from tests.tui.test_table_listing import listing_of, text, update
+from tests.unit.tui.views.tables.table_sample import Thing, World
+from tests.unit.tui.views.tables.tables_world import EVENTS, Log, render_context, world
+from tests.unit.tui.views.tables.test_tables import PLACES
+from tui.text.clean import clean
+from tui.text.fit import width
+from tui.text.span import plain
+from tui.views.tables.registry import table_of
+from tui.views.tables.spec import Column
+from tui.widgets import column_names, rows
+from tui.widgets.table_layout import TableLayout, TableLook
+
 
 def long_world():
     """Returns the sample swarm with names that differ only in the middle."""

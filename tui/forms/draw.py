@@ -21,6 +21,7 @@ from tui.text import hints
 from tui.text.clean import clean
 from tui.text.fit import cut_line, cut_text, fit, line_width, width, wrap_line
 from tui.text.line_edit import LineEdit
+from tui.text.names import fit_names
 from tui.text.span import BLANK, Line, Span, line
 from tui.text.symbols import sym
 from tui.views.details.command import command_lines
@@ -223,12 +224,13 @@ def _suggestion_rows(suggestions: Suggestions, size: _Size) -> list[Line]:
     pad = (" " * (1 + size.label), "")
     room = size.value + 2 + size.hint
     names = min(max((width(clean(_entry(item))) for item in shown), default=0) + 2, room * 3 // 5)
+    short = fit_names(map(_entry, items), names)
     rows: list[Line] = []
     for number, candidate in enumerate(shown, first):
         selected = number == at
         base = "on_sel" if selected else "on_raised"
         bar = (sym("cursor") if selected else " ", f"accent {base}")
-        name = fit(((_entry(candidate), f"{'strong bold' if selected else 'text'} {base}"),), names, truncate="m")
+        name = ((short[_entry(candidate)], f"{'strong bold' if selected else 'text'} {base}"),)
         detail = fit(((candidate.detail, f"muted {base}"),), max(0, room - names))
         rows.append(line(pad, bar, *((t, s or base) for t, s in (*name, *detail))))
     more = f"{len(items)} total   " if len(items) > len(shown) else ""

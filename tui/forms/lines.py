@@ -5,6 +5,7 @@ from __future__ import annotations
 from backends.util.wording import plural
 from tui.forms.spec import FieldHint, FormView
 from tui.text.fit import cut_line, fit, line_width, wrap
+from tui.text.names import shorten_name
 from tui.text.span import Line, line
 from tui.text.symbols import sym
 
@@ -77,4 +78,4 @@ def heading(title: str, right: Line, cells: int) -> Line:
 def pair(name: str, text: Line, cells: int, label: int = 12) -> Line:
     """Returns a label and its value in two columns."""
     wide = max(label, min(18, cells // 3))
-    return cut_line(line(*fit(((name, ""),), wide - 1, truncate="m"), " ", text), cells)
+    return cut_line(line(fit(shorten_name(name, wide - 1), wide), text), cells)

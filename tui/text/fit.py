@@ -66,7 +66,7 @@ def cut_text(text: str, cells: int, truncate: Truncation = "r") -> str:
     """Shortens ``text`` to ``cells`` columns, marking the cut with ``…``. The text must have no control characters.
 
     ``truncate`` selects where to cut. ``"r"`` drops the end. ``"w"`` drops whole words at the end. ``"m"`` drops the
-    middle. ``"l"`` drops the start, which suits paths and image names.
+    middle. ``"l"`` drops the start. For names, use ``tui.text.names``.
     """
     if width(text) <= cells:
         return text
@@ -81,7 +81,7 @@ def cut_text(text: str, cells: int, truncate: Truncation = "r") -> str:
     if truncate == "m":
         front = cells // 2
         return head(text, front) + ELLIPSIS + tail(text, cells - 1 - front)
-    return _cut_path(text, cells)
+    return ELLIPSIS + tail(text, cells - 1)
 
 
 def words_within(text: str, cells: int) -> str:
@@ -93,28 +93,9 @@ def words_within(text: str, cells: int) -> str:
     return text[start:end]
 
 
-def _cut_path(text: str, cells: int) -> str:
-    parts = text.split("/")
-    for first in range(1, len(parts)):
-        rest = ELLIPSIS + "/" + "/".join(parts[first:])
-        if width(rest) <= cells:
-            return rest
-    name, colon, tag = parts[-1].rpartition(":")
-    if not colon:
-        return ELLIPSIS + tail(text, cells - 1)
-    room = cells - width(tag) - 1
-    if room >= 3:
-        return head(name, room - 1) + ELLIPSIS + ":" + tag
-    return ELLIPSIS + tail(":" + tag, cells - 1)
-
-
 @lru_cache(maxsize=2048)
-def fit_image(image: str, cells: int) -> str:
-    """Shortens an image reference to at most ``cells`` columns by cutting from the left.
-
-    The registry and path are cut first, then the image name, and the tag last. If there is a tag, the digest is always
-    dropped.
-    """
+def image_text(image: str) -> str:
+    """Returns an image reference without its digest, or with a short digest if it has no tag."""
     text = clean(image)
     name, at, digest = text.partition("@")
     if at:
@@ -123,12 +104,12 @@ def fit_image(image: str, cells: int) -> str:
         else:
             algorithm, colon, value = digest.partition(":")
             text = f"{name}@{algorithm}{colon}{value[:12]}" if colon else text
-    return cut_text(text, cells, "l")
+    return text
 
 
 def image_line(image: str) -> Line:
     """Formats an image reference with its registry and path dimmed, omitting the digest if there is a tag."""
-    path, slash, name = fit_image(image, 10_000).rpartition("/")
+    path, slash, name = image_text(image).rpartition("/")
     return ((path + slash, "muted"), (name, "")) if slash else ((name, ""),)
 
 

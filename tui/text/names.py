@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Container, Iterable, Sequence
+from functools import lru_cache
 from itertools import count, groupby, pairwise
 from os.path import commonprefix
 
@@ -32,7 +33,11 @@ def shorten_names(names: Iterable[str], cells: int, taken: Container[str] = ()) 
     Names that would still look alike, or like one in ``taken``, are numbered, as in ``web…#2``. The results are thus
     distinct if ``cells`` is at least 2 more than the digits in the number of names: 7 cells for 99,999 names.
     """
-    texts = {name: clean(name) for name in sorted(set(names))}
+    return _shorten(frozenset(names), cells, taken) if taken else dict(_shorten_cached(frozenset(names), cells))
+
+
+def _shorten(names: frozenset[str], cells: int, taken: Container[str] = ()) -> dict[str, str]:
+    texts = {name: clean(name) for name in sorted(names)}
     short = {name: name for name, text in texts.items() if text == name and width(text) <= cells}
     used = set(short)
     for attempt in (_without_random, _by_parts, _by_difference):
@@ -52,6 +57,10 @@ def shorten_names(names: Iterable[str], cells: int, taken: Container[str] = ()) 
             if numbered not in used and numbered not in taken:
                 short[name] = head(numbered, cells)
     return short
+
+
+#: Cached, because a page asks for the same names in every frame.
+_shorten_cached = lru_cache(maxsize=128)(_shorten)
 
 
 def shorten_name(name: str, cells: int, among: Iterable[str] = ()) -> str:

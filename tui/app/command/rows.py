@@ -10,6 +10,7 @@ from msgspec import Struct
 from tui.text.fit import cut_line, fit, line_width, width
 from tui.text.hints import keys
 from tui.text.line_edit import LineEdit, scroll_offset, scrolled
+from tui.text.names import shorten_names
 from tui.text.span import Line, Span, line
 from tui.text.symbols import sym
 
@@ -49,11 +50,17 @@ def pane_rows(state: CommandLineState, cells: int, room: int) -> list[tuple[Line
     visible = state.candidates[first : first + MAX_COMPLETIONS]
     title = visible[0].title if visible else "Commands"
     rows: list[tuple[Line, str]] = [(_rule(title, cells, len(visible), len(state.candidates)), "on_raised")]
-    names = min(max((width(one.text) for one in visible), default=0) + 2, max(12, cells * 2 // 5))
+    names = min(max((width(one.text) for one in visible), default=0) + 2, max(12, cells * 3 // 5))
     names = max(names, min(31, cells // 3))
+    short = shorten_names((one.text for one in visible), names)
     for number, suggestion in enumerate(visible, first):
         selected = number == state.at
-        rows.append((_row(suggestion, state.text, names, cells, selected), "on_sel" if selected else "on_raised"))
+        rows.append(
+            (
+                _row(suggestion, short[suggestion.text], state.text, names, cells, selected),
+                "on_sel" if selected else "on_raised",
+            )
+        )
     rows.append(((), "on_raised"))
     rows += [(((f"  {text}", style),), "on_raised") for text, style in state.preview]
     rows.append((_hints(state, cells), "on_raised"))
@@ -102,13 +109,13 @@ def _rule(title: str, cells: int, shown: int, total: int) -> Line:
     )
 
 
-def _row(suggestion: Suggestion, text: str, names: int, cells: int, selected: bool) -> Line:
+def _row(suggestion: Suggestion, shown: str, text: str, names: int, cells: int, selected: bool) -> Line:
     if suggestion.is_word:
-        name = fit(_highlight_match(suggestion.text, suggestion.typed, selected), names)
+        name = fit(_highlight_match(shown, suggestion.typed, selected), names)
     else:
         name = (
             (":", "muted"),
-            *fit(_highlight_match(suggestion.text.removeprefix(":"), text.strip(), selected), names - 1),
+            *fit(_highlight_match(shown.removeprefix(":"), text.strip(), selected), names - 1),
         )
     description = fit(((suggestion.description, "muted"),), max(0, cells - names - 12))
     bar: Span = (sym("cursor") if selected else " ", "accent")

@@ -30,7 +30,8 @@ from tui.forms.service import create, facts
 from tui.forms.spec import EditCallbacks, ExtraFields, FieldSpec, FormData, FormView, Original, cached
 from tui.forms.values import values_of
 from tui.text.ago import cpu, duration, size
-from tui.text.fit import fit_image
+from tui.text.fit import image_text
+from tui.text.names import shorten_name
 from tui.text.span import Line, line
 from tui.views.details.spec_text import format_update_config
 
@@ -195,7 +196,8 @@ def _shown(change: ServiceFieldChange) -> tuple[str, str]:
     values = (change.before, change.after)
     last = path[-1] if path else ""
     if last == "Image":
-        return _pair(values, lambda image: fit_image(image, _IMAGE))
+        images = _pair(values, image_text)
+        return shorten_name(images[0], _IMAGE, images), shorten_name(images[1], _IMAGE, images)
     if "Networks" in path:
         return ("attached" if change.before is not None else ""), (
             "attached" if change.after is not None else "detached"

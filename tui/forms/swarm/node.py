@@ -23,7 +23,8 @@ from backends.state.constraints import matching_nodes, parse_constraint
 from backends.util.wording import listing, plural
 from tui.forms.lines import caution, good, heading, quiet, wrapped
 from tui.forms.spec import EditCallbacks, ExtraFields, FieldSpec, FormData, FormSpec, FormView, Original, Values
-from tui.text.fit import cut_line, fit
+from tui.text.fit import cut_line
+from tui.text.names import fit_names
 from tui.text.span import BLANK, Line, line
 
 LABEL = Flag("label", types.LABEL, "Label of the node (key=value)", Section.LABELS, repeatable=True)
@@ -154,10 +155,11 @@ def _availability(view: FormView, node: Node, cells: int) -> list[Line]:
     if not moved:
         return [(("If drained", "strong bold"),), quiet("no tasks to move")]
     out: list[Line] = [heading("If drained", quiet(plural(sum(len(move.tasks) for move in moved), "task")), cells)]
+    names = fit_names((move.service.name for move in moved), max(18, cells // 2))
     for move in moved[:8]:
         to = listing(move.destinations, 2) or move.pending_reason or "no suitable node"
         style = "" if move.destinations else "err"
-        out.append(cut_line(line(*fit(((move.service.name, style),), 18, truncate="m"), (f" {to}", "muted")), cells))
+        out.append(cut_line(line((names[move.service.name], style), (f" {to}", "muted")), cells))
         if move.volumes:
             out += wrapped(f"data in {listing(move.volumes, 2)} stays on this node", cells, indent=2)
     return out

@@ -20,8 +20,9 @@ from tui.actions.spec import Ui
 from tui.screens.prompt import Prompt, PromptPane
 from tui.screens.protocol import PageUi
 from tui.screens.yes_no import YesNo
-from tui.text.fit import cut_line, fit_image, line_width, width, wrap
+from tui.text.fit import cut_line, image_text, line_width, width, wrap
 from tui.text.line_edit import LineEdit, next_suggestion
+from tui.text.names import shorten_name
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
 from tui.views.details.objects import name_of, vanished
@@ -311,7 +312,7 @@ class ImagePrompt(_ServicePrompt):
             advice = [labelled("", ("type to replace the tag", "muted"))] if self.edit.selected else []
             return [*out, *advice, *_preview_rows(unchanged, cells)]
         if self._current:
-            out.append(labelled("was", (fit_image(self._current, cells - LABEL), "muted")))
+            out.append(labelled("was", (shorten_name(image_text(self._current), cells - LABEL), "muted")))
         out.append(cut_line(labelled("command", (" && ".join(self.lines()), "muted")), cells))
         if self.service is not None:
             back = self._ui.keymap.key("service.rollback")

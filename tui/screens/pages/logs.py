@@ -187,7 +187,7 @@ class LogsPage(TextPage):
             times=self._times,
             wrap=self._wrap,
             sources=source_labels,
-            source_width=column(source_labels),
+            source_width=column(source_labels, self.size.width),
             narrow=narrow,
             ascii=ctx.ascii,
             raw=self._raw,

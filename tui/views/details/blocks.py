@@ -10,6 +10,7 @@ from msgspec import Struct
 
 from tui.text.clean import clean
 from tui.text.fit import cut_line, cut_text, fit, line_width, width
+from tui.text.names import shorten_line
 from tui.text.span import BLANK, Line, Span, line
 from tui.views.details.sheet import spaced
 
@@ -146,5 +147,5 @@ def flow(items: Sequence[Line], cells: int, rows: int) -> list[Line]:
                 out[-1].append(line((f"{hidden} more", "faint")))
                 break
             out.append([])
-        out[-1].append(cut_line(item, cells, "m"))
+        out[-1].append(shorten_line(item, cells))
     return [spaced(*row) for row in out]

@@ -284,15 +284,15 @@ def _compact(container: Container, ctx: RenderContext, cells: int, extra: Contai
     where = host_name(container.node_id, snapshot)
     slot = f"{container.service_name}{f' slot {task.slot}' if task and task.slot else ''}"
     owner = labelled("task of", slot) if container.service_name else ""
-    rows.append(one_row("node", spaced(where, owner, labelled("id", container.id[:12])), cells=cells))
+    rows.append(one_row("node", spaced(where, owner, labelled("id", container.id[:12]))))
     if load := load_row(ctx, container.key, cells):
         rows.append(load)
     networks = [f"{a.network} {host(a.ipv4 or a.ipv6)}".strip() for a in container.networks]
     ports = {f"{p.host_port} {sym('to')} {p.container_port}/{p.protocol}" for p in container.ports if p.host_port}
     mounts = [f"{m.destination} ({m.name or m.type})" for m in container.mounts]
-    rows.append(one_row("networks", spaced(*networks) or (container.network_mode or "none", "muted"), cells=cells))
-    rows.append(one_row("ports", spaced(*sorted(ports)) or NONE, cells=cells))
-    rows.append(one_row("command", container.command or ("unknown", "muted"), cells=cells))
-    rows.append(one_row("mounts", ", ".join(mounts) or NONE, cells=cells))
-    rows.append(one_row("image", image_line(short_image(container.image)), cells=cells))
+    rows.append(one_row("networks", spaced(*networks) or (container.network_mode or "none", "muted")))
+    rows.append(one_row("ports", spaced(*sorted(ports)) or NONE))
+    rows.append(one_row("command", container.command or ("unknown", "muted")))
+    rows.append(one_row("mounts", ", ".join(mounts) or NONE))
+    rows.append(one_row("image", image_line(short_image(container.image))))
     return tuple(rows[:6])

@@ -12,13 +12,18 @@ from backends.util.wording import listing
 from tui.text.fit import cut_line, fit, line_width, wrap, wrap_line
 from tui.text.fit import width as text_width
 from tui.text.line_edit import LineEdit
-from tui.text.span import BLANK, Line, Span, line
+from tui.text.names import shorten_line, shorten_names, styled_like
+from tui.text.span import BLANK, Line, Span, line, plain
 from tui.text.symbols import health_state, sym
 from tui.views.details.command import command_lines
 from tui.views.render import Detail, RenderContext
 
 #: Width of the label column, in characters.
 LABEL = 11
+#: Height of the compact detail pane, and width of its labels.
+_COMPACT_ROWS, _COMPACT_LABEL = 6, 10
+#: Names in a row are shortened to this width before the row loses its end.
+_LONG_NAME = 26
 #: Minimum width of a grid column.
 _MIN_COLUMN_WIDTH = 5
 #: Number of dots shown for hidden input, regardless of its length.
@@ -110,11 +115,7 @@ class Sheet:
     def grid(
         self, heads: Sequence[str], rows: Iterable[Sequence[Line | str]], aligns: str = "", cuts: str = ""
     ) -> None:
-        """Adds a table as a new section.
-
-        ``aligns`` has one letter per column: ``l`` to align it left, ``r`` to align it right. ``cuts`` also has one
-        letter per column, which says where to truncate long text: ``l`` (left), ``m`` (middle) or ``r`` (right).
-        """
+        """Adds a table as a new section; see the function ``grid``."""
         self.gap()
         self.rows += grid(heads, rows, self.cells, aligns, cuts)
 
@@ -153,7 +154,7 @@ class Sheet:
         ``compact`` is the short version of the text, for small terminals.
         """
         self.command(command)
-        return Detail(title, self.lines, tuple(compact), command)
+        return Detail(title, self.lines, _filled(compact, self.cells), command)
 
     def recreating_detail(self, title: str, compact: Iterable[Line], key: Key, start: str) -> Detail:
         """Adds the docker command that would recreate an object, and returns the finished detail pane.
@@ -171,7 +172,7 @@ class Sheet:
             self.text(self.ctx.key_hint("^y", "copy including secrets"))
         elif not self.full:
             self.text(self.ctx.key_hint("d", "show full command"))
-        return Detail(title, self.lines, tuple(compact), command, key)
+        return Detail(title, self.lines, _filled(compact, self.cells), command, key)
 
 
 def grid(
@@ -180,7 +181,7 @@ def grid(
     """Renders a table at most ``cells`` characters wide, if its columns can shrink that far.
 
     ``aligns`` and ``cuts`` have one letter per column. ``aligns="lr"`` aligns the first column left and the second
-    right. ``cuts="lmr"`` truncates the first on the left, the second in the middle and the third on the right.
+    right. In ``cuts``, ``m`` marks names and ``l`` images or paths; other columns are cut at the end.
     """
     body = [[((cell, ""),) if isinstance(cell, str) else cell for cell in row] for row in rows]
     title: list[Line] = [((head, "strong bold" if index == 0 else "faint"),) for index, head in enumerate(heads)]
@@ -196,15 +197,19 @@ def grid(
     spare = cells - sum(sizes) - gap * (count - 1)
     if spare > 0 and count > 1 and aligns[count - 1 : count] == "r":
         sizes[-2] += spare
+    names = {
+        index: shorten_names((plain(row[index]) for row in table if index < len(row)), sizes[index])
+        for index, cut in enumerate(cuts[:count])
+        if cut in "lm"
+    }
     out: list[Line] = []
     for row in table:
         spans: list[Span] = []
         for index, cell in enumerate(row):
             if index:
                 spans.append((" " * gap, ""))
-            align, cut = aligns[index : index + 1], cuts[index : index + 1]
-            shown = cut_line(cell, sizes[index], "l" if cut == "l" else "m" if cut == "m" else "r")
-            spans += fit(shown, sizes[index], "r" if align == "r" else "l")
+            shown = styled_like(cell, names[index][plain(cell)]) if index in names else cell
+            spans += fit(shown, sizes[index], "r" if aligns[index : index + 1] == "r" else "l")
         out.append(cut_line(tuple(spans), cells))
     return out
 
@@ -252,9 +257,26 @@ def tally(counts: Mapping[str, int]) -> Line:
     return spaced(*(health_state(status, f"{count} {status}") for status, count in ordered), gap=2)
 
 
-def one_row(label: str, *value: str | Span | Line, cells: int, width: int = 10) -> Line:
-    """Formats a label and a value as a single row for the compact detail pane, truncated to ``cells`` columns."""
-    return cut_line((*fit(((label, "muted"),), max(width, len(label) + 1)), *line(*value)), cells)
+def one_row(label: str, *value: str | Span | Line, cells: int = 0, width: int = _COMPACT_LABEL) -> Line:
+    """Formats a label and a value for the compact detail pane. Without ``cells``, ``Sheet.detail`` fits the row."""
+    row = (*fit(((label, "muted"),), max(width, len(label) + 1)), *line(*value))
+    return _squeezed(row, cells) if cells else row
+
+
+def _squeezed(row: Line, cells: int) -> Line:
+    """Shortens the long names in a row, and only then cuts its end."""
+    if line_width(row) > cells:
+        row = shorten_line(row, max(cells, sum(min(len(word), _LONG_NAME) + 1 for word in plain(row).split(" ")) - 1))
+    return cut_line(row, cells)
+
+
+def _filled(compact: Iterable[Line], cells: int) -> tuple[Line, ...]:
+    """Wraps the long rows of a compact detail pane while it has free rows, and shortens the others."""
+    rows, out = list(compact), list[Line]()
+    for at, row in enumerate(rows, 1):
+        parts = wrap_line(row, cells, indent=_COMPACT_LABEL) if line_width(row) > cells else [row]
+        out += parts if len(out) + len(parts) + len(rows) - at <= _COMPACT_ROWS else [_squeezed(row, cells)]
+    return tuple(out)
 
 
 def field_row(edit: LineEdit, cells: int, *, hidden: bool, active: bool) -> Line:

@@ -245,14 +245,14 @@ def _compact(task: Task, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     else:
         rows += wrapped(note(task, ctx), cells, limit=2)
     where = task_node(task, ctx)
-    rows.append(one_row("state", task_state_line(task, ctx), f", desired {task.desired_state}", cells=cells))
-    rows.append(one_row("node", spaced(where, labelled("container", task.container_id[:12] or "none")), cells=cells))
+    rows.append(one_row("state", task_state_line(task, ctx), f", desired {task.desired_state}"))
+    rows.append(one_row("node", spaced(where, labelled("container", task.container_id[:12] or "none"))))
     image = image_line(short_image(task.image))
-    rows.append(one_row("image", spaced(image, labelled("exit", exit_line(task))), cells=cells))
+    rows.append(one_row("image", spaced(image, labelled("exit", exit_line(task)))))
     if load := load_row(ctx, task.key, cells):
         rows.append(load)
     attachments = [
         f"{a.network_name or a.network_id[:12]} {listing([host(x) for x in a.addresses])}" for a in task.networks
     ]
-    rows.append(one_row("networks", "; ".join(attachments) or "none", cells=cells))
+    rows.append(one_row("networks", "; ".join(attachments) or "none"))
     return tuple(rows[:6])

@@ -8,6 +8,7 @@ from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.trace.report import HopResult, TracedPath, TraceHop, TraceReport, TraceVerdict
 from backends.util.wording import listing, plural
 from tui.text.fit import cut_line, fit, line_width, width, wrap
+from tui.text.names import shorten_names
 from tui.text.span import Line, line
 from tui.text.symbols import sym
 from tui.views.details.sheet import Sheet, commas, spaced
@@ -85,18 +86,23 @@ def _fix(sheet: Sheet, fault: NetworkFault, report: TraceReport, key: str) -> No
 
 def _drawing(path: TracedPath, cells: int) -> list[Line]:
     """Draws a traced network path as a line with a symbol per hop; the line is dashed after the hop that fails."""
-    room = cells - width(path.source) - width(path.target) - 4
+    ends = cells - 6 - 3 * len(path.hops)
+    names = shorten_names(
+        (path.source, path.target), max(16, ends // 2, ends - min(map(width, (path.source, path.target))))
+    )
+    source, target = names[path.source], names[path.target]
+    room = cells - width(source) - width(target) - 4
     step = min(12, (room - len(path.hops)) // (len(path.hops) + 1))
     if step < 2 or not path.hops:
         return []
-    out: list[tuple[str, str]] = [(path.source, "strong bold"), (" ├", "line")]
+    out: list[tuple[str, str]] = [(source, "strong bold"), (" ├", "line")]
     broken = False
     for hop in path.hops:
         sign, style = _SIGNS[hop.result]
         out += [((sym("gap") if broken else sym("heavy")) * step, "line" if broken else "muted"), (sym(sign), style)]
         broken = broken or hop.result is HopResult.FAIL
     out += [((sym("gap") if broken else sym("heavy")) * step, "line" if broken else "muted"), ("┤ ", "line")]
-    return [cut_line((*out, (path.target, "strong bold")), cells)]
+    return [cut_line((*out, (target, "strong bold")), cells)]
 
 
 def _hop(number: int, hop: TraceHop, names: int, cells: int) -> list[Line]:
@@ -130,7 +136,7 @@ def _other_paths(sheet: Sheet, report: TraceReport) -> None:
         why = path.fault.message if path.fault is not None and path.fault.message != report.message else ""
         same = "same cause" if path.fault is not None and not why else why
         ends = line((sym(sign), style), f" {path.source} {sym('to')} {path.target}")
-        sheet.rows.append(cut_line(spaced(ends, label, same), sheet.cells))
+        sheet.text(spaced(ends, label, same), hang=2)
     sheet.more(len(others) - _MAX_OTHER_PATHS)
 
 

@@ -12,6 +12,7 @@ from backends.state.placement import NodeVerdict, Placement, Test, why_pending
 from backends.state.relations import relations
 from backends.util.wording import listing, plural
 from tui.text.fit import fit, line_width, width, wrap, wrap_line
+from tui.text.names import fit_names
 from tui.text.span import Line, line, muted
 from tui.text.symbols import bullet, health_state, sym
 from tui.views.details.command import command_lines
@@ -140,7 +141,8 @@ def verdict_table(placement: Placement, ctx: RenderContext, cells: int) -> list[
     """
     if not placement.nodes:
         return [line(("No nodes known.", "muted"))]
-    names = max(6, min(18, max(width(v.node.name) for v in placement.nodes)))
+    names = max(6, min(max(18, cells // 4), max(width(v.node.name) for v in placement.nodes)))
+    short = fit_names((v.node.name for v in placement.nodes), names)
     columns = placement.columns
     titles = [_TITLES.get(c, c.removeprefix("node.labels.") if "=" in c else c.upper()) for c in columns]
     sizes = [max(_MIN_TEST_WIDTH, min(_MAX_TEST_WIDTH, width(t))) for t in titles]
@@ -148,23 +150,24 @@ def verdict_table(placement: Placement, ctx: RenderContext, cells: int) -> list[
     room = cells - names - 2
     tests = sum(size + 2 for size in sizes)
     if tests + min(max(reasons, 8), _MIN_VERDICT_WIDTH) > room:
-        return _plain_table(placement, names, cells)
+        return _plain_table(placement, short, cells)
     rest = room - tests
     head = (fit(title, size, truncate="m") for title, size in zip(titles, sizes, strict=True))
     rows = [muted("  ".join((fit("NODE", names), *head, fit("VERDICT", min(rest, max(reasons, 8))))))]
-    rows += [row for verdict in placement.nodes for row in _verdict_rows(verdict, names, sizes, rest)]
+    rows += [
+        row for verdict in placement.nodes for row in _verdict_rows(verdict, short[verdict.node.name], sizes, rest)
+    ]
     passed = (sum(v.tests[index].passed is not False for v in placement.nodes) for index in range(len(sizes)))
     foot = ((fit(str(n), size), "bold" if n <= 1 else "muted") for n, size in zip(passed, sizes, strict=True))
     total = (f"{len(placement.fitting)} of {len(placement.nodes)}", "bold")
     return [*rows, spaced((fit("pass", names), "muted"), *foot, total, gap=2)]
 
 
-def _verdict_rows(verdict: NodeVerdict, names: int, sizes: Sequence[int], rest: int) -> list[Line]:
+def _verdict_rows(verdict: NodeVerdict, name: str, sizes: Sequence[int], rest: int) -> list[Line]:
     marks = (fit(_mark(test, size), size) for test, size in zip(verdict.tests, sizes, strict=True))
     reasons = ", ".join(verdict.reasons)
     undecided = any(test.passed is None and test.text for test in verdict.tests)
     verdict_text = line(("unknown", "muted")) if undecided else line(("eligible", "ok"))
-    name = fit(verdict.node.name, names, truncate="m")
     return _beside(line(spaced(name, *marks, gap=2), "  "), line(reasons) if reasons else verdict_text, rest)
 
 
@@ -182,12 +185,11 @@ def _mark(test: Test, size: int) -> Line:
     return ((sym("fail"), "err"), (f" {test.free}" if test.free else "", "muted"))
 
 
-def _plain_table(placement: Placement, names: int, cells: int) -> list[Line]:
+def _plain_table(placement: Placement, names: dict[str, str], cells: int) -> list[Line]:
     rows: list[Line] = []
     for verdict in placement.nodes:
         good = verdict.fits
         text = ("unknown" if placement.unknown else "eligible") if good else ", ".join(verdict.reasons)
-        name = fit(verdict.node.name, names, truncate="m")
-        start = line(name, "  ", bullet("check" if good else "fail"))
+        start = line(names[verdict.node.name], "  ", bullet("check" if good else "fail"))
         rows += _beside(start, line(text), cells - line_width(start))
     return rows

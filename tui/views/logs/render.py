@@ -6,13 +6,14 @@ import re
 import time
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 
 from backends.model import Service, Snapshot
 from backends.model.api import LogLine
 from backends.util.escapes import last_state, strip
 from tui.text.clean import clean
-from tui.text.fit import cut_line, width
-from tui.text.fit import head as prefix
+from tui.text.fit import cut_line, fit, width, wrap_line
+from tui.text.names import shorten_names
 from tui.text.search import CURRENT, HIT, marked
 from tui.text.span import Line, Span, plain
 from tui.views.details.container import container_name
@@ -24,7 +25,7 @@ from tui.views.logs.fields import level, readable
 _UNWRAPPED = 4096
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class LogDisplayOptions:
     times: bool = True
     wrap: bool = True
@@ -37,6 +38,10 @@ class LogDisplayOptions:
     raw: bool = False
     """Whether to show lines as received, without formatting structured lines or applying carriage returns."""
     local: Callable[[float], time.struct_time] = time.localtime
+
+    @cached_property
+    def short_labels(self) -> dict[str, str]:
+        return shorten_names((label for label, _ in self.sources.values()), self.source_width)
 
 
 def stamp(seconds: float | None, options: LogDisplayOptions) -> str:
@@ -55,22 +60,6 @@ def _with_hits(text: Line, pattern: re.Pattern[str] | None, current: bool) -> Li
         # The match is in a field that is not highlighted, such as the level: highlight the first word.
         ranges = [(0, max(1, len(content.split(" ", 1)[0])), style)]
     return marked(text, ranges)
-
-
-def _fold(body: Line, cells: int) -> list[list[Span]]:
-    """Wraps styled text into rows that are ``cells`` terminal columns wide, ignoring word boundaries."""
-    rows: list[list[Span]] = [[]]
-    room = cells
-    for text, style in body:
-        while text:
-            if piece := prefix(text, room):
-                rows[-1].append((piece, style))
-                room -= width(piece)
-            text = text[len(piece) :]
-            if text:
-                rows.append([])
-                room = cells
-    return rows
 
 
 def rows(
@@ -92,8 +81,7 @@ def rows(
         head.append((stamp(entry.time, options) + ("  " if not options.narrow else " "), "faint"))
     if options.source_width:
         label, style = options.sources.get(entry.source, (entry.source[:12], "muted"))
-        label = clean(label)
-        head.append((label[: options.source_width].ljust(options.source_width) + "  ", style))
+        head.append((fit(options.short_labels.get(label, label), options.source_width) + "  ", style))
     taken = sum(width(text) for text, _ in head)
     raw = entry.text if options.raw else last_state(entry.text)
     fields = None if options.raw else readable(raw)
@@ -107,7 +95,7 @@ def rows(
         body = _with_hits(body, pattern, current)
     if not options.wrap:
         return [cut_line((*head, *body), columns)]
-    folded = _fold(body, max(columns - taken, 10))
+    folded = wrap_line(body, max(columns - taken, 10))
     indent: Span = (" " * taken, "")
     return [(*head, *folded[0]), *((indent, *part) for part in folded[1:])]
 
@@ -123,16 +111,16 @@ def format_for_file(line: LogLine, options: LogDisplayOptions) -> str:
 _COLOURS = ("r1", "r2", "r3", "r4", "r5", "r6")
 
 
-def _short_name(service: Service) -> str:
-    return service.name.removeprefix(service.stack + "_") if service.stack else service.name
+def _service_name(service: Service, with_stack: bool) -> str:
+    return service.name.removeprefix(service.stack + "_") if service.stack and not with_stack else service.name
 
 
-def label(snapshot: Snapshot, source: str, service_id: str = "") -> tuple[str, str]:
+def label(snapshot: Snapshot, source: str, service_id: str = "", with_stack: bool = False) -> tuple[str, str]:
     """Returns the task or container name and the node name for a log line, such as ``("api.3", "worker-1")``."""
     task = snapshot.tasks.get(source)
     if task is not None:
         service = snapshot.services.get(task.service_id)
-        name = _short_name(service) if service else task.service_id[:12]
+        name = _service_name(service, with_stack) if service else task.service_id[:12]
         node = snapshot.nodes.get(task.node_id)
         where = node.name if node else ""
         return (f"{name}.{task.slot}" if task.slot else f"{name}.{where or source[:5]}"), where
@@ -141,7 +129,7 @@ def label(snapshot: Snapshot, source: str, service_id: str = "") -> tuple[str, s
         node = snapshot.nodes.get(container.node_id)
         return container_name(container, snapshot), node.name if node else ""
     service = snapshot.services.get(service_id)
-    return f"{_short_name(service)}.{source[:5]}" if service else source[:12], ""
+    return f"{_service_name(service, with_stack)}.{source[:5]}" if service else source[:12], ""
 
 
 def labels(
@@ -149,16 +137,18 @@ def labels(
 ) -> dict[str, tuple[str, str]]:
     """Maps the ID of each task or container in a combined log to the (label, style) shown before its lines.
 
-    ``services`` maps those IDs to service IDs.
+    ``services`` maps those IDs to service IDs. Stacks are named only if two services would otherwise look alike.
     """
+    shown = [snapshot.services[id] for id in set((services or {}).values()) if id in snapshot.services]
+    with_stack = len({_service_name(service, False) for service in shown}) < len(shown)
     out: dict[str, tuple[str, str]] = {}
     for number, source in enumerate(source for source in sources if source):
-        name, node = label(snapshot, source, services.get(source, "") if services else "")
+        name, node = label(snapshot, source, services.get(source, "") if services else "", with_stack)
         bold = " bold" if number // len(_COLOURS) % 2 else ""
         out[source] = (name if narrow or not node else f"{name} {node}", _COLOURS[number % len(_COLOURS)] + bold)
     return out
 
 
-def column(source_labels: dict[str, tuple[str, str]], max_width: int = 28) -> int:
+def column(source_labels: dict[str, tuple[str, str]], columns: int) -> int:
     """Returns the width in cells of the log column that names each line's task or container."""
-    return min(max((width(name) for name, _ in source_labels.values()), default=0), max_width)
+    return min(max((width(name) for name, _ in source_labels.values()), default=0), max(14, columns // 4 - 6))

@@ -185,9 +185,9 @@ _COLUMNS: tuple[Column[ServiceRow], ...] = (
     *metric_columns(lambda r: r.key, shown=2, drop_order=0),
     image_column(24, lambda r: r.service.image, drop_order=6, narrow=17, sort_key="I"),
     Column("ports", "PORTS", 10, _ports, _lowest_port, drop_order=5, sort_key="P", narrow=9),
-    text_column("networks", "NETWORKS", 26, _networks, "muted", wide=True, sort_key="W"),
+    text_column("networks", "NETWORKS", 26, _networks, "muted", wide=True, sort_key="W", truncate="m"),
     age_column("updated", "UPDATED", 7, lambda r: r.service.updated, wide=True, sort_key="U"),
-    text_column("stack", "STACK", 12, lambda r, ctx: r.service.stack, "muted", wide=True, sort_key="Z"),
+    text_column("stack", "STACK", 12, lambda r, ctx: r.service.stack, "muted", wide=True, sort_key="Z", truncate="m"),
     age_column("age", "AGE", 4, lambda r: r.service.created, drop_order=1, sort_key="B"),
 )
 

@@ -50,8 +50,8 @@ def sessions_table(shells: Callable[[], Iterable[Shell]]) -> TableSpec[Shell]:
         subject=lambda _: None,
         affected=lambda _, __, ___: (),
         columns=(
-            text_column("cluster", "CLUSTER", 13, lambda shell, _: shell.target.cluster, keep=True),
-            text_column("node", "NODE", 12, lambda shell, _: shell.target.node, keep=True),
+            text_column("cluster", "CLUSTER", 13, lambda shell, _: shell.target.cluster, keep=True, truncate="m"),
+            text_column("node", "NODE", 12, lambda shell, _: shell.target.node, keep=True, truncate="m"),
             name_column("name", "CONTAINER", 20, _container),
             Column("idle", "IDLE", 7, lambda shell, _: muted(span(shell.idle)), lambda s, _: s.idle, keep=True),
             Column("state", "STATE", 14, _state, lambda shell, _: str(shell.end or ""), keep=True, sort_key="S"),

@@ -43,7 +43,7 @@ def _users_column(width: int) -> Column[Any]:
     def cell(item: _Any, ctx: RenderContext) -> Line | str:
         return ", ".join(user_names(item.key, ctx.snapshot)) or (("none", "faint"),)
 
-    return Column("users", "USED BY", width, cell, count, keep=True, sort_key="U")
+    return Column("users", "USED BY", width, cell, count, keep=True, sort_key="U", truncate="m")
 
 
 def _used(item: _Any, ctx: RenderContext) -> str:
@@ -216,7 +216,7 @@ IMAGES: TableSpec[Image] = _per_node_table(
         count_column("size", "SIZE", 9, lambda r, ctx: r.size, lambda r, ctx: size(r.size), keep=True, sort_key="Z"),
         _users_column(24),
         Column("id", "ID", 12, lambda r, ctx: muted(r.image_id.removeprefix("sha256:")[:12]), drop_order=1),
-        Column("tags", "OTHER TAGS", 24, lambda r, ctx: muted(", ".join(r.tags[1:])), wide=True),
+        Column("tags", "OTHER TAGS", 24, lambda r, ctx: muted(", ".join(r.tags[1:])), wide=True, truncate="m"),
         age_column("age", "AGE", 4, lambda r: r.created, drop_order=4, sort_key="B"),
     ),
     {
@@ -235,7 +235,7 @@ IMAGES: TableSpec[Image] = _per_node_table(
 _SWARM_COLUMNS: tuple[Column[Config | Secret], ...] = (
     name_column("name", "NAME", 30, lambda r, ctx: r.name),
     _users_column(30),
-    text_column("stack", "STACK", 12, lambda r, ctx: r.stack, "muted", drop_order=1, sort_key="Z"),
+    text_column("stack", "STACK", 12, lambda r, ctx: r.stack, "muted", drop_order=1, sort_key="Z", truncate="m"),
     Column("id", "ID", 12, lambda r, ctx: muted(r.id[:12]), lambda r, ctx: r.id, wide=True),
     labels_column(lambda r: r.labels),
     age_column("age", "AGE", 4, lambda r: r.created, drop_order=2, sort_key="B"),

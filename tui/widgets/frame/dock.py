@@ -9,6 +9,7 @@ from msgspec import Struct
 
 from tui.text.bar import BarItem
 from tui.text.fit import cut_text, line_width
+from tui.text.names import shorten_names
 from tui.text.span import Line, Span
 from tui.text.symbols import sym
 from tui.widgets.frame.layout import Area
@@ -21,6 +22,7 @@ BESIDE_WIDTH = 120
 _SPLIT_WIDTH, _SPLIT_HEIGHT = 140, 30
 #: Limits for the length of the (other, current) tabs' names, tried in turn until the tabs fit.
 _NAME_LIMITS = (
+    (80, 80),
     *((n, max(n, 20)) for n in range(40, 5, -1)),
     (5, 13),
     (4, 13),
@@ -125,7 +127,10 @@ def strip_items(tabs: Sequence[TabLabel], width: int, *, focused: bool) -> list[
     """
     rows: list[Line] = []
     for limits in _NAME_LIMITS:
-        rows = [_tab(number, tab, limits[tab.current], focused) for number, tab in enumerate(tabs, 1)]
+        if limits[1] and sum(min(len(tab.name), limits[tab.current]) for tab in tabs) > width:
+            continue
+        names = [_names(tabs, limit) for limit in limits]
+        rows = [_tab(at + 1, tab, names[tab.current][at], focused) for at, tab in enumerate(tabs)]
         if sum(map(line_width, rows)) <= width:
             break
     first, current = 0, next((at for at, tab in enumerate(tabs) if tab.current), 0)
@@ -134,10 +139,16 @@ def strip_items(tabs: Sequence[TabLabel], width: int, *, focused: bool) -> list[
     return [BarItem(row, f"dock:tab:{at}") for at, row in enumerate(rows)][first:]
 
 
-def _tab(number: int, tab: TabLabel, limit: int, focused: bool) -> Line:
-    mark = _MARKS[tab.news]
-    name = tab.name.removeprefix(mark[0])  # the name of an ended shell starts with the same symbol
-    name = cut_text(name.removeprefix(f"{sym('ok')} " if limit < _SYMBOL_LIMIT else ""), limit) if limit else ""
+def _names(tabs: Sequence[TabLabel], limit: int) -> list[str]:
+    # The name of an ended shell starts with the same symbol as its mark.
+    names = [tab.name.removeprefix(_MARKS[tab.news][0]) for tab in tabs]
+    if limit < _SYMBOL_LIMIT:  # only the tabs' numbers can tell them apart
+        return [cut_text(name.removeprefix(f"{sym('ok')} "), limit) for name in names]
+    short = shorten_names(names, limit)
+    return [short[name] for name in names]
+
+
+def _tab(number: int, tab: TabLabel, name: str, focused: bool) -> Line:
     style = "accent bold reverse" if tab.current and focused else "strong bold" if tab.visible else "muted"
     text = f"{number} {name}".rstrip()
-    return ((f"[{text}]" if tab.current else f" {text} ", style), mark, (" ", ""))
+    return ((f"[{text}]" if tab.current else f" {text} ", style), _MARKS[tab.news], (" ", ""))

@@ -13,7 +13,7 @@ from backends.state.health import quorum
 from backends.state.severity import severity
 from tui.text.ago import date_time, duration, ordinal, plural
 from tui.text.bar import BarItem
-from tui.text.fit import cut_text, line_width
+from tui.text.fit import line_width
 from tui.text.names import shorten_name
 from tui.text.span import Line, line
 from tui.text.symbols import sym
@@ -88,7 +88,7 @@ def header(
     left = [BarItem(line(" ", ("dnet", "accent bold"), " "), drop_order=4 if ctx.stack_scope else 0)]
     badges = [BarItem(chip) for chip in chips(session, short=not wide)]
     if session.marked_by:
-        source = cut_text(session.marked_by, _MAX_NAME if wide else 12, "m")
+        source = shorten_name(session.marked_by, _MAX_NAME if wide else 12)
         badges.insert(1, BarItem(line((f"(from {source})", "text"), " "), drop_order=0 if wide else _PROBLEM - 1))
     if clusters:
         items, current = _cluster_tabs(clusters, width), [tab.current for tab in clusters].index(True)
@@ -127,13 +127,13 @@ def _replay_header(ctx: RenderContext, session: Session | Banner, counts: Counts
     cluster.
     """
     badge = line((f" << REPLAY  {date_time(ctx.now)} ", "onaccent on_chg bold"), " ")
-    name = cut_text(session.replay_of or session.context, _MAX_NAME if wide else 12, "m")
+    name = shorten_name(session.replay_of or session.context, _MAX_NAME if wide else 12)
     left = [BarItem(badge), *map(BarItem, chips(session, short=not wide))]
     if wide or not session.demo:
         left.append(BarItem(line((name, "strong bold"), "   " if wide else "  ")))
     left += _scope(ctx, WIDE_HEADER if wide else 50, "  ")
     left += _cluster_summary(ctx, session, counts, wide)
-    source = cut_text(session.endpoint, _MAX_NAME, "m") if session.replay and session.replay.is_file else "recording"
+    source = shorten_name(session.endpoint, _MAX_NAME) if session.replay and session.replay.is_file else "recording"
     status = line((f" {source}, " if wide else " ", "muted"), ("not live", "chg bold"), " ")
     return Header(tuple(left), (BarItem(status, drop_order=1),), "on_replaybar")
 

@@ -7,7 +7,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tui.text.clean import clean, is_simple
-from tui.text.fit import cut_line, fit, fit_image, line_width, width, without_head, wrap, wrap_line
+from tui.text.fit import cut_line, fit, image_text, line_width, width, without_head, wrap, wrap_line
+from tui.text.names import shorten_name
 from tui.text.span import Line
 
 TEXT = st.text(st.characters(min_codepoint=0x20, max_codepoint=0x2FFFF), max_size=40)
@@ -33,9 +34,6 @@ def test_fitted_lines_take_exactly_their_cells(row: Line, cells: int, align: str
     [
         ("observe_node-exporter", 14, "m", "observe…porter"),
         ("c3b1e09d5512aabb", 13, "r", "c3b1e09d5512…"),
-        ("prom/node-exporter:v1.8.2", 24, "l", "…/node-exporter:v1.8.2  "),
-        ("prom/node-exporter:v1.8.2", 16, "l", "node-exp…:v1.8.2"),
-        ("a/b/c/name:1", 10, "l", "…/c/name:1"),
         ("no-path-at-all", 6, "l", "…t-all"),
     ],
 )
@@ -47,6 +45,9 @@ def test_truncation_keeps_the_important_side(text: str, cells: int, cut: str, se
 @pytest.mark.parametrize(
     ("image", "cells", "seen"),
     [
+        ("prom/node-exporter:v1.8.2", 24, "…/node-exporter:v1.8.2"),
+        ("prom/node-exporter:v1.8.2", 16, "node-exp…:v1.8.2"),
+        ("a/b/c/name:1", 10, "…/c/name:1"),
         ("hshar/webapp:latest", 24, "hshar/webapp:latest"),
         ("registry.example.com:5000/team/app:1", 12, "…/team/app:1"),
         ("traefik:v3.1@sha256:4f1c9e07d2ab4f1c9e07d2ab", 30, "traefik:v3.1"),
@@ -56,7 +57,7 @@ def test_truncation_keeps_the_important_side(text: str, cells: int, cut: str, se
 )
 def test_an_image_keeps_its_tag(image: str, cells: int, seen: str) -> None:
     # WHEN an image is fitted THEN digest and path go first, the tag stays
-    assert fit_image(image, cells) == seen
+    assert shorten_name(image_text(image), cells) == seen
 
 
 def test_a_cut_line_keeps_its_styles() -> None:

@@ -23,7 +23,7 @@ NAMES = st.builds(lambda start, names, end: [start + name + end for name in name
 def test_names_fit_and_stay_distinct_in_any_order(names, cells):
     short = shorten_names(names, cells)
     assert short.keys() == set(names)
-    assert short == shorten_names(reversed(names), cells)
+    assert short == shorten_names(reversed(names), cells, taken={"\0"})  # bypasses the cache
     for name, text in short.items():
         assert width(text) <= cells
         assert text.isprintable()

@@ -17,7 +17,7 @@ from tui.text.ago import plural
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line
 from tui.views.bridge import Frame
-from tui.views.details.network.topology import HEAD, TopologyModel
+from tui.views.details.network.topology import TopologyModel
 from tui.views.locations import Location
 from tui.views.render import Detail, RenderContext
 from tui.views.tables.interest import ALWAYS
@@ -190,14 +190,8 @@ class TopologyPage(Page):
     def on_lines_view_clicked(self, message: LinesView.Clicked) -> None:
         """Moves the cursor to the clicked row of the service-by-network matrix."""
         message.stop()
-        rows = self.view.lines
-        cursor_index = next(
-            (index for index, row in enumerate(rows) if any("on_sel" in style for _, style in row)), None
-        )
-        if message.view is not self.view or cursor_index is None or not HEAD <= message.index < len(rows):
+        if message.view is not self.view or message.index not in self.model.drawn:
             return
-        step = "down" if message.index > cursor_index else "up"
-        for _ in range(abs(message.index - cursor_index)):
-            self.model.move(step)
+        self.model.move_to(self.model.drawn[message.index])
         self._show()
         self.ui.cursor_moved()

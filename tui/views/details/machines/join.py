@@ -14,6 +14,7 @@ from tui.text.ago import duration, plural
 from tui.text.fit import cut_line, fit, wrap, wrap_line
 from tui.text.hints import keys
 from tui.text.line_edit import LineEdit
+from tui.text.names import fit_names, shorten_name
 from tui.text.span import BLANK, Line, Span, line
 from tui.text.symbols import bullet, sym
 from tui.views.details.machines.join_progress import command_rows, joining_rows, paragraph, rule
@@ -130,8 +131,9 @@ def join_rows(candidates: Candidates, ctx: RenderContext, cells: int) -> tuple[l
     wide = cells >= WIDE
     out.append(cut_line(_header(candidates.rows, wide), cells))
     cursor = len(out) + (candidates.at if candidates.at < len(candidates.rows) else 0)
+    names = fit_names((row.text for row in candidates.rows), 23 if wide else 15)
     for number, row in enumerate(candidates.rows):
-        out.append(_row(row, number == candidates.at and candidates.edit is None, ctx, wide, cells))
+        out.append(_row(row, names[row.text], number == candidates.at and candidates.edit is None, ctx, wide, cells))
     out.append(BLANK)
     row = candidates.rows[min(candidates.at, len(candidates.rows) - 1)]
     out += _detail_rows(row, ctx, cells)
@@ -180,15 +182,14 @@ def _check_id(row: JoinCandidate, column: str) -> str:
     return ports[at] if ports else usual
 
 
-def _row(row: JoinCandidate, selected: bool, ctx: RenderContext, wide: bool, cells: int) -> Line:
-    first, role = (24, 10) if wide else (16, 8)
+def _row(row: JoinCandidate, name: str, selected: bool, ctx: RenderContext, wide: bool, cells: int) -> Line:
+    role = 10 if wide else 8
     checks = {check.id: check for check in row.checks}
     if ports := [check for check in row.checks if "/" in check.id]:
         checks["ports"] = min(ports, key=lambda check: _ORDER.get(check.state, _ORDER[CheckState.UNKNOWN]))
     name_style = "strong bold" if selected else ""
     out: list[Span] = [(f"{sym('cursor')} " if selected else "  ", "accent")]
-    out += fit(((row.text, name_style),), first - 1, truncate="m")
-    out += [(" ", ""), (row.role.ljust(role), "" if row.role == "worker" else "strong")]
+    out += [(name, name_style), (" ", ""), (row.role.ljust(role), "" if row.role == "worker" else "strong")]
     for id, _, width in _WIDE_COLUMNS if wide else _NARROW_COLUMNS:
         out += fit(_cell(checks.get(_check_id(row, id)), wide, row, ctx), width - 1)
         out.append((" ", ""))
@@ -245,7 +246,7 @@ def _matrix(row: JoinCandidate, cells: int) -> list[Line]:
     out.append(cut_line((("  " + "NODE".ljust(16) + "".join(head.ljust(11) for head in heads), "muted"),), cells))
     for node in dict.fromkeys(p.node for p in results.probes):
         own = {(p.port, p.protocol, p.inbound): p for p in results.probes if p.node == node}
-        spans: list[Span] = [("  ", ""), *fit(((node, ""),), 15, truncate="m"), (" ", "")]
+        spans: list[Span] = [("  ", ""), (fit(shorten_name(node, 15, (p.node for p in results.probes)), 16), "")]
         for port, protocol in ports:
             for inbound in (True, False):
                 spans += _probe_mark(own.get((port, protocol, inbound)))

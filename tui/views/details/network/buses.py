@@ -13,14 +13,15 @@ from backends.state.traffic.flow import Traffic
 from backends.state.traffic.unused import is_up
 from tui.text.ago import plural
 from tui.text.clean import clean
-from tui.text.fit import cut_text, width
+from tui.text.fit import width
+from tui.text.names import shorten_names
 from tui.text.span import Line
 from tui.text.symbols import sym
 from tui.views.details.network.model import Canvas
 from tui.views.details.network.network import address_use
 from tui.views.render import RenderContext
 
-#: Sizes in characters: width of the network names, offset of the first service, minimum and maximum service spacing.
+#: Sizes in cells: minimum width of the network names, offset of the first service, minimum and maximum service spacing.
 _LABELS, _FIRST, _STEP, _WIDEST = 19, 4, 11, 18
 #: Header rows, for the service names.
 _HEAD = 2
@@ -118,10 +119,12 @@ def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height:
     """
     related, snapshot = relations(ctx.snapshot), ctx.snapshot
     graph = _call_graph(traffic, snapshot)
-    room = cells - _LABELS - 2 * _FIRST
+    longest = max((width(network.name) for network in snapshot.networks.values()), default=0)
+    labels = max(_LABELS, min(longest + 3, cells // 5))
+    room = cells - labels - 2 * _FIRST
     sides = graph.sides(focus, max(1, room // _STEP + 1))
     step = max(_STEP, min(_WIDEST, room // max(1, len(sides) - 1)))
-    at = {side: _LABELS + _FIRST + step * index for index, side in enumerate(sides)}
+    at = {side: labels + _FIRST + step * index for index, side in enumerate(sides)}
     services = {side: snapshot.services.get(side.id) for side in sides if side is not None}
     joined: dict[Side, set[str]] = {
         side: {network.name for network in related.networks_of(service)} if service is not None else set()
@@ -140,8 +143,10 @@ def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height:
     canvas = Canvas(cells, height)
     canvas.text(2, 0, f"{sym('ok')}{sym('heavy')} connected {sym('heavy')}{sym('more')}", "faint")
     canvas.text(2, 1, "NETWORK", "muted")
+    short = shorten_names((text for side in sides for text in graph.name(side)), step - 1)
+    networks = shorten_names(on, labels - 3)
     for side, x in at.items():
-        stack, name = (cut_text(text, step - 1, "m") for text in graph.name(side))
+        stack, name = (short[text] for text in graph.name(side))
         color = "onaccent on_accent bold" if side == focus else "" if graph.has_traffic(side) else "muted"
         canvas.text(x - width(stack) // 2, 0, stack, "muted")
         canvas.text(x - width(name) // 2, 1, name, color)
@@ -149,8 +154,8 @@ def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height:
     ends = {side: max((top for name, top in tops.items() if side in on[name]), default=0) for side in at}
     for name, top in tops.items():
         color = "bold" if focus in on[name] else "" if lanes[name] else "muted"
-        canvas.text(2, top, cut_text(clean(name), _LABELS - 3, "m"), color)
-        canvas.text(_LABELS, top, sym("bus") * (cells - _LABELS - 2), "line")
+        canvas.text(2, top, networks[name], color)
+        canvas.text(labels, top, sym("bus") * (cells - labels - 2), "line")
         talking = {side for lane in lanes[name] for pair in lane for side in (pair.caller, pair.called)}
         for side, x in at.items():
             color = "accent" if side == focus else "line"
@@ -167,7 +172,7 @@ def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height:
         if lanes[name]:
             canvas.text(2, top + 1, *_note(name, ctx))
         elif not on[name]:
-            canvas.text(_LABELS + 3, top, " no traffic seen ", "muted")
+            canvas.text(labels + 3, top, " no traffic seen ", "muted")
     if len(tops) < len(on):
         canvas.text(2, height - 1, plural(len(on) - len(tops), "more network"), "muted")
     return tuple(canvas.lines())

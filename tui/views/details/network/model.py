@@ -10,8 +10,8 @@ from dataclasses import dataclass
 
 from backends.model import Network
 from backends.state.relations import relations
-from tui.text.clean import clean
-from tui.text.fit import cut_text, width, wrap_line
+from tui.text.fit import width, wrap_line
+from tui.text.names import shorten_name, shorten_names
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
 from tui.views.details.blocks import merge_cells, write
@@ -81,7 +81,7 @@ class Canvas:
 
     def box(self, x: int, y: int, cells: int, text: str, style: str, edge: str) -> None:
         inner = cells - 2
-        shown = cut_text(clean(text), max(inner - 2, 1), "m")
+        shown = shorten_name(text, max(inner - 2, 1))
         left = (inner - width(shown)) // 2
         self.text(x, y, "╭" + "─" * inner + "╮", edge)
         self.text(x, y + 1, "│", edge)
@@ -170,7 +170,9 @@ def _leaves(network: Network, ctx: RenderContext, limit: int) -> tuple[_Leaf, ..
     picked: dict[str, EndpointRow] = {}
     for row in sorted(rows, key=lambda r: not r.service_id):
         picked.setdefault(row.service_id or row.name, row)
-    leaves = tuple(_Leaf(r.ipv4, cut_text(clean(r.name), 15, "m")) for r in list(picked.values())[:limit])
+    shown = list(picked.values())[:limit]
+    names = shorten_names((row.name for row in shown), 15)
+    leaves = tuple(_Leaf(row.ipv4, names[row.name]) for row in shown)
     return leaves or (_Leaf("", "unused"),)
 
 

@@ -218,10 +218,10 @@ def _compact(network: Network, ctx: RenderContext, cells: int) -> tuple[Line, ..
     if use.size:
         bar = line("  ", gauge(use.used, use.size, max(8, min(24, cells - 56)), style), "  ", used_line(use, style))
     return (
-        one_row("state", network_state_line(network, ctx), cells=cells),
-        one_row("scope", _scope(network, ctx.snapshot), cells=cells),
-        one_row("addresses", ", ".join(network.subnets) or NONE, bar, cells=cells),
-        one_row("services", listing(services, max_items=6) or NONE, cells=cells),
-        one_row("endpoints", listing(ends, max_items=6) or NONE, cells=cells),
-        one_row("driver", spaced(network.driver, (flags(network), "muted")), cells=cells),
+        one_row("state", network_state_line(network, ctx)),
+        one_row("scope", _scope(network, ctx.snapshot)),
+        one_row("addresses", ", ".join(network.subnets) or NONE, bar),
+        one_row("services", listing(services, max_items=6) or NONE),
+        one_row("endpoints", listing(ends, max_items=6) or NONE),
+        one_row("driver", spaced(network.driver, (flags(network), "muted"))),
     )

@@ -2,29 +2,39 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
+from itertools import accumulate, groupby
+from typing import NamedTuple
 
 from backends.model import Key, Network, Service, Snapshot
 from backends.state.relations import relations
 from backends.util.quoting import command_line
 from backends.util.wording import listing
 from tui.text.fit import cut_line, fit, width, wrap
+from tui.text.names import fit_names, shorten_name, shorten_names
 from tui.text.span import BLANK, Line, Span, line
 from tui.text.symbols import bullet, sym
 from tui.views.details.network.network import address_use, flags
 from tui.views.details.sheet import Sheet, host, spaced
 from tui.views.render import Detail, RenderContext
 
-#: Width of a network's column, including the gap after it.
-COLUMN = 13
-#: Gap after the service names, in cells.
+#: Usual and minimum width of a network's column, including the gap after it.
+COLUMN, _MIN_COLUMN = 13, 9
+#: Gap between columns, in cells.
 GAP = 2
-#: Header rows: network name and kind.
-HEAD = 2
+#: Maximum rows for a network's name.
+_NAME_ROWS = 3
 #: Maximum number of services named under "cannot reach"; the rest are counted.
 _NAMED = 4
 
 _STEPS = {"up": -1, "down": 1, "page-up": -10, "page-down": 10}
+
+
+class _Column(NamedTuple):
+    network: Network
+    title: list[str]
+    size: int
 
 
 class TopologyModel:
@@ -36,7 +46,7 @@ class TopologyModel:
     def __init__(self) -> None:
         self.ctx: RenderContext | None = None
         self.services: tuple[Service, ...] = ()
-        """The table's rows, sorted by name."""
+        """The table's rows, sorted by stack and name."""
         self.networks: tuple[Network, ...] = ()
         """The table's columns: the ingress network, then the networks in use (sorted by name), then unused networks."""
         self.row = 0
@@ -44,6 +54,8 @@ class TopologyModel:
         self.removed: Service | None = None
         """The service that was selected when it was removed from the swarm. While this is set, no row is selected."""
         self.filter = ""
+        self.drawn: dict[int, Key] = {}
+        """The services on screen, by line."""
         self._top = 0
         self._left = 0
 
@@ -73,7 +85,7 @@ class TopologyModel:
     def _apply_filter(self, snapshot: Snapshot) -> None:
         related = relations(snapshot)
         needle, inverted = self.filter.removeprefix("!").lower(), self.filter.startswith("!")
-        services = sorted(snapshot.services.values(), key=lambda s: (s.name, s.id))
+        services = sorted(snapshot.services.values(), key=lambda s: (not s.stack, s.stack, s.name, s.id))
 
         def matches(service: Service) -> bool:
             return needle in service.name.lower() or any(needle in n.name.lower() for n in related.networks_of(service))
@@ -140,41 +152,74 @@ class TopologyModel:
 
         The grid scrolls to keep the cursor visible within ``cells`` terminal columns and ``height`` lines.
         """
+        self.drawn = {}
         if self.ctx is None:
             return ()
         if not self.services:
             return _empty_state(bool(self.filter), cells)
-        names = max(11, min(23, max(width(s.name) for s in self.services), cells // 3 - 1)) + GAP
-        room = max(1, (cells - 2 - names) // COLUMN)
-        rows = max(1, height - HEAD)
-        self._left = _scrolled(self._left, self.column, room, len(self.networks))
-        self._top = _scrolled(self._top, self.row, rows, len(self.services))
-        shown = self.networks[self._left : self._left + room]
-        out = [*self._head(shown, names)]
+        labels = {s.id: f"  {s.name.removeprefix(f'{s.stack}_')}" if s.stack else s.name for s in self.services}
+        texts = frozenset((*labels.values(), *(s.stack for s in self.services)))
+        names = max(11, min(max(map(width, texts)), max(cells * 2 // 5, cells - 4 - COLUMN * len(self.networks)))) + GAP
+        short = fit_names(texts, names - GAP)
+        shown = self._columns(cells - 2 - names)
+        out = self._head(shown, names)
+        body: list[Service | str] = []
+        for stack, members in groupby(self.services, lambda s: s.stack):
+            body += filter(None, (stack, *members))
+        rows = max(1, height - len(out))
+        cursor = next(at for at, entry in enumerate(body) if entry is self.services[self.row])
+        self._top = _scrolled(min(self._top, max(0, cursor - 1)), cursor, rows, len(body))
+        body = body[self._top : self._top + rows]
+        if self._top < cursor and isinstance(body[0], Service) and body[0].stack:
+            body[0] = body[0].stack  # the heading stays in view
         near = {n.id for n in self._networks_of(self.service)}
-        for index in range(self._top, min(self._top + rows, len(self.services))):
-            out.append(self._row(index, shown, names, cells, near))
+        self.drawn = {at: entry.key for at, entry in enumerate(body, len(out)) if isinstance(entry, Service)}
+        for entry in body:
+            if isinstance(entry, str):
+                out.append(line("  ", (short[entry], "bold")))
+            else:
+                out.append(self._row(entry, short[labels[entry.id]], shown, cells, near))
         return tuple(cut_line(row, cells) for row in out)
+
+    def _columns(self, room: int) -> list[_Column]:
+        """Returns the networks that fit around the cursor. Their names are wrapped unless all of them fit."""
+        names = shorten_names((network.name for network in self.networks), max(room - GAP, _MIN_COLUMN))
+        for rows in range(1, _NAME_ROWS + 1):
+            columns = []
+            for network in self.networks:
+                title = _stacked(names[network.name], rows)
+                size = max(map(width, (*title, _kind(network)))) + GAP
+                columns.append(_Column(network, title, max(size, COLUMN if rows == 1 else _MIN_COLUMN)))
+            if sum(column.size for column in columns) <= room:
+                break
+
+        def fitting(some: Sequence[_Column]) -> int:
+            return max(1, sum(end <= room for end in accumulate(column.size for column in some)))
+
+        self._left = min(self._left, self.column, len(columns) - fitting(columns[::-1]))
+        self._left = max(self._left, self.column + 1 - fitting(columns[self.column :: -1]))
+        return columns[self._left : self._left + fitting(columns[self._left :])]
 
     def _networks_of(self, service: Service | None) -> tuple[Network, ...]:
         assert self.ctx is not None
         return relations(self.ctx.snapshot).networks_of(service) if service else ()
 
-    def _head(self, shown: Sequence[Network], names: int) -> tuple[Line, Line]:
-        first: list[Span] = [("  ", ""), self._corner(names)]
+    def _head(self, shown: Sequence[_Column], names: int) -> list[Line]:
         whole = f"{sym('ok')} .5 = VIP x.x.x.5"
         legend = whole if width(whole) <= names - GAP else f"{sym('ok')} .5 = VIP"
-        second: list[Span] = [("  ", ""), (fit(legend, names), "faint")]
-        for offset, network in enumerate(shown):
-            selected = self._left + offset == self.column
-            first += [(fit(network.name, COLUMN - 1), "accent bold" if selected else ""), (" ", "")]
-            second += [(fit(_kind(network), COLUMN - 1), "faint"), (" ", "")]
-        right = len(self.networks) - self._left - len(shown)
-        if right:
-            first[-1] = (sym("more"), "accent")
+        height = max([2, *(len(column.title) + bool(_kind(column.network)) for column in shown)])
+        rows: list[list[Span]] = [[("  ", ""), (fit(legend * (at == 1), names), "faint")] for at in range(height)]
+        rows[0][1] = self._corner(names)
+        for network, title, size in shown:
+            style = "accent bold" if network is self.network else ""
+            for at, row in enumerate(rows):
+                text = title[at] if at < len(title) else _kind(network) * (at == len(title))
+                row += [(fit(text, size - 1), style if at < len(title) else "faint"), (" ", "")]
+        if self._left + len(shown) < len(self.networks):
+            rows[0][-1] = (sym("more"), "accent")
         if self._left:
-            first[0] = (f" {'<' if self.ctx and self.ctx.ascii else '◂'}", "accent")
-        return tuple(first), tuple(second)
+            rows[0][0] = (f" {'<' if self.ctx and self.ctx.ascii else '◂'}", "accent")
+        return [tuple(row) for row in rows]
 
     def _corner(self, names: int) -> Span:
         """Returns the heading of the topology table's service column.
@@ -183,27 +228,26 @@ class TopologyModel:
         """
         if self.removed is None:
             return (fit("SERVICE", names), "muted")
-        return (fit(f"gone: {self.removed.name}", names - GAP, truncate="m") + " " * GAP, "warn")
+        return (fit(shorten_name(f"gone: {self.removed.name}", names - GAP), names), "warn")
 
-    def _row(self, index: int, shown: Sequence[Network], names: int, cells: int, near: set[str]) -> Line:
-        service = self.services[index]
-        selected = index == self.row and self.removed is None
+    def _row(self, service: Service, name: str, shown: Sequence[_Column], cells: int, near: set[str]) -> Line:
+        selected = service is self.service
         on = {n.id for n in self._networks_of(service)}
         vips = {v.network_id: host(v.address) for v in service.virtual_ips}
         own = selected or bool(on & near - {n.id for n in self.networks if n.ingress})
         parts: list[Span] = [
             (sym("cursor") if selected else " ", "accent" if selected else ""),
             (" ", ""),
-            (fit(service.name, names - GAP, truncate="m"), "strong bold" if selected else ""),
+            (name, "strong bold" if selected else ""),
             (" " * GAP, ""),
         ]
-        for network in shown:
+        for network, _, size in shown:
             if network.id not in on:
-                parts.append((fit("·", COLUMN), "line"))
+                parts.append((fit("·", size), "line"))
                 continue
             color = "accent" if own and network.id in near else ""
             text = _last_octet(vips[network.id]) if network.id in vips else "dnsrr" * (service.endpoint_mode == "dnsrr")
-            parts += [(sym("ok"), color), (fit(f" {text}", COLUMN - 1), "muted")]
+            parts += [(sym("ok"), color), (fit(f" {text}", size - 1), "muted")]
         row = tuple(parts)
         if selected:
             return tuple((text, f"{style} on_sel".strip()) for text, style in fit(row, cells))
@@ -226,12 +270,11 @@ def reach_detail(service: Service, ctx: RenderContext, cells: int) -> Detail:
     others = sorted(s.name for s in snapshot.services.values() if s.id not in ids)
     ports = [p for p in service.ports if p.published]
     sheet = Sheet(ctx, cells)
-    labels = [*(r.service.name for r in reach), *others[:_NAMED], "external"]
-    names = min(max(width(name) for name in labels) + 2, max(cells // 2, 12))
+    names = max(map(width, (*(r.service.name for r in reach), *others[:_NAMED], "external")))
 
     def add(good: bool, name: str, how: str) -> None:
         symbol = bullet("check" if good else "ended")
-        sheet.text(symbol, fit(line(name), names - 2, truncate="m"), "  ", (how, "muted"), hang=2)
+        sheet.text(symbol, name.ljust(names if names < cells // 2 else 0), "  ", (how, "muted"), hang=4)
 
     peers = [(other.service.name, f"over {listing([n.name for n in other.networks])}") for other in reach]
     for peer in peers:
@@ -241,11 +284,11 @@ def reach_detail(service: Service, ctx: RenderContext, cells: int) -> Detail:
         add(True, "external", "through docker_gwbridge" if out else "through its node's bridge")
     else:
         add(False, "external", "all its networks are internal")
-    sheet.head("cannot reach")
+    sheet.head("cannot reach", "no network in common" if others else "")
     for name in others[:_NAMED]:
-        add(False, name, "no network in common")
+        add(False, name, "")
     if len(others) > _NAMED:
-        add(False, f"{len(others) - _NAMED} more", "no network in common")
+        add(False, f"{len(others) - _NAMED} more", "")
     if not others:
         sheet.note("none: every service shares a network with this one")
     sheet.head("reachable from")
@@ -293,6 +336,15 @@ def _compact(service: Service, names: list[str], others: list[str], ctx: RenderC
     if ports:
         sheet.text((sym("check"), "ok"), f" reachable from outside: {listing(ports, max_items=6)}", hang=2)
     return sheet.lines[:6]
+
+
+def _stacked(name: str, rows: int) -> list[str]:
+    """Breaks a long name between its words into at most ``rows`` rows, as narrow as possible."""
+    parts = re.split(r"(?<=[-_.])(?=.)", name)
+    while len(parts) > (rows if width(name) >= COLUMN else 1):
+        at = min(range(len(parts) - 1), key=lambda at: width(parts[at] + parts[at + 1]))
+        parts[at : at + 2] = [parts[at] + parts[at + 1]]
+    return parts
 
 
 def _kind(network: Network) -> str:

@@ -10,7 +10,8 @@ from backends.change.rollouts.rollout import Phase, Replica, ReplicaStep, Rollou
 from backends.state.known_causes import service_cause
 from backends.util.wording import count_parts, listing, short_image
 from tui.text.ago import ago, clock, duration, plural
-from tui.text.fit import cut_line, fit, fit_image, image_line, line_width
+from tui.text.fit import cut_line, fit, image_line, line_width
+from tui.text.names import shorten_line, shorten_name, shorten_names
 from tui.text.span import BLANK, Line, Span, line
 from tui.text.symbols import gauge, sym
 from tui.views.details.sheet import spaced
@@ -83,7 +84,8 @@ def versions(run: Rollout) -> tuple[str, str]:
         return ("before", "tried") if parts.is_rollback else ("before", "new")
     before, after = (parts.image, parts.other) if parts.is_rollback else (parts.other, parts.image)
     same = short_image(before).rpartition(":")[0] == short_image(after).rpartition(":")[0]
-    return (tag(before), tag(after)) if same else (fit_image(before, 24), fit_image(after, 24))
+    short = shorten_names(map(short_image, (before, after)), 24)
+    return (tag(before), tag(after)) if same else (short[short_image(before)], short[short_image(after)])
 
 
 def change_line(run: Rollout, cells: int = 0, changed_settings: Sequence[str] = ()) -> Line:
@@ -106,7 +108,7 @@ def change_line(run: Rollout, cells: int = 0, changed_settings: Sequence[str] = 
         return whole
     first = short_image(old)
     same = first.rpartition(":")[0] == short_image(new).rpartition(":")[0]
-    return line(_bold(old), to, back, ((tag(new), "bold"),) if same else _bold(new), also)
+    return shorten_line(line(_bold(old), to, back, ((tag(new), "bold"),) if same else _bold(new), also), cells)
 
 
 def _bold(image: str) -> Line:
@@ -136,7 +138,7 @@ def counts_line(run: Rollout, *, short: bool = False) -> Line:
     if not run.tasks_listed:
         return (("loading tasks", "muted"),)
     if run.phase.is_rollback:
-        back = f"back on {fit_image(run.sides.image, 24)}" if run.sides.images_differ else "rolled back"
+        back = f"back on {shorten_name(short_image(run.sides.image), 24)}" if run.sides.images_differ else "rolled back"
         label = "back" if short else back
     elif run.service.update is None:
         label = "running"
@@ -215,13 +217,18 @@ def _gauge(run: Rollout, ctx: RenderContext, cells: int) -> tuple[Line, Line]:
     return (*label, *bar), fit((*pad, *step_counts(run)), _LABEL + wide)
 
 
+def node_label(replica: Replica, ctx: RenderContext, cells: int) -> str:
+    nodes = (node.name for node in ctx.snapshot.nodes.values())
+    return shorten_name(ctx.snapshot.node_name(replica.node_id), cells, nodes)
+
+
 def lane_label(replica: Replica, run: Rollout, ctx: RenderContext) -> Line:
     """Formats one replica's status in a rolling update: its slot or node, a symbol and a word, as in ``4 ◐ retry``."""
     name, style, label = STEPS[replica.step]
     if replica.step is ReplicaStep.DONE:
         unchanged = replica.current is not None and not run.sides.is_new(replica.current)
         label = "back" if run.phase.is_rollback else "runs" if unchanged or run.service.update is None else "new"
-    who = str(replica.slot) if replica.slot else fit(ctx.snapshot.node_name(replica.node_id), 7, truncate="m").rstrip()
+    who = str(replica.slot) if replica.slot else node_label(replica, ctx, 7)
     bold = f"{style} bold" if style in ("err", "warn") else style if style == "chg" else ""
     suffix = "" if not replica.slot and len(who) > 3 else f" {label}"
     return line((f"{who} ", ""), (sym(name), style), (suffix, bold))

@@ -14,7 +14,7 @@ from tui.text.fit import cut_line, fit
 from tui.text.span import BLANK, Line, Span, line
 from tui.text.symbols import sym
 from tui.views.details.blocks import merge_cells
-from tui.views.details.rollout.rollout import versions
+from tui.views.details.rollout.rollout import node_label, versions
 from tui.views.details.sheet import spaced
 from tui.views.render import RenderContext
 
@@ -83,8 +83,8 @@ def timeline(
     rows: list[Line] = [line(" " * label, scale.head(ctx.now))]
     legend = height >= 5
     for replica in _shown(run.replicas, height - 1 - legend, cursor):
-        who = f"slot {replica.slot}" if replica.slot else ctx.snapshot.node_name(replica.node_id)
-        rows.append((*fit(((who, "muted"),), label, truncate="m"), *_row(replica, run, scale, ctx, end)))
+        who = f"slot {replica.slot}" if replica.slot else node_label(replica, ctx, label - 1)
+        rows.append((*fit(((who, "muted"),), label), *_row(replica, run, scale, ctx, end)))
     if legend:
         rows += [BLANK] * (height - 1 - len(rows))
         rows.append(cut_line(line(" " * label, _legend(run)), cells))

@@ -135,7 +135,7 @@ def _resources(sheet: Sheet, stack: Stack) -> None:
     for name, users in sorted(volumes.items()):
         add("volume", name, users, muted("separate per node"))
     if rows:
-        sheet.grid(("Resources", "name", "used by", "note"), rows, cuts=" m")
+        sheet.grid(("Resources", "name", "used by", "note"), rows, cuts=" mm")
 
 
 def _changed_images(sheet: Sheet, services: tuple[Service, ...], stack: str) -> None:
@@ -163,13 +163,13 @@ def _compact(stack: Stack, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     networks = [ctx.snapshot.networks[i].name for i in stack.networks if i in ctx.snapshot.networks]
     current = current_revision(stack, ctx)
     rows = [
-        one_row("state", stack_state_line(stack, ctx), cells=cells),
-        *(one_row("", service_cause(ctx.snapshot, id, ctx.now) or health[id].reason, cells=cells) for id in bad[:1]),
-        *([one_row("revision", revision, cells=cells)] if (revision := revision_line(current, ctx)) else []),
-        *([one_row("drift", drift_line(current.drift), cells=cells)] if current.drift else []),
-        one_row("tasks", count_of(running, desired, "running"), cells=cells),
-        one_row("services", spaced(*names), cells=cells),
-        one_row("networks", listing(networks, max_items=6) or NONE, cells=cells),
-        one_row("created", ago(stack.created, ctx.now), cells=cells),
+        one_row("state", stack_state_line(stack, ctx)),
+        *(one_row("", service_cause(ctx.snapshot, id, ctx.now) or health[id].reason) for id in bad[:1]),
+        *([one_row("revision", revision)] if (revision := revision_line(current, ctx)) else []),
+        *([one_row("drift", drift_line(current.drift))] if current.drift else []),
+        one_row("tasks", count_of(running, desired, "running")),
+        one_row("services", spaced(*names)),
+        one_row("networks", listing(networks, max_items=6) or NONE),
+        one_row("created", ago(stack.created, ctx.now)),
     ]
     return tuple(rows[:6])

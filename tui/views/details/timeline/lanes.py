@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
+from functools import cached_property
 from itertools import groupby
 
 from msgspec import Struct
@@ -15,6 +16,7 @@ from backends.history.timeline.incident import HistoryGap, Incident, Lane, Timel
 from backends.model import Key, Kind
 from tui.text.ago import duration, moment
 from tui.text.fit import fit, line_width, width
+from tui.text.names import fit_names
 from tui.text.span import Line, Span
 from tui.views.details.sheet import Sheet
 from tui.views.details.timeline.axis import TimeWindow, ticks
@@ -118,7 +120,7 @@ def legend(cells: int, ascii: bool) -> list[Line]:
     return rows
 
 
-class LaneChart(Struct, frozen=True, kw_only=True):
+class LaneChart(Struct, frozen=True, dict=True, kw_only=True):
     """The timeline chart: a time axis, one row per node or service, and a cursor at the timestamp ``at``."""
 
     timeline: Timeline
@@ -145,7 +147,11 @@ class LaneChart(Struct, frozen=True, kw_only=True):
 
     @property
     def _names(self) -> int:
-        return max(min(self.name_width, self.width // 5), 15 if self.width >= 70 else 8)
+        return max(min(self.name_width, self.width * 3 // 10), 15 if self.width >= 70 else 8)
+
+    @cached_property
+    def _labels(self) -> dict[str, str]:
+        return fit_names((history.lane.name for history in self.lanes), self._names)
 
     def head(self) -> tuple[Line, Line]:
         """Renders the two header rows of the timeline chart.
@@ -186,7 +192,7 @@ class LaneChart(Struct, frozen=True, kw_only=True):
         name_style = "strong bold" if selected else "bold" if lane.key.kind is Kind.NODE else ""
         return (
             ("▌ " if selected else "  ", "accent" if focused else "muted"),
-            (fit(lane.name, self._names, truncate="m"), name_style),
+            (self._labels[lane.name], name_style),
             (f" {lane.key.kind.value:<10}" if self.width >= _WIDE else " ", "muted"),
             *_merged(cells),
         )

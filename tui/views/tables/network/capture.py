@@ -10,8 +10,7 @@ from backends.util.folders import abbreviate
 from backends.util.quoting import command_line
 from backends.util.wording import with_port
 from tui.text.ago import clock, number, size
-from tui.text.clean import clean
-from tui.text.fit import cut_text
+from tui.text.names import shorten_name
 from tui.text.span import BLANK, Line, Span, line, muted
 from tui.text.symbols import bullet, sym
 from tui.views.details.objects import short_name
@@ -114,12 +113,16 @@ def _footer(capture: Capture | None, ctx: RenderContext, cells: int) -> Sequence
         rows.insert(0, BLANK)
         rows.append(line((f"{'CAPTURE POINT':<24}{'NODE':<16}{'PACKETS':>9}{'NOT CAPTURED':>14}", "faint")))
         for id, name in connections.containers.items():
-            node = ctx.snapshot.node_name(capture.nodes[id])
+            node = shorten_name(
+                ctx.snapshot.node_name(capture.nodes[id]), 14, (n.name for n in ctx.snapshot.nodes.values())
+            )
             missed = connections.missed[id]
             counts = line(
                 f"{number(connections.captured[id]):>9}", (f"{number(missed):>14}", "warn" if missed else "muted")
             )
-            rows.append(line(f"{name[:22]:<24}", (f"{node[:14]:<16}", "muted"), counts))
+            rows.append(
+                line(f"{shorten_name(name, 22, connections.containers.values()):<24}", (f"{node:<16}", "muted"), counts)
+            )
     elif missed := sum(connections.missed.values()):
         text = f"{number(missed)} packets missed: they arrived faster than they could be read"
         rows.append(line((f"{sym('look')} {text}", "warn")))
@@ -133,7 +136,7 @@ def _file(capture: Capture, cells: int) -> Line:
         return line(bullet("ended"), "not saving to a file")
     room = f"   {size(file.size)} of {size(file.limit)}"
     snap_note = f", first {capture.options.snaplen} bytes of each packet" if cells >= _NARROW else ""
-    path = cut_text(clean(abbreviate(file.path)), max(10, cells - 2 - len(room + snap_note)), "l")
+    path = shorten_name(abbreviate(file.path), max(10, cells - 2 - len(room + snap_note)))
     sign = bullet("ended") if capture.ended else bullet("ok")
     return line(sign, path, (room + snap_note, "muted"))
 

@@ -74,7 +74,7 @@ def names_table(names: Callable[[], DnsReport | None]) -> TableSpec[NameComparis
         subject=lambda _: None,
         affected=lambda _, __, ___: (),
         columns=(
-            Column("name", "NAME", 0, _name, _rank, keep=True, sort_key="N"),
+            Column("name", "NAME", 0, _name, _rank, keep=True, sort_key="N", truncate="m"),
             Column("answered", "RESOLVES TO", 19, _resolved, keep=True, narrow=16),
             text_column("meant", "EXPECTED", 27, _expected, "muted", keep=True, narrow=20),
             text_column(

@@ -183,11 +183,11 @@ def routes_table(files: Callable[[], StaticFiles]) -> TableSpec[RouteRow]:
         depends=_DEPENDS,
         columns=(
             name_column("route", "HOST AND PATH", 28, _place_cell, lambda r, ctx: r.place),
-            text_column("service", "SERVICE", 18, lambda r, ctx: r.service, keep=True, sort_key="V"),
+            text_column("service", "SERVICE", 18, lambda r, ctx: r.service, keep=True, sort_key="V", truncate="m"),
             Column(
                 "port", "PORT", 5, lambda r, ctx: str(r.route.port or ""), lambda r, ctx: r.route.port, "r", keep=True
             ),
-            text_column("proxy", "PROXY", 14, lambda r, ctx: r.route.proxy.name, "muted", wide=True),
+            text_column("proxy", "PROXY", 14, lambda r, ctx: r.route.proxy.name, "muted", wide=True, truncate="m"),
             Column("state", "STATE", 0, _state_cell, lambda r, ctx: _STATES.index(r.state), keep=True, sort_key="S"),
         ),
         order=("route",),
