@@ -142,7 +142,7 @@ def test_interfaces_of_a_distroless_container_agree_with_ip(lab: Lab, tmp_path: 
     pid = node.docker("inspect", "-f", "{{.State.Pid}}", node.containers_of("bare")[0]).strip()
     inside = ("nsenter", "-t", pid, "-n", "ip")
     node.run(*inside, "route", "replace", "blackhole", "192.0.2.0/24", "table", "7")
-    on_node = {link["ifindex"]: link["ifname"] for link in json.loads(node.run("ip", "-j", "link").stdout)}
+    on_node = {link["ifindex"]: link["ifname"] for link in json.loads(node.run("ip", "-j", "link"))}
     line = [sys.executable, "-m", "tui.app.cli", "--view", "services"]
     env = {"XDG_STATE_HOME": str(tmp_path), "XDG_CONFIG_HOME": str(tmp_path)}
     with Tmux(node.enter(line, cwd=ROOT, environment=env)) as app:
@@ -151,11 +151,11 @@ def test_interfaces_of_a_distroless_container_agree_with_ip(lab: Lab, tmp_path: 
         app.type("interfaces bare")
         app.keys("Enter")
         shown = " ".join(app.wait("127.0.0.1/8").split())
-    links = {link["ifname"]: link for link in json.loads(node.run(*inside, "-j", "address").stdout)}
+    links = {link["ifname"]: link for link in json.loads(node.run(*inside, "-j", "address"))}
     for name, network in (("eth0", "back"), ("eth1", "docker_gwbridge")):
         assert f"{name} {network} {links[name]['addr_info'][0]['local']}/" in shown
         assert f"MAC {links[name]['address']} MTU {links[name]['mtu']}" in shown
     assert f"peer {on_node[links['eth1']['link_index']]} on the node, bridge docker_gwbridge" in shown
     assert ", bridge br0" in shown
-    assert node.run(*inside, "route", "show", "default").stdout.strip() in shown
+    assert node.run(*inside, "route", "show", "default").strip() in shown
     assert "blackhole 192.0.2.0/24 table 7" in shown

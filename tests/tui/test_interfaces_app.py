@@ -14,7 +14,7 @@ from tui.widgets.frame.session import Session
 
 
 def _app(service):
-    session = Session(cluster=DemoCluster(DemoTransport("quiet"), SdkEngine), context="demo", demo=True)
+    session = Session(cluster=DemoCluster(DemoTransport("demo"), SdkEngine), context="demo", demo=True)
     return DnetApp(session, FakeSessionFactory(), Keymap(ACTIONS), start=Location("services", filter=f"name={service}"))
 
 

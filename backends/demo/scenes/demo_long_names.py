@@ -21,7 +21,7 @@ _STACKS = (
 def add_long_names(world: World) -> None:
     for stage, subnet, tag, nodes in _STACKS:
         stack = f"customer-portal-{stage}"
-        network = add_network(world, f"{stack}_backend", subnet, stack=stack, age=_AGE)["Id"]
+        network = add_network(world, f"{stack}_backend", subnet, stack=stack, age=_AGE)
         for name in ("notification-dispatcher", "subscription-billing-api"):
             image = f"registry.example.com/platform-engineering/{name}:{tag}"
             env = [f"APP_ENV={stage}", "DATABASE_POOL_SIZE=20", "HTTP_TIMEOUT_SECONDS=30", "LOG_LEVEL=info"]

@@ -202,7 +202,7 @@ def _named(
         key = find(line_ctx.snapshot, args[0], kinds)
         return key if isinstance(key, str) else _for_targets(actions, (key,), line_ctx)
     if not line_ctx.targets or any(key.kind not in kinds for key in line_ctx.targets):
-        if general := next((action for action in actions if takes_name(action) and not action.kinds), None):
+        if general := next((action for action in actions if action.arguments == "[NAME]" and not action.kinds), None):
             context = line_ctx.context(())
             return refusal(general, context) or ParsedCommand(general, context, general.help)
         return f":{verb} needs the name of a {format_kinds(kinds)}: :{verb} NAME."
