@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Callable
 from dataclasses import replace
@@ -18,8 +19,8 @@ SOCKET = "unix:///var/run/docker.sock"
 
 
 async def until(pilot: Pilot[object], condition: Callable[[], bool]) -> None:
-    """Waits for a condition, with a deadline."""
-    deadline = time.monotonic() + 60.0
+    """Waits for a condition. A short ``DNET_WAIT``, in seconds, makes failures quick."""
+    deadline = time.monotonic() + float(os.environ.get("DNET_WAIT", "60"))
     while time.monotonic() < deadline:
         await pilot.pause(0.01)
         if condition():
