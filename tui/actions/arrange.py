@@ -9,7 +9,7 @@ from typing import Any
 
 from tui.actions.handlers import CallHandler
 from tui.actions.spec import ActionContext, ActionSpec
-from tui.actions.views import LIST_IDS, TABLE_IDS
+from tui.actions.views import GROUPED_IDS, LIST_IDS, TABLE_IDS
 from tui.views.tables.load import LOAD
 from tui.views.tables.spec import Column, TableSpec
 
@@ -19,6 +19,8 @@ Tables = Mapping[str, TableSpec[Any]]
 def _toggle_faults(context: ActionContext) -> None:
     context.ui.go(replace(context.location, faults=not context.location.faults), replace=True)
 
+
+_grouping = partial(ActionSpec, views=GROUPED_IDS, group="List", section="View", low_priority=True)
 
 ARRANGE: tuple[ActionSpec, ...] = (
     ActionSpec(
@@ -40,6 +42,33 @@ ARRANGE: tuple[ActionSpec, ...] = (
         group="List",
         verb="wide",
         run=CallHandler("toggle-wide"),
+    ),
+    _grouping(
+        id="groups.fold",
+        title="fold, unfold",
+        help="Folds or unfolds the rows of this stack or Compose project.",
+        keys=("z",),
+        verb="fold",
+        synonyms="collapse expand",
+        run=CallHandler("fold"),
+    ),
+    _grouping(
+        id="groups.fold-all",
+        title="fold, unfold all",
+        help="Folds all stacks and Compose projects, or unfolds them.",
+        keys=("asterisk",),
+        verb="foldall",
+        synonyms="collapse expand",
+        run=CallHandler("fold-all"),
+    ),
+    _grouping(
+        id="groups.flat",
+        title="flat or by stack",
+        help="Switches between groups by stack and a flat list with full names.",
+        keys=("ctrl+g",),
+        verb="flat",
+        synonyms="group ungroup prefix",
+        run=CallHandler("toggle-flat"),
     ),
 )
 

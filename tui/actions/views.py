@@ -11,6 +11,8 @@ ROW_KINDS = {id: frozenset(map(Kind, view.kinds)) for id, view in VIEWS.items()}
 LIST_IDS = frozenset(view.id for view in (*LISTS, *INNER))
 #: Ids of the views that are tables of objects: filter, wide columns, sort order, marks.
 TABLE_IDS = LIST_IDS - {"overview", "topology"}
+#: IDs of the lists that group their rows by stack.
+GROUPED_IDS = frozenset({"services", "tasks", "containers"})
 #: Ids of all pages.
 PAGE_IDS = frozenset(view.id for view in PAGES)
 #: IDs of the views that can move to the dock.

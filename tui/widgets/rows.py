@@ -377,13 +377,13 @@ def first_line(block: RenderedRow, bar: Span, mark: Span, name: str, highlight: 
     return tuple(out)
 
 
-def heading_lines(text: str, blank: bool) -> tuple[Line, ...]:
+def heading_lines(text: str, blank: bool, nested: bool = False) -> tuple[Line, ...]:
     """Renders the heading of a group of rows, after a blank line if ``blank`` is set.
 
     Two spaces in ``text`` separate the title from a dimmed remark, as in ``"Past tasks  newest first"``.
     """
     title, space, remark = text.partition("  ")
-    line: Line = (("  ", ""), (title, "muted bold"), (space, ""), (remark, "faint"))
+    line: Line = (("    " if nested else "  ", ""), (title, "muted bold"), (space, ""), (remark, "faint"))
     return ((), line) if blank else (line,)
 
 

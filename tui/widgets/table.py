@@ -40,6 +40,16 @@ def _listed(ctx: RenderContext | None, kinds: frozenset[Kind]) -> bool:
     return ctx is not None and all(kind in ctx.snapshot.listed for kind in kinds)
 
 
+def _problems_known(ctx: RenderContext | None, spec: TableSpec[Any]) -> bool:
+    """Returns whether the rows have loaded, and also the tasks that tell a failing service from a starting one."""
+    if ctx is None or not _listed(ctx, spec.needs):
+        return False
+    snapshot = ctx.snapshot
+    if spec.kind not in (Kind.SERVICE, Kind.STACK) or Kind.TASK in snapshot.listed:
+        return True
+    return all(one.running >= one.desired or one.id in snapshot.tasks_of for one in snapshot.services.values())
+
+
 class ResourceTable(Scrolled, can_focus=True):
     """Table widget for Docker objects. Key bindings call its methods, such as :meth:`move` and :meth:`mark`."""
 
@@ -100,13 +110,18 @@ class ResourceTable(Scrolled, can_focus=True):
     def _set_layout(self, table: TableLayout) -> None:
         self._table = table
         self._scroll = table.scroll
+        self._opening = True
+        """Whether the cursor may still move to a worse problem, because data is loading and no key was pressed."""
+
+    def note_key(self) -> None:
+        self._opening = self._opening and not self.total
 
     # Rows
 
     def show(self, spec: TableSpec[Any], location: Location, ctx: RenderContext) -> None:
         """Switches to another table, restoring the sort order and cursor from ``location``."""
         old = self._table
-        self._set_layout(TableLayout(spec, location))
+        self._set_layout(TableLayout(spec, location, old.model.folds))
         self._table.rendered = old.rendered
         self._table.resize(old.width, old.height, self.wide)
         self._look = replace(self._look, notice=(), filter_text="")
@@ -158,13 +173,16 @@ class ResourceTable(Scrolled, can_focus=True):
         ``within``. This makes filtering faster.
         """
         self._explain = explain
+        if predicate is not None:
+            self._jumped = float("-inf")
         self._look = replace(self._look, filter_text=text if predicate is not None else "")
-        self._apply(lambda: Delta(moved=self._table.model.filter_by(predicate, within)), by_user=True)
+        model = self._table.model
+        self._apply(lambda: Delta(set(model.folded), moved=model.filter_by(predicate, within)), by_user=True)
 
     def faults_only(self, on: bool) -> None:
         """Sets whether only rows with a problem are shown."""
-        if on != self._table.model.faults:
-            self._apply(lambda: Delta(moved=self._table.model.faults_only(on)), by_user=True)
+        if on != (model := self._table.model).faults:
+            self._apply(lambda: Delta(set(model.folded), moved=model.faults_only(on)), by_user=True)
 
     def set_state(self, *, notice: Sequence[Line] = (), stale: bool = False, connecting: bool | None = None) -> None:
         """Sets how the table is displayed when its data is missing or out of date.
@@ -190,9 +208,69 @@ class ResourceTable(Scrolled, can_focus=True):
         self._wide = on
         self._resize()
 
+    def more_columns(self) -> bool:
+        """Shows the extra columns or, if none fits, the next hidden ones. Returns ``False`` if there are no more."""
+        table, was_wide = self._table, self.wide
+        shown = table.shown_columns
+        if shown.union(*table.passed).issuperset(column.id for column in self.spec.columns):
+            return False
+        self.wide = True
+        if not any(slot.column.wide and slot.column.id not in shown for slot in table.slots):
+            self.wide = was_wide
+            table.passed.append(shown | {column.id for column in table.spec.columns if column.keep})
+            self._fit()
+            self._sync()
+        return True
+
+    def fewer_columns(self) -> bool:
+        """Undoes a step of :meth:`more_columns`. Returns whether the columns changed."""
+        before = self._table.shown_columns
+        if self._table.passed:
+            self._table.passed.pop()
+        else:
+            self._wide = False
+        self._fit()
+        self._sync()
+        return self._table.shown_columns != before
+
+    def toggle_columns(self) -> bool:
+        """Switches between the usual columns and the others. Returns whether the columns changed."""
+        del self._table.passed[1:]
+        return self.fewer_columns() or self.more_columns()
+
+    def fold(self, every: bool = False) -> bool:
+        """Folds or unfolds the cursor's group, or every group. Returns ``False`` if there is none."""
+        model = self._table.model
+        own = model.heading_of(model.cursor) or model.cursor
+        if headings := [key for key in model.groups if every or key == own]:
+            model.chosen = True
+            self._apply(lambda: model.fold(headings), by_user=True)
+        return bool(headings)
+
+    def toggle_flat(self) -> bool:
+        """Switches between groups and the flat list. Returns ``False`` if this list has nothing to group."""
+        model = self._table.model
+        if self.spec.by_stack is None or model.in_one_stack or (model.grouped and not model.groups):
+            return False
+        model.folds.flat = model.grouped
+        self.sort_by("", False)
+        return True
+
+    @property
+    def groups(self) -> Collection[Key]:
+        """The stacks and Compose projects that have a heading."""
+        return self._table.model.groups
+
+    @property
+    def nearby(self) -> Sequence[Key]:
+        """The rows that are at most one screen above or below the cursor."""
+        model, height = self._table.model, max(1, self.size.height)
+        at = max(0, model.index(model.cursor))
+        return [key for key in model.order[max(0, at - height) : at + height] if key in model.rows]
+
     @property
     def spec(self) -> TableSpec[Any]:
-        return self._table.spec
+        return self._table.model.spec
 
     @property
     def notice(self) -> Sequence[Line]:
@@ -206,13 +284,13 @@ class ResourceTable(Scrolled, can_focus=True):
     @property
     def keys(self) -> Sequence[Key]:
         """Keys of the rows that pass the filter, in display order."""
-        return self._table.model.order
+        return self._table.model.matches
 
     @property
     def rows_shown(self) -> Sequence[Any]:
         """The rows that pass the filter, in display order."""
         model = self._table.model
-        return [model.rows[key] for key in model.order]
+        return [model.rows[key] for key in model.matches]
 
     @property
     def rows_in_scope(self) -> Collection[Any]:
@@ -226,7 +304,7 @@ class ResourceTable(Scrolled, can_focus=True):
     @property
     def shown(self) -> int:
         """The number of rows left after the filter and the "only rows with problems" toggle are applied."""
-        return len(self._table.model.order)
+        return len(self._table.model.matches)
 
     @property
     def total(self) -> int:
@@ -371,8 +449,13 @@ class ResourceTable(Scrolled, can_focus=True):
 
     def mark(self) -> None:
         """Marks or unmarks the row under the cursor for a bulk action, then moves the cursor down."""
-        self._table.model.mark()
-        self.move("down")
+        model = self._table.model
+        model.mark()
+        if model.cursor not in model.groups or model.cursor in model.folded:
+            model.move(1)
+            if model.cursor in model.groups and model.cursor not in model.folded:
+                model.move(1)  # the next press would mark the whole group
+        self._moved()
 
     def mark_range(self) -> None:
         """Marks all rows from the most recently marked row to the cursor, for a bulk action."""
@@ -393,7 +476,7 @@ class ResourceTable(Scrolled, can_focus=True):
         """Handles a click on a row or a column title.
 
         A click on a row moves the cursor there. A ctrl-click also marks the row, and a double click opens it. A click
-        on a column title sorts by that column.
+        on a column title sorts by that column, and one on a heading folds its group.
         """
         key = self._table.row_at(event.y)
         if event.button == 3:
@@ -406,12 +489,15 @@ class ResourceTable(Scrolled, can_focus=True):
         elif key is not None and not self._on_bar(event.x):
             if event.chain == 2 and not event.ctrl:
                 # Open the row that the first click selected. A different row may be under the pointer by now.
-                self.select()
+                if self.cursor_key not in self.groups:
+                    self.select()
                 return
             self.move_to(key)
             if event.ctrl:
                 self._table.model.mark()
                 self._sync()
+            elif key in self.groups:
+                self.fold()
 
     # Changing
 
@@ -419,16 +505,18 @@ class ResourceTable(Scrolled, can_focus=True):
         """Updates the rows by calling ``change``, and decides which row the cursor is on afterwards."""
         table = self._table
         anchor, model = table.anchor(), table.model
-        cursor, first = model.cursor, model.order[0] if model.order else None
-        stays = not by_user and (table.spec.cursor_stays_on_top or not _listed(model.ctx, table.spec.needs))
-        stays = stays and not table.moved_by_user and model.pending_cursor is None and cursor == first
+        cursor = model.cursor
+        opening = self._opening and not (model.chosen or table.moved_by_user)
+        on_top = table.spec.cursor_stays_on_top and cursor == next(iter(model.order), None)
         delta = change()
-        if stays and model.order:
-            model.move_to(model.order[0])
+        self._opening = opening and not (model.rows and _problems_known(model.ctx, table.spec))
+        if not (by_user or table.moved_by_user or model.pending_cursor) and (on_top or opening):
+            model.select_default()
+            anchor = (None, 0)
             if cursor not in (None, model.cursor):
                 self._jumped = self._clock()
         table.changed(delta, anchor)
-        if by_user or model.cursor != cursor:
+        if by_user or model.cursor != cursor or opening:
             table.reveal()
         self._sync()
 
@@ -494,7 +582,7 @@ class ResourceTable(Scrolled, can_focus=True):
 
     def _post_changes(self) -> None:
         model, before = self._table.model, self._posted
-        now = (model.cursor, len(model.order), len(model.rows), len(model.marks))
+        now = (model.cursor, len(model.matches), len(model.rows), len(model.marks))
         if now == before or not self.is_running:
             return
         self._posted = now

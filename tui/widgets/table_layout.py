@@ -9,17 +9,19 @@ from typing import Any
 
 from msgspec import Struct
 
-from backends.model import Key
+from backends.model import Key, Kind
 from tui.text.clean import clean
-from tui.text.fit import cut_line, line_width, wrap_line
+from tui.text.fit import cut_line, fit, line_width, wrap_line
 from tui.text.span import Line, Span, plain, restyle
 from tui.views.details.objects import name_of
 from tui.views.locations import Location
 from tui.views.render import RenderContext
-from tui.views.tables.model import Delta, TableModel
+from tui.views.tables.groups import summary
+from tui.views.tables.model import Delta, Folds, TableModel
 from tui.views.tables.spec import Column, TableSpec
 from tui.widgets import rows
 from tui.widgets.column_names import BATCH, ColumnNames
+from tui.widgets.columns import drawn_columns
 from tui.widgets.row_lines import RowLines
 from tui.widgets.scroll import Scroll
 
@@ -59,16 +61,20 @@ class TableLook(Struct, frozen=True):
 class TableLayout:
     """Renders a table's header, rows and footer as lines of text that fit a given width and height."""
 
-    def __init__(self, spec: TableSpec[Any], location: Location) -> None:
+    def __init__(self, spec: TableSpec[Any], location: Location, folds: Folds | None = None) -> None:
         self.spec = spec
-        self.model: TableModel[Any] = TableModel(spec, location)
+        """The table with its columns as they are drawn. ``model.spec`` has the full text."""
+        self.passed: list[frozenset[str]] = []
+        """The IDs of the columns that each step to the right has left behind."""
+        self._arrangement: object = None
+        self.model: TableModel[Any] = TableModel(spec, location, folds)
         self.row_lines = RowLines()
         self.scroll = Scroll()
         self.slots: tuple[rows.PlacedColumn, ...] = ()
         self.width = self.height = 0
         self.rendered = 0
         self.moved_by_user = False
-        """Whether the user has moved the cursor. Until then, the list stays scrolled to the top."""
+        """Whether the user has moved the cursor."""
         self._wide = False
         self.first = ""
         """ID of the column that the table is sorted by, if it belongs to a group of columns, such as the resource
@@ -104,14 +110,33 @@ class TableLayout:
 
     def resize(self, width: int, height: int, wide: bool) -> None:
         """Sets the table's size. With ``wide=True``, the table also shows the columns that are normally hidden."""
-        if (width, wide) != (self.width, self._wide):
-            self._blocks.clear()
-            self._under.clear()
-            self._content = None
-            self.slots = rows.place_columns(self.spec, width, wide, self.first)
+        anchor = self.anchor() if self.scroll.height and self.model.chosen else (None, 0)
         self.width, self.height, self._wide = width, height, wide
-        self.relayout(self.anchor())
+        self._choose_columns()
+        self.relayout(anchor)
         self.reveal()
+
+    def _choose_columns(self) -> bool:
+        """Starts the columns afresh if anything that decides them has changed, and returns whether it did."""
+        model = self.model
+        by = model.sort or next(iter(self.spec.order), "")
+        self.first = next((column.id for column in model.spec.columns if column.id == by and column.group), "")
+        arrangement = (self.width, self._wide, self.first, model.grouped, model.in_one_stack, *self.passed)
+        if arrangement == self._arrangement:
+            return False
+        self._arrangement = arrangement
+        self.spec = drawn_columns(model, self.width < rows.NARROW and not self._wide, self.passed)
+        self._blocks.clear()
+        self._under.clear()
+        self._content, self._empty_columns = None, []
+        self.slots = rows.place_columns(self.spec, self.width, self._wide, self.first)
+        return True
+
+    @property
+    def shown_columns(self) -> frozenset[str]:
+        """The IDs of the columns on screen, without those that appear only in their brief form."""
+        brief = [column.brief for column in self.model.spec.columns]
+        return frozenset(slot.column.id for slot in self.slots if slot.column not in brief)
 
     def anchor(self) -> tuple[Key | None, int]:
         """Chooses a row to keep in place during an update, so that the table does not jump.
@@ -120,7 +145,8 @@ class TableLayout:
         chosen. The key is ``None`` if the table should stay scrolled to the top.
         """
         model, scroll = self.model, self.scroll
-        if scroll.top == 0 and (self.first or not self.moved_by_user or (model.lost is not None and not model.lost[1])):
+        follows_top = self.first or (self.spec.cursor_stays_on_top and not self.moved_by_user)
+        if scroll.top == 0 and (follows_top or (model.lost is not None and not model.lost[1])):
             return None, 0
         index = model.index(model.cursor) if model.lost is None else model.lost[1] - 1
         if index >= 0 and index < self.row_lines.count:
@@ -138,13 +164,7 @@ class TableLayout:
         ``anchor`` is the (row key, screen line) that :meth:`anchor` returned before the change. That row is kept on the
         same screen line.
         """
-        by = self.model.sort or next(iter(self.spec.order), "")
-        first = next((column.id for column in self.spec.columns if column.id == by and column.group), "")
-        if first != self.first:
-            self.first = first
-            self._blocks.clear()
-            self._content = None
-            self.slots = rows.place_columns(self.spec, self.width, self._wide, first)
+        delta.moved |= self._choose_columns()
         if self._content is not None and self.model.sort not in self._content.filled:
             self._measure_at = -inf
         if delta.everything:
@@ -173,7 +193,10 @@ class TableLayout:
         model, spec = self.model, self.spec
         self._pin_foot()
         spaced = self.width >= SPACED_HEADINGS_WIDTH and spec.extra_lines is not None
-        self._headings = {at: rows.heading_lines(text, spaced and at > 0) for at, text in model.headings()}
+        self._headings = {
+            at: rows.heading_lines(text, spaced and at > 0, model.heading_of(model.order[at]) is not None)
+            for at, text in model.sections.items()
+        }
         self._end = ()
         gone = self._placeholder_lines()
         if gone and model.lost is not None:
@@ -201,6 +224,7 @@ class TableLayout:
         block = self._before.get(lost[0]) or self._blocks.get(lost[0])
         at = next((number for number, slot in enumerate(self.slots) if slot.column.id not in ("state", "kind")), 0)
         name = plain(block.cells[at]).strip() if block is not None and at < len(block.cells) else ""
+        name = lost[0].id if lost[0].kind in (Kind.STACK, Kind.PROJECT) else name
         if name or not self.lost:
             # If the row is still in the model, it was only filtered out.
             reason = "no longer matches" if lost[0] in self.model.rows else self.spec.gone
@@ -218,7 +242,8 @@ class TableLayout:
     def _count_under(self, key: Key) -> int:
         ctx = self.model.ctx
         assert ctx is not None
-        lines = rows.under_lines(self.spec, self.model.rows[key], ctx, self.slots, self.width)
+        row = self.model.rows.get(key)
+        lines = () if row is None else rows.under_lines(self.spec, row, ctx, self.slots, self.width)
         under = self._under[key] = len(lines)
         return under
 
@@ -253,17 +278,27 @@ class TableLayout:
     def reveal(self) -> None:
         """Scrolls as little as possible to show the cursor's whole row and the heading above it."""
         other = self._opened != self.model.cursor and rows.expands_on_cursor(self.spec, self.width)
-        if other or (self.lost and self.model.lost is None):
+        if other or self.row_lines.count != len(self.model.order) or (self.lost and self.model.lost is None):
             self.relayout(self.anchor())
         index = self.model.index(self.model.cursor)
         if 0 <= index < self.row_lines.count:
-            self.scroll.reveal(self.row_lines.start(index), self.row_lines.end(index))
+            pinned = self.scroll.height > 1 and self.model.heading_of(self.model.cursor) is not None
+            self.scroll.reveal(self.row_lines.start(index) - pinned, self.row_lines.end(index))
             self.scroll.clamp(self.row_lines.lines)
+
+    def _pinned_heading(self) -> Key | None:
+        """Returns the heading that has scrolled away from the top row, and that is drawn over the first line."""
+        model, (index, line) = self.model, self.row_lines.at(self.scroll.top)
+        if not 0 <= index < len(model.order) or (model.order[index] == model.cursor and line == 0):
+            return None
+        return model.heading_of(model.order[index])
 
     def row_at(self, y: int) -> Key | None:
         """Returns the identifier of the row at screen line ``y``, or ``None`` if that line shows no row."""
         if not 1 <= y <= self.scroll.height:
             return None
+        if y == 1 and (heading := self._pinned_heading()):
+            return heading
         index, line = self.row_lines.at(self.scroll.top + y - 1)
         return self.model.order[index] if 0 <= index < len(self.model.order) and line >= 0 else None
 
@@ -280,10 +315,12 @@ class TableLayout:
 
     def _block(self, key: Key, clock: float) -> rows.RenderedRow:
         block = self._blocks.get(key)
+        if key in self.model.groups and block is not None and (len(block.cells) > 1) != (key in self.model.folded):
+            block = None  # only a folded heading has a summary
         if block is None:
             block = self._render(key)
             before = self._before.get(key)
-            if before is not None:
+            if before is not None and key not in self.model.groups:
                 changed = rows.changed_cells(before, block)
                 if changed:
                     old = self._highlights.get(key)
@@ -296,6 +333,9 @@ class TableLayout:
         ctx = self.model.ctx
         assert ctx is not None
         self.rendered += 1
+        if key in self.model.groups:
+            block = self._blocks[key] = measured or rows.RenderedRow(self._heading_cells(key, ctx), ())
+            return block
         block = rows.render(self.spec, self.model.rows[key], ctx, self.slots, self.width, measured, self._shorten)
         self._blocks[key] = block
         known = self._content.widths if self._content is not None else {}
@@ -319,6 +359,19 @@ class TableLayout:
             self._names[place] = ColumnNames(slot.width)
         return self._names[place].get(name, batch, len(model.order))
 
+    def _heading_cells(self, key: Key, ctx: RenderContext) -> tuple[Line, ...]:
+        """Renders a stack's heading. If it is folded, its summary lines up with the columns where there is room."""
+        model, by, room = self.model, self.spec.by_stack, self.width - rows.LEFT - rows.RIGHT
+        label: Line = (("▸ " if key in model.folded else "▾ ", "muted"), (key.id, "strong bold"))
+        if by is None or key not in model.folded:
+            return (fit(label, room, "l", "m"),)
+        members = [model.rows[member] for member in model.members(key)]
+        ready = by.ready(members, ctx)
+        before = ready + " " * rows.GAP if ready else ""
+        state = next((slot.x for slot in self.slots if slot.column.id == "state"), room // 2)
+        size = max(min(line_width(label), room * 2 // 3), state - rows.LEFT - rows.GAP - len(before))
+        return fit(label, size, "l", "m"), cut_line(((before, ""), *summary(by, members, ctx)), room - size - rows.GAP)
+
     def _fit_columns(self, clock: float) -> bool:
         """Resizes the columns to fit their content, and returns whether the column layout changed.
 
@@ -328,9 +381,9 @@ class TableLayout:
         model = self.model
         if clock < self._measure_at or model.ctx is None:
             return False
-        keys = dict.fromkeys((*model.order[: rows.MEASURED_ROWS], *(model.order[index] for index in self.visible())))
+        keys = dict.fromkeys((*model.matches[: rows.MEASURED_ROWS], *(model.order[index] for index in self.visible())))
         columns = [slot.column for slot in rows.place_columns(self.spec, self.width, self._wide, self.first)]
-        sample = [model.rows[key] for key in keys]
+        sample = [model.rows[key] for key in keys if key in model.rows]
         content = rows.measure(columns, sample, model.ctx, self._content or rows.ColumnMeasurements())
         was_measured = self._content is not None
         # The sort column stays on screen, however empty it is.
@@ -442,7 +495,8 @@ class TableLayout:
                 base = "on_sel" if view.focused else "on_selx"
                 bar = ("▌", "accent" if view.focused else "muted")
                 name = "strong bold" if view.focused else ""
-            mark = ("◆", "accent") if key in model.marks else _NO_SPAN
+            marked = model.marks and key in model.folded and not model.marks.keys().isdisjoint(model.members(key))
+            mark = ("◆", "accent") if marked or key in model.marks else _NO_SPAN
             highlight = self._highlights.get(key)
             changed = highlight[0] if highlight is not None and highlight[1] > clock else _NO_CELLS
             lines: list[Painted] = [(line, "") for line in self._headings.get(index, ())]
@@ -452,6 +506,8 @@ class TableLayout:
             for line in block.extra_lines if self._is_open(key) else ():
                 lines.append(((bar, (shift[1:], ""), *line), base))
             out += lines[first_line - self.row_lines.start(index) :] if not out else lines
+        if out and (heading := self._pinned_heading()):
+            out[0] = (self._block(heading, clock).plain_line, "")
         return [*out, *((line, "") for line in self._end)]
 
     def _empty(self, view: TableLook) -> list[Painted]:

@@ -76,6 +76,7 @@ def _page(
     """
     table = TableLayout(spec, location)
     delta = table.model.set(ctx)
+    table.model.select_default()
     rows, cursor = table.model.rows, table.model.cursor
     summary: tuple[Line, ...] = ()
     if location.view == "overview":
@@ -87,12 +88,13 @@ def _page(
         areas = overview_areas(width, height, findings, shape, len(summary))
         counts = titles.findings(len(rows), len(rows))
     else:
-        shape = yield_to_list(shape, height, len(rows), spec.detail_rows)
+        shape = yield_to_list(shape, height, len(table.model.order), spec.detail_rows)
         areas = list_areas(width, height, shape, shape.events, spec.detail is not None)
         counts = titles.counts(spec, location, ctx, shown=len(rows), total=len(rows), marked=0, sort=("", False))
     area = areas["list"]
     table.resize(area.width, area.height, width >= WIDE)
     table.changed(delta, (None, 0))
+    table.reveal()
     notice = states.notice(ctx, spec.id, max(20, area.width))
     unlisted = location.view != "overview" and not spec.needs <= ctx.snapshot.listed.keys()
     lines = table.screen(TableLook(focused=True, notice=notice, connecting=unlisted), 0.0)

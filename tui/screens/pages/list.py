@@ -7,6 +7,7 @@ from dataclasses import replace
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
+from textual import events
 from textual.app import ComposeResult
 from textual.geometry import Region
 
@@ -23,10 +24,11 @@ from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line
 from tui.views.bridge import Frame
 from tui.views.details.activity import activity_lines, happened
-from tui.views.details.objects import short_name
+from tui.views.details.objects import get, short_name
 from tui.views.filter import Filter, available_values, compile_filter
 from tui.views.locations import Location
 from tui.views.render import Detail, RenderContext
+from tui.views.tables.groups import heading_detail
 from tui.views.tables.interest import ADDRESS_COUNT_VIEWS, interest_of, services_without_tasks_read
 from tui.views.tables.spec import TableSpec
 from tui.views.tables.unconnected import coverage_gaps, coverage_note
@@ -99,7 +101,12 @@ class ListPage(Page):
             "events-expand": self._expand_events,
             "events-raw": self._toggle_raw_events,
             "events-follow": self._toggle_events_follow,
-            "toggle-wide": lambda: self._wide(not self.table.wide),
+            "toggle-wide": lambda: self._hint_unless(self.table.toggle_columns(), "all columns are shown"),
+            "scroll-right": lambda: self._hint_unless(self.table.more_columns(), "no more columns to the right"),
+            "scroll-left": lambda: self._hint_unless(self.table.fewer_columns(), "these are the first columns"),
+            "fold": lambda: self._hint_unless(self.table.fold(), "this row is not in a group"),
+            "fold-all": lambda: self._hint_unless(self.table.fold(every=True), "this list has no groups"),
+            "toggle-flat": lambda: self._hint_unless(self.table.toggle_flat(), "nothing to group in this list"),
             "next-pane": self._other_pane,
             "previous-pane": self._other_pane,
             "copy-command": self._copy_command,
@@ -134,7 +141,7 @@ class ListPage(Page):
         return regions_of(areas)
 
     def _make_room(self) -> None:
-        if (rows := min(self.table.total, self.app.size.height)) > self._most_rows:
+        if (rows := min(self.table.total + len(self.table.groups), self.app.size.height)) > self._most_rows:
             self._most_rows = rows
             self.relayout()
 
@@ -216,20 +223,25 @@ class ListPage(Page):
             size = "list"
         return hints.keys((key("pane.detail"), size), *describe)
 
+    def _cursor_detail(self, ctx: RenderContext, cells: int) -> Detail:
+        key, row = self.table.cursor_key, self.table.cursor_row
+        if key in self.table.groups:
+            return heading_detail(key, ctx, cells)
+        return self.spec.detail(row, ctx, cells) if self.spec.detail and row is not None else Detail("", ())
+
     def show_detail(self) -> None:
-        ctx, row = self.ctx, self.table.cursor_row
-        if row is None:
+        ctx, key = self.ctx, self.table.cursor_key
+        if key is None:
             # Otherwise the detail of a removed row would reappear when the screen grows.
             self.shown = self.shown_key = None
             self.detail.show(self._empty_detail(), keep=False)
             return
         if ctx is None or self.spec.detail is None or not self.has_detail:
             return
-        key = self.table.cursor_key
         cells = max(10, self.detail.text_width)
-        content = self.spec.detail(row, ctx, cells)
+        content = self._cursor_detail(ctx, cells)
         if content.recreates and self.on_detail:  # only when focused, so that scrolling the list sends no requests
-            content = self.spec.detail(row, self._command.supply(self.ui, ctx, content.recreates), cells)
+            content = self._cursor_detail(self._command.supply(self.ui, ctx, content.recreates), cells)
         small = self.pane_layout.detail_height and self.ui.detail_size == "normal"
         lines = content.compact if small and content.compact else content.lines
         # Before the pane is laid out, the lines would flash at a width of ten cells.
@@ -342,7 +354,7 @@ class ListPage(Page):
             self.spec = spec
             self.shown = self.shown_key = None
             self.table.show(spec, location, ctx)
-            self._most_rows = self.table.total
+            self._most_rows = self.table.total + len(self.table.groups)
             self.relayout()
         else:
             self.table.update(ctx)
@@ -450,10 +462,15 @@ class ListPage(Page):
         """
         subject = self.spec.subject
         if subject is None:
-            return self.table.targets
+            return () if self._on_unknown_heading else self.table.targets
         rows = [self.table.row_of(key) for key in self.table.targets]
         subjects = [subject(row) for row in rows if row is not None]
         return tuple(dict.fromkeys(key for key in subjects if key is not None))
+
+    @property
+    def _on_unknown_heading(self) -> bool:
+        key = self.table.cursor_key
+        return key in self.table.groups and not self.marked and get(self.ui.ctx.snapshot, key) is None
 
     @property
     def candidates(self) -> Sequence[Key]:
@@ -461,6 +478,8 @@ class ListPage(Page):
 
     @property
     def no_target_reason(self) -> str:
+        if self._on_unknown_heading:
+            return f"press {self.ui.keymap.key('mark.row')} first to mark the containers of this group"
         if self.table.marks:
             return f"{self.table.no_targets_reason}; {self.ui.keymap.key('mark.clear')} unmarks it"
         return self.table.no_targets_reason
@@ -485,15 +504,8 @@ class ListPage(Page):
     @property
     def interest(self) -> Interest:
         snapshot = self.ctx.snapshot if self.ctx else None
-        near = (*self._near(), *self.table.marks)
+        near = (*self.table.nearby, *self.table.marks)
         return interest_of(self.spec, self.location, near, self.table.cursor_key, snapshot)
-
-    def _near(self) -> Sequence[Key]:
-        """Returns the identifiers of the rows that are at most one screen above or below the cursor."""
-        keys, height = self.table.keys, max(1, self.table.size.height)
-        cursor = self.table.cursor_key
-        at = next((index for index, key in enumerate(keys) if key == cursor), 0)
-        return keys[max(0, at - height) : at + height]
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
         self.location = replace(self.location, filter=text)
@@ -524,9 +536,7 @@ class ListPage(Page):
     def act(self, name: str, arguments: Sequence[str]) -> bool:
         if name in MOVES and self.on_detail:
             self.detail.move(MOVES[name])
-        elif name in ("scroll-left", "scroll-right"):
-            self._wide(name == "scroll-right")
-        elif name in MOVES:
+        elif name in MOVES and not name.startswith("scroll-"):
             self.table.move(MOVES[name])
         elif name == "save":
             self._save(arguments)
@@ -534,8 +544,14 @@ class ListPage(Page):
             return super().act(name, arguments)
         return True
 
-    def _wide(self, on: bool) -> None:
-        self.table.wide = on
+    def consume_key(self, event: events.Key) -> bool:
+        self.table.note_key()
+        on_heading = self.table.cursor_key in self.table.groups
+        return on_heading and self.ui.keymap.is_bound_to(event.key, "open.stack") and self.table.fold()
+
+    def _hint_unless(self, done: bool, reason: str) -> None:
+        if not done:
+            self.ui.hint(reason)
 
     def _other_pane(self) -> None:
         (self.table if self.on_detail or not self.has_detail else self.detail).focus()
@@ -557,8 +573,7 @@ class ListPage(Page):
             self.ui.call("context", row.name)
 
     def _copy_command(self) -> None:
-        row, ctx, describe = self.table.cursor_row, self.ctx, self.spec.detail
-        detail = describe(row, ctx, self.size.width) if describe and row is not None and ctx else Detail("", ())
+        detail = self._cursor_detail(self.ctx, self.size.width) if self.ctx else Detail("", ())
         if detail.recreates:
             copy_command(self.ui, detail.recreates, secrets=False)
         elif detail.command:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import TypedDict, TypeVar, Unpack
+from typing import Any, TypedDict, TypeVar, Unpack
 
 from backends.state.secrets import redacted_field
 from backends.state.severity import rank
@@ -30,6 +30,7 @@ class ColumnOptions(TypedDict, total=False):
     descending: bool
     narrow: int
     group: str
+    brief: Column[Any]
 
 
 def text_column(

@@ -26,7 +26,7 @@ from tui.views.tables.cells import (
     text_column,
 )
 from tui.views.tables.load import load_measures, metric_columns
-from tui.views.tables.spec import Column, Record, TableSpec
+from tui.views.tables.spec import ByStack, Column, Record, TableSpec
 from tui.views.tables.unconnected import coverage_note, unconnected_rows
 
 
@@ -134,6 +134,12 @@ def _searched_names(row: ContainerRow) -> str:
     return row.name + row.suffix if generated else f"{row.name}{row.suffix}\n{container.name}"
 
 
+def _owner(row: ContainerRow, ctx: RenderContext) -> Key | None:
+    if stack := row.container.stack:
+        return Key(Kind.STACK, stack)
+    return Key(Kind.PROJECT, project) if (project := row.container.project) else None
+
+
 def _status(row: ContainerRow, ctx: RenderContext) -> str:
     return container_status(row.container, ctx.snapshot)[0]
 
@@ -159,6 +165,8 @@ def _ports(row: ContainerRow) -> str:
 
 
 def _fault(row: ContainerRow, ctx: RenderContext) -> bool:
+    if row.container.state == "running" and row.container.health != "unhealthy":
+        return False  # a shortcut, because a list tests every row when it opens
     return severity(_status(row, ctx)) in ("err", "warn")
 
 
@@ -241,6 +249,11 @@ CONTAINERS: TableSpec[ContainerRow] = TableSpec(
     depends=frozenset({Kind.TASK, Kind.SERVICE, Kind.NODE}),
     columns=_COLUMNS,
     order=("name", "age"),
+    by_stack=ByStack(
+        _owner,
+        lambda r, ctx: "unknown" if is_stale(r.container.node_id, ctx) else _status(r, ctx),
+        lambda r, ctx: is_past(r.container, ctx.snapshot),
+    ),
     style=_style,
     measures=load_measures(lambda r: r.key),
     filters={

@@ -31,12 +31,13 @@ def with_columns(table: TableSpec[Any], specs: Sequence[str]) -> TableSpec[Any]:
     columns = [_column(table, text) for text in specs]
     last = len(columns)
     shown = tuple(
-        replace(column, keep=at == 0, drop_order=last - at, wide=False, narrow=None)
+        replace(column, keep=at == 0, drop_order=last - at, wide=False, narrow=None, brief=None)
         for at, column in enumerate(columns)
     )
     ids = {column.id for column in shown}
     order = tuple(id for id in table.order if id in ids) or (shown[0].id,)
-    return replace(table, columns=shown, order=order, fixed_columns=True)
+    by_stack = table.by_stack if shown[0].id == table.columns[0].id else None
+    return replace(table, columns=shown, order=order, by_stack=by_stack, fixed_columns=True)
 
 
 def _column(table: TableSpec[Any], text: str) -> Column[Any]:

@@ -5,13 +5,14 @@ The cursor and the rows selected for a bulk action are stored as object keys, so
 
 from __future__ import annotations
 
-from bisect import bisect_left
-from collections.abc import Callable, Iterable
+from bisect import bisect_left, bisect_right
+from collections.abc import Callable, Collection, Iterable
+from operator import itemgetter
 from typing import Any, Generic, TypeVar
 
 from msgspec import Struct, field
 
-from backends.model import Changes, Key, Snapshot
+from backends.model import Changes, Key, Kind, Snapshot
 from tui.views.locations import Location
 from tui.views.render import RenderContext
 from tui.views.tables.ranking import Rank, ranker
@@ -19,6 +20,7 @@ from tui.views.tables.spec import TableSpec
 
 R = TypeVar("R")
 Predicate = Callable[[Any, RenderContext], bool]
+_STACK_AND_SECTION = itemgetter(0, 1)
 
 
 class Delta(Struct):
@@ -32,6 +34,13 @@ class Delta(Struct):
     """Whether rows were shown, hidden or reordered."""
 
 
+class Folds(Struct):
+    """How the user has arranged the groups of a cluster's lists. It outlives their models."""
+
+    flat: bool = False
+    by_list: dict[tuple[str, tuple[Key, ...]], set[Key]] = field(default_factory=dict)
+
+
 class TableModel(Generic[R]):
     """Holds a table's rows, filter, sort order and cursor, and the rows marked for a bulk action.
 
@@ -39,14 +48,27 @@ class TableModel(Generic[R]):
     rows are still inserted in sort order. :meth:`settle` sorts all rows again.
     """
 
-    def __init__(self, spec: TableSpec[R], location: Location) -> None:
+    def __init__(self, spec: TableSpec[R], location: Location, folds: Folds | None = None) -> None:
         self.spec = spec
         self.location = location
         self.ctx: RenderContext | None = None
         self.rows: dict[Key, R] = {}
         """All rows by key, including those hidden by the filter."""
+        self.matches: list[Key] = []
+        """Keys of the rows that pass the filter, in display order, even if they are folded away. Read-only."""
         self.order: list[Key] = []
-        """Keys of the visible rows, in display order. Read-only."""
+        """What the cursor can be on: the headings of stacks, and the matches that are not folded away. Read-only."""
+        self.groups: dict[Key, slice] = {}
+        """For each stack or Compose project that has a heading, its part of ``matches``."""
+        self.sections: dict[int, str] = {}
+        """Captions such as ``Past tasks``, by the index in ``order`` of their first row."""
+        self._shifts: dict[Key | None, int] = {}
+        """By group, a row's index in ``order`` minus its index in ``matches``."""
+        self.folds = folds or Folds()
+        self.folded = self._unfiltered_folds = self.folds.by_list.setdefault((spec.id, location.scope), set())
+        self.grouped = False
+        self.chosen = location.cursor is not None
+        """Whether the cursor is where the user put it."""
         self.predicate: Predicate | None = None
         self.faults = location.faults
         self.sort = location.sort
@@ -85,6 +107,7 @@ class TableModel(Generic[R]):
     def set(self, ctx: RenderContext, hold: bool = False) -> Delta:
         """Rebuilds all rows from the cluster state in ``ctx``. With ``hold``, existing rows are not reordered."""
         self.ctx = ctx
+        hold = not self._regroup() and hold
         key = self.spec.key
         self._rank_cache = {}
         self.rows = {key(row): row for row in self.spec.rows(ctx.snapshot, self.location)}
@@ -117,10 +140,13 @@ class TableModel(Generic[R]):
                 self._unmark(key)
             else:
                 rows[key] = new
+        folded = self.folded and self.folded.intersection(map(self.heading_of, delta.rows))
         if len(delta.rows) > 64 + len(rows) // 8:
             delta.moved = self._arrange(hold)
         elif delta.rows:
             delta.moved = self._rearrange(delta.rows, hold)
+        if self.folded:
+            delta.rows |= folded | self.folded.intersection(map(self.heading_of, delta.rows))
         return delta
 
     def _unmark(self, key: Key) -> None:
@@ -188,8 +214,9 @@ class TableModel(Generic[R]):
     def _set_order(self, ranks: list[Rank], *, by_user: bool = False) -> bool:
         before = self.order
         self._ranks = ranks
-        self.order = [entry[-1] for entry in ranks]
-        self._rank_of = dict(zip(self.order, ranks, strict=True))
+        self.matches = [entry[-1] for entry in ranks]
+        self._rank_of = dict(zip(self.matches, ranks, strict=True))
+        self._outline()
         self._keep_cursor(before, by_user)
         return before != self.order
 
@@ -198,7 +225,7 @@ class TableModel(Generic[R]):
         ctx = self.ctx
         assert ctx is not None
         moved = False
-        before: list[Key] | None = None
+        before = self.order
         for key in keys:
             row = self.rows.get(key)
             old = self._rank_of.get(key)
@@ -208,19 +235,18 @@ class TableModel(Generic[R]):
             if hold and old is not None and new is not None:
                 self.settled = False
                 continue
-            if before is None and (self.lost is not None or (key == self.cursor and new is None)):
-                before = self.order.copy()
             if old is not None:
                 at = bisect_left(self._ranks, old)
-                del self._ranks[at], self.order[at], self._rank_of[key]
+                del self._ranks[at], self.matches[at], self._rank_of[key]
             if new is not None:
                 at = bisect_left(self._ranks, new)
                 self._ranks.insert(at, new)
-                self.order.insert(at, key)
+                self.matches.insert(at, key)
                 self._rank_of[key] = new
             moved = True
         if moved:
-            self._keep_cursor(before or [], False)
+            self._outline()
+            self._keep_cursor(before, False)
         return moved
 
     def settle(self) -> bool:
@@ -241,21 +267,76 @@ class TableModel(Generic[R]):
         return key in self._rank_of
 
     def index(self, key: Key | None) -> int:
-        """Returns a row's position among the rows that are shown, or -1 if the row is not shown."""
-        rank = None if key is None else self._rank_of.get(key)
-        return -1 if rank is None else bisect_left(self._ranks, rank)
+        """Returns the position of a row or heading in ``order``, or -1."""
+        if key in self.groups:
+            return int(self.groups[key].start) + self._shifts[key] - 1
+        if key not in self._rank_of or (heading := self.heading_of(key)) in self.folded:
+            return -1
+        return bisect_left(self._ranks, self._rank_of[key]) + self._shifts[heading]
 
-    def headings(self) -> list[tuple[int, str]]:
-        """Returns (index of the first row, heading) for each group of rows, such as ``Past tasks``."""
-        if self.spec.group is None:
-            return []
-        out: list[tuple[int, str]] = []
-        last = ""
-        for index, rank in enumerate(self._ranks):
-            if rank[0] != last:
-                last = rank[0]
-                out.append((index, last if isinstance(last, str) else last[1]))
-        return out
+    # Groups
+
+    @property
+    def in_one_stack(self) -> bool:
+        inside = any(key.kind in (Kind.STACK, Kind.PROJECT, Kind.SERVICE) for key in self.location.scope[-1:])
+        return inside or bool(self.ctx and self.ctx.stack_scope)
+
+    @property
+    def ranked(self) -> bool:
+        """Whether the user has chosen an order other than by name."""
+        return self.reverse or self.sort not in ("", self.spec.columns[0].id)
+
+    def _regroup(self) -> bool:
+        """Decides whether to group by stack, and how to rank rows. Returns whether the former has changed."""
+        before = self.grouped
+        self.grouped = self.spec.by_stack is not None and not (self.folds.flat or self.ranked or self.in_one_stack)
+        self._rank = ranker(self.spec, self.sort, self.reverse, self.grouped)
+        if self.cursor in self.groups and not self.grouped:
+            self.cursor = self.members(self.cursor)[0]
+        return self.grouped != before
+
+    def _outline(self) -> None:
+        """Derives ``order`` from ``matches``, with one step for each group rather than for each row."""
+        self.order, self.groups, self.sections, self._shifts = [], {}, {}, {}
+        ranks, start = self._ranks, 0
+        while start < len(ranks):
+            (_, _, heading), section = part = ranks[start][:2]
+            end = bisect_right(ranks, part, start, key=_STACK_AND_SECTION)
+            if heading in self.groups:
+                self.groups[heading] = slice(self.groups[heading].start, end)
+            elif heading is not None:
+                self.groups[heading] = slice(start, end)
+                self.order.append(heading)
+            self._shifts.setdefault(heading, len(self.order) - start)
+            if heading not in self.folded:
+                if section:
+                    self.sections[len(self.order)] = section if isinstance(section, str) else section[1]
+                self.order += self.matches[start:end]
+            start = end
+
+    def heading_of(self, key: Key | None) -> Key | None:
+        return self._rank_of[key][0][-1] if key in self._rank_of else None
+
+    def members(self, key: Key) -> list[Key]:
+        """Returns the rows under a heading. A row is its own only member."""
+        return self.matches[self.groups[key]] if key in self.groups else [key]
+
+    def fold(self, headings: Collection[Key]) -> Delta:
+        """Folds these groups, or unfolds them if all are folded."""
+        if self.folded.issuperset(headings):
+            self.folded.difference_update(headings)
+        else:
+            self.folded.update(headings)
+        before = self.order
+        self._outline()
+        if (heading := self.heading_of(self.cursor)) in self.folded:
+            self.cursor = heading
+        self._keep_cursor(before, True)
+        return Delta(set(headings), moved=True)
+
+    def _unfold_for_filter(self) -> None:
+        """Shows every match of a filter. The user's folds return when it is cleared."""
+        self.folded = set() if self.predicate is not None or self.faults else self._unfiltered_folds
 
     # Filter and order
 
@@ -267,6 +348,7 @@ class TableModel(Generic[R]):
         """
         narrower = predicate is not None and within is not None and within is self.predicate
         self.predicate = predicate
+        self._unfold_for_filter()
         if predicate is not None and self.lost is not None and self.lost[0] not in self.rows:
             self.lost = None  # the user is searching for another row
         chosen, rows, ctx = self._displaced.get(self.cursor, self.cursor), self.rows, self.ctx
@@ -274,14 +356,15 @@ class TableModel(Generic[R]):
             changed = self._refilter()
         else:
             changed = self._set_order([one for one in self._ranks if self._shows(rows[one[-1]], ctx)], by_user=True)
-        if predicate is not None and self.cursor is not None and chosen in self._rank_of:
-            self.cursor = chosen
+        if predicate is not None and self.cursor is not None:
+            self.cursor = chosen if self.chosen and chosen in self._rank_of else self.matches[0]
         self._displaced = {} if predicate is None and self.order else {self.cursor: chosen}
         return changed
 
     def faults_only(self, on: bool) -> bool:
         """Sets whether only rows with a problem are shown. Returns whether the visible rows changed."""
         self.faults = on
+        self._unfold_for_filter()
         return self._refilter()
 
     def sort_by(self, column: str, reverse: bool = False) -> bool:
@@ -292,7 +375,7 @@ class TableModel(Generic[R]):
         if column and not any(candidate.id == column and candidate.sort for candidate in self.spec.columns):
             raise LookupError(f"{self.spec.id} cannot be sorted by {column}")
         self.sort, self.reverse = column, reverse
-        self._rank = ranker(self.spec, column, reverse)
+        self._regroup()
         self._rank_cache = {}
         return self._arrange()
 
@@ -304,11 +387,11 @@ class TableModel(Generic[R]):
         If a new filter hides the selected row, the cursor moves to a neighbouring row. If the row disappears for
         another reason, most tables clear the selection instead (see ``TableSpec.reports_lost_row``).
         """
-        if self.pending_cursor is not None and self.pending_cursor in self._rank_of:
-            self._select(self.pending_cursor)
-        if self.lost is not None and self.lost[0] in self._rank_of:
-            self._select(self.lost[0])
-        if self.cursor is not None and self.cursor in self._rank_of:
+        for wanted in (self.pending_cursor, self.lost and self.lost[0]):
+            if wanted in self._rank_of or wanted in self.groups:
+                self._select(wanted)
+        if self.cursor in self._rank_of or self.cursor in self.groups:
+            self._unfold_cursor()
             self._displaced.pop(None, None)
             return
         if self.cursor is not None and not by_user and self.spec.reports_lost_row:
@@ -316,7 +399,7 @@ class TableModel(Generic[R]):
             self.cursor = None
         if self.lost is not None and before:
             # Keep the missing row's placeholder just below the row that was above it.
-            above = next((key for key in reversed(before[: self.lost[1]]) if key in self._rank_of), None)
+            above = next((key for key in reversed(before[: self.lost[1]]) if self.index(key) >= 0), None)
             self.lost = (self.lost[0], self.index(above) + 1)
         if self.lost is not None or (self.cursor is None and self.pending_cursor is not None):
             return
@@ -327,18 +410,40 @@ class TableModel(Generic[R]):
             return
         left = self._displaced.pop(None, None)
         if left is not None and left in self._rank_of:
-            self.cursor = left
+            self._select(left)
             return
         at = before.index(self.cursor) if self.cursor is not None and self.cursor in before else -1
         if at >= 0:
             for key in (*before[at + 1 :], *reversed(before[:at])):
                 if key in self._rank_of:
-                    self.cursor = key
+                    self._select(key)
                     return
-        self.cursor = self.order[0]
+        self.cursor = self._or_heading(self.matches[0])
+
+    def _or_heading(self, key: Key) -> Key:
+        return heading if (heading := self.heading_of(key)) in self.folded else key
+
+    def select_default(self) -> None:
+        """Selects the worst current problem. A history or a ranking starts at its first row instead."""
+        spec, rows, ctx = self.spec, self.rows, self.ctx
+        if ctx is None or not self.matches:
+            return
+        faults: list[Key] = []
+        if spec.needs and not (spec.cursor_stays_on_top or self.ranked or self.predicate):
+            faults = [key for key in self.matches if spec.fault(rows[key], ctx)]
+            faults = [key for key in faults if not (spec.by_stack and spec.by_stack.past(rows[key], ctx))]
+        if state := next((column.sort for column in spec.columns if column.id == "state"), None):
+            faults.sort(key=lambda key: state(rows[key], ctx))
+        self._select(self._or_heading((faults or self.matches)[0]))
+
+    def _unfold_cursor(self) -> None:
+        if (heading := self.heading_of(self.cursor)) in self.folded:
+            self.folded.remove(heading)
+            self._outline()
 
     def _select(self, key: Key) -> None:
         self.cursor, self.pending_cursor, self.lost = key, None, None
+        self._unfold_cursor()
         self._displaced.pop(None, None)
 
     @property
@@ -363,8 +468,8 @@ class TableModel(Generic[R]):
         If that row is filtered out or not loaded yet, clears the selection and returns ``False``. The row is then
         selected as soon as it appears.
         """
-        self.marks_lost = False
-        if key not in self._rank_of:
+        self.marks_lost, self.chosen = False, True
+        if key not in self._rank_of and key not in self.groups:
             self.cursor, self.pending_cursor, self.lost = None, key, None
             return False
         moved = self.cursor != key
@@ -374,14 +479,16 @@ class TableModel(Generic[R]):
     # Marks
 
     def mark(self) -> None:
-        """Marks the row under the cursor for a bulk action, or unmarks it if it is already marked."""
+        """Marks the row or group under the cursor for a bulk action, or unmarks it if it is already marked."""
         self.marks_lost = False
         if self.cursor is None:
             return
-        if self.cursor in self.marks:
-            del self.marks[self.cursor]
+        keys = dict.fromkeys(self.members(self.cursor))
+        if keys.keys() <= self.marks.keys():
+            for key in keys:
+                del self.marks[key]
         else:
-            self.marks[self.cursor] = None
+            self.marks |= keys
 
     def mark_range(self) -> None:
         """Marks a range of rows for a bulk action: from the most recently marked row to the row under the cursor.
@@ -391,10 +498,11 @@ class TableModel(Generic[R]):
         end = self.index(self.cursor)
         if end < 0:
             return
-        start = next((at for at in (self.index(key) for key in reversed(self.marks)) if at >= 0), end)
+        start = next((at for at in (self.index(self._or_heading(key)) for key in reversed(self.marks)) if at >= 0), end)
         step = 1 if end >= start else -1
         for at in range(start, end + step, step):
-            self.marks[self.order[at]] = None
+            if (key := self.order[at]) not in self.groups or key in self.folded:
+                self.marks |= dict.fromkeys(self.members(key))
 
     @property
     def hidden_marks(self) -> int:
@@ -409,4 +517,4 @@ class TableModel(Generic[R]):
         """
         if not self.marks:
             return () if self.cursor is None or self.marks_lost else (self.cursor,)
-        return tuple(sorted((key for key in self.marks if key in self._rank_of), key=self.index))
+        return tuple(sorted((key for key in self.marks if key in self._rank_of), key=self._rank_of.__getitem__))

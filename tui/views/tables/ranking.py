@@ -13,7 +13,7 @@ from tui.views.tables.spec import Column, TableSpec
 
 R = TypeVar("R")
 
-#: A row's sort key: ``(group heading, column value, …, row key)``. The unique row key makes the order deterministic.
+#: A row's sort key: ``(stack, section, column value, …, row key)``. The unique row key makes the order deterministic.
 Rank = tuple[Any, ...]
 #: A number that ends a word. Digits inside a word, as in a hexadecimal ID, sort as text.
 _NUMBER = re.compile(r"[0-9]++(?![A-Za-z])")
@@ -66,7 +66,14 @@ def _descending(value: Any) -> Any:
     return -value if isinstance(value, (int, float)) else Descending(_natural(value))
 
 
-def ranker(spec: TableSpec[R], sort: str, reverse: bool) -> Callable[[Key, R, RenderContext], Rank]:
+@lru_cache(maxsize=4096)
+def _stack_rank(owner: Key | None) -> tuple[bool, str, Key | None]:
+    return owner is None, _natural(owner.id) if owner else "", owner
+
+
+def ranker(
+    spec: TableSpec[R], sort: str, reverse: bool, grouped: bool = False
+) -> Callable[[Key, R, RenderContext], Rank]:
     """Returns a function that computes a table row's sort key.
 
     ``sort`` is the ID of the column to sort by. Ties are broken by the table's default order, even with ``reverse``.
@@ -78,10 +85,10 @@ def ranker(spec: TableSpec[R], sort: str, reverse: bool) -> Callable[[Key, R, Re
         if column is not None and column.sort is not None:
             parts.append((column, column.descending ^ (reverse and not parts)))
     steps = [(column.sort, _descending if down else _natural) for column, down in parts if column.sort is not None]
-    group = spec.group
+    group, by, no_stack = spec.group, spec.by_stack if grouped else None, _stack_rank(None)
 
     def rank(key: Key, row: R, ctx: RenderContext) -> Rank:
-        values: list[Any] = ["" if group is None else group(row, ctx)]
+        values: list[Any] = [_stack_rank(by.owner(row, ctx)) if by else no_stack, group(row, ctx) if group else ""]
         for value, sort_key in steps:
             values.append(sort_key(value(row, ctx)))
         return (*values, key)

@@ -8,15 +8,16 @@ from backends.model import Changes, Key, Kind, Mode, Service, Snapshot, Value
 from backends.state.known_causes import service_cause
 from backends.state.relations import relations
 from backends.state.severity import severity
+from backends.util.wording import short_image
 from tui.text.ago import stamp
-from tui.text.span import Line, line
+from tui.text.span import Line
 from tui.text.symbols import health_state
 from tui.views.details.service import health, service_detail
 from tui.views.locations import Location
 from tui.views.render import RenderContext
 from tui.views.tables.cells import age_column, image_column, labels_text, name_column, state_column, text_column
 from tui.views.tables.load import load_measures, metric_columns
-from tui.views.tables.spec import Column, Record, TableSpec
+from tui.views.tables.spec import ByStack, Column, Record, TableSpec
 
 MODES = {
     Mode.REPLICATED: "replicated",
@@ -28,8 +29,6 @@ MODES = {
 
 class ServiceRow(Value, frozen=True, kw_only=True):
     service: Service
-    in_stack: bool = False
-    """Whether the table lists only one stack's services. If so, the ``<stack>_`` prefix of each name is dimmed."""
 
     @property
     def key(self) -> Key:
@@ -49,20 +48,15 @@ def _services(snapshot: Snapshot, location: Location) -> Iterable[Service]:
     return related.users(scope).services
 
 
-def _in_stack(location: Location) -> bool:
-    return bool(location.scope) and location.scope[-1].kind is Kind.STACK
-
-
 def _rows(snapshot: Snapshot, location: Location) -> Iterable[ServiceRow]:
-    inside = _in_stack(location)
-    return [ServiceRow(service=s, in_stack=inside) for s in _services(snapshot, location)]
+    return [ServiceRow(service=s) for s in _services(snapshot, location)]
 
 
 def _row(snapshot: Snapshot, location: Location, key: Key) -> ServiceRow | None:
     service = snapshot.services.get(key.id)
     if service is None or (location.scope and not any(s.id == service.id for s in _services(snapshot, location))):
         return None
-    return ServiceRow(service=service, in_stack=_in_stack(location))
+    return ServiceRow(service=service)
 
 
 def affected_services(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
@@ -112,9 +106,15 @@ def _lowest_port(row: ServiceRow, ctx: RenderContext) -> int:
     return min((port.published or 65536 for port in row.service.ports), default=70000)
 
 
-def _name(row: ServiceRow, ctx: RenderContext) -> Line | str:
-    name, prefix = row.service.name, f"{row.service.stack}_"
-    return line((prefix, "muted"), name.removeprefix(prefix)) if row.in_stack and name.startswith(prefix) else name
+def _tag(row: ServiceRow, ctx: RenderContext) -> str:
+    """Returns the image's tag, or else its name, which says more than ``latest`` does."""
+    name = short_image(row.service.image).rpartition("/")[2]
+    return name if name.endswith(":latest") else name.rpartition(":")[2]
+
+
+def _ready(rows: Iterable[ServiceRow], ctx: RenderContext) -> str:
+    counts = [h.shown for row in rows if (h := health(row.service, ctx)).state != "complete"]
+    return f"{sum(running for running, _ in counts)}/{sum(desired for _, desired in counts)}"
 
 
 def _networks(row: ServiceRow, ctx: RenderContext) -> str:
@@ -177,14 +177,15 @@ def _record(row: ServiceRow, ctx: RenderContext) -> Record:
     }
 
 
+_TAG = text_column("image", "TAG", 18, _tag, drop_order=6)
 _COLUMNS: tuple[Column[ServiceRow], ...] = (
-    name_column("name", "NAME", 22, _name, lambda r, ctx: r.service.name, narrow=17),
+    name_column("name", "NAME", 22, lambda r, ctx: r.service.name, narrow=17),
     text_column("mode", "MODE", 10, lambda r, ctx: MODES[r.service.mode], "muted", drop_order=2, sort_key="O"),
-    Column("replicas", "REPLICAS", 8, _replicas, _missing, align="r", keep=True, sort_key="C"),
+    Column("replicas", "READY", 7, _replicas, _missing, align="r", keep=True, sort_key="C"),
     state_column(14, _state, lambda r, ctx: health(r.service, ctx).state),
     *metric_columns(lambda r: r.key, shown=2, drop_order=0),
-    image_column(24, lambda r: r.service.image, drop_order=6, narrow=17, sort_key="I"),
-    Column("ports", "PORTS", 10, _ports, _lowest_port, drop_order=5, sort_key="P", narrow=9),
+    image_column(24, lambda r: r.service.image, drop_order=6, narrow=17, sort_key="I", brief=_TAG),
+    Column("ports", "PORTS", 10, _ports, _lowest_port, keep=True, sort_key="P", narrow=9),
     text_column("networks", "NETWORKS", 26, _networks, "muted", wide=True, sort_key="W", truncate="m"),
     age_column("updated", "UPDATED", 7, lambda r: r.service.updated, wide=True, sort_key="U"),
     text_column("stack", "STACK", 12, lambda r, ctx: r.service.stack, "muted", wide=True, sort_key="Z", truncate="m"),
@@ -201,6 +202,11 @@ SERVICES: TableSpec[ServiceRow] = TableSpec(
     depends=frozenset({Kind.TASK, Kind.NODE}),
     columns=_COLUMNS,
     order=("name",),
+    by_stack=ByStack(
+        lambda r, ctx: Key(Kind.STACK, stack) if (stack := r.service.stack) else None,
+        lambda r, ctx: health(r.service, ctx).state,
+        ready=_ready,
+    ),
     measures=load_measures(lambda r: r.key),
     filters={
         "name": lambda r, ctx: r.service.name,

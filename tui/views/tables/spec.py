@@ -71,6 +71,18 @@ class Column(Struct, Generic[R], frozen=True):
     wraps: bool = False
     """Whether text that does not fit continues below the row. Requires ``truncate="w"`` and ``TableSpec.extra_lines``.
     """
+    brief: Column[R] | None = None
+    """Replaces the column in a table that is less than 100 characters wide, except in wide mode."""
+
+
+class ByStack(Struct, Generic[R], frozen=True):
+    """How a table groups its rows by stack or Compose project. Its first column must be the name."""
+
+    owner: Callable[[R, RenderContext], Key | None]
+    state: Callable[[R, RenderContext], str]
+    past: Callable[[R, RenderContext], bool] = lambda _, __: False
+    ready: Callable[[Sequence[R], RenderContext], str] = lambda _, __: ""
+    """Adds up the replicas of a folded group."""
 
 
 class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
@@ -117,6 +129,7 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
     Groups are sorted alphabetically by heading, so rows with an empty heading come first. For a different order, return
     a (position, heading) tuple.
     """
+    by_stack: ByStack[R] | None = None
     extra_lines: Callable[[R, RenderContext, int], Sequence[Line]] | None = None
     """Returns extra lines below a row, such as full errors, given the width in cells."""
     expanded: Callable[[R, RenderContext, int], Sequence[Line]] | None = None

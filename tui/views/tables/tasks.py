@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from msgspec.structs import replace
 
 from backends.model import Changes, Key, Kind, Snapshot, Task, Value
+from backends.model.task import BEFORE_RUNNING
 from backends.state.grouping import Memo
 from backends.state.relations import relations
 from backends.util.wording import short_image
@@ -27,10 +28,12 @@ from tui.views.tables.cells import (
     text_column,
 )
 from tui.views.tables.load import load_measures, metric_columns
-from tui.views.tables.spec import Column, Record, TableSpec
+from tui.views.tables.spec import ByStack, Column, Record, TableSpec
 
 #: Errors up to this length go in the ERROR column; longer ones get their own rows below.
 MAX_INLINE_ERROR = 23
+#: Swarm's status messages that only repeat a task's state.
+_PROGRESS = {*BEFORE_RUNNING, "created", "pending task scheduling", "scheduler assigned task to node", "prepared"}
 
 
 class TaskRow(Value, frozen=True, kw_only=True):
@@ -177,7 +180,7 @@ def _error_cell(row: TaskRow, ctx: RenderContext) -> Line:
 def _under(row: TaskRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
     """Returns the lines shown below a task's table row: why the task is not running, and its full error."""
     task_note = "" if row.past else note(row.task, ctx, row.same_error_as)
-    rows = wrapped(task_note, cells, "muted")
+    rows = wrapped("" if task_note in _PROGRESS else task_note, cells, "muted")
     if row.error and not row.same_error_as and not (row.past and width(row.error) <= MAX_INLINE_ERROR):
         style = "muted" if row.past else "warn" if row.task.state == "pending" else "err"
         rows += wrapped(row.error, cells, style)
@@ -311,6 +314,11 @@ TASKS: TableSpec[TaskRow] = TableSpec(
     columns=(name_column("task", "TASK", 22, lambda r, ctx: r.name, _name_sort, narrow=18), *_SHARED),
     order=("task", "since"),
     group=_group,
+    by_stack=ByStack(
+        lambda r, ctx: Key(Kind.STACK, stack) if (stack := _stack(r, ctx)) else None,
+        lambda r, ctx: "failed" if r.past and r.task.failed else task_state(r.task, ctx),
+        lambda r, ctx: r.past,
+    ),
     extra_lines=_under,
     style=lambda r, ctx: "faint" if r.past else "",
     measures=load_measures(lambda r: r.key),

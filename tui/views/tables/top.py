@@ -182,5 +182,6 @@ TOP = replace(
     footer=_nodes,
     cli_columns="name service+ node cpu memory memory_limit+ rx tx read write pids",
     cursor_stays_on_top=True,
+    by_stack=None,
     empty=("No metrics yet.", "They appear a second after the nodes are connected."),
 )
