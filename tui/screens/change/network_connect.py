@@ -238,7 +238,7 @@ class ConnectDialog(Dialog):
             case "form.error":
                 form.next_error()
             case "form.copy":
-                self._ui.copy(form.validation.line, "the docker command")
+                self._ui.copy(form.validation.line, "the docker command", command=True)
             case name:
                 before = form.field
                 press(form, key, character)

@@ -499,7 +499,7 @@ class FormPage(OwnKeysPage):
         """Copies the equivalent Docker command."""
         text = self.form.validation.line if self.form is not None else ""
         if text:
-            self.ui.copy(text, "the docker command")
+            self.ui.copy(text, "the docker command", command=True)
         else:
             self.ui.hint("there is no docker command yet")
 

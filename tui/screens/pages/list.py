@@ -577,7 +577,7 @@ class ListPage(Page):
         if detail.recreates:
             copy_command(self.ui, detail.recreates, secrets=False)
         elif detail.command:
-            self.ui.copy(detail.command, "the docker command")
+            self.ui.copy(detail.command, "the docker command", command=True)
         else:
             self.ui.show_message("There is no docker command for this.", bad=True)
 

@@ -75,7 +75,8 @@ def test_unknown_field_lists_the_valid_ones() -> None:
     row_filter = compile_filter("stat=failing", services_table())
     # THEN the error lists the fields and the closest match
     assert row_filter.error == (
-        "Services has no field stat; fields are state, label, stack, service, node, name, image, replicas, age. Did you mean state?"
+        "Services has no field stat; fields are state, label, stack, service, node, name, image, replicas, age."
+        " Did you mean state?"
     )
 
 

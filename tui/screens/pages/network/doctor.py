@@ -187,7 +187,7 @@ class DoctorPage(ListPage):
     def _copy(self) -> None:
         row: DoctorRow | None = self.one_row()
         if row is not None and row.fault is not None and row.fault.fix:
-            self.ui.copy(str(row.fault.fix), "the fix")
+            self.ui.copy(str(row.fault.fix), "the fix", command=not row.fault.fix.node)
         elif row is not None:
             self.ui.hint("no fix command for this finding" if row.fault is not None else "nothing to fix here")
 

@@ -112,7 +112,10 @@ class TopologyPage(Page):
 
     @property
     def interest(self) -> Interest:
-        return Interest(ALWAYS, networks=frozenset(network.id for network in self.model.networks))
+        return Interest(
+            ALWAYS | {Kind.TASK} if self.model.filter.needs_tasks else ALWAYS,
+            networks=frozenset(network.id for network in self.model.networks),
+        )
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
         self.location = replace(self.location, filter=text)
@@ -135,7 +138,7 @@ class TopologyPage(Page):
             (self.view if self._on_detail else self.detail).focus()
             return True
         if name == "copy-command" and self._shown is not None and self._shown.command:
-            self.ui.copy(self._shown.command, "the docker command")
+            self.ui.copy(self._shown.command, "the docker command", command=True)
             return True
         return False
 

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from itertools import accumulate, groupby
 from typing import NamedTuple
 
-from backends.model import Key, Network, Service, Snapshot
+from backends.model import Key, Network, Service
 from backends.state.relations import relations
 from backends.util.quoting import command_line
 from backends.util.wording import listing
@@ -17,7 +17,10 @@ from tui.text.span import BLANK, Line, Span, line
 from tui.text.symbols import bullet, sym
 from tui.views.details.network.network import address_use, flags
 from tui.views.details.sheet import Sheet, host, spaced
+from tui.views.filter import Filter, compile_filter
 from tui.views.render import Detail, RenderContext
+from tui.views.scope import hidden_by_scope, in_scope
+from tui.views.tables.services import SERVICES, ServiceRow
 
 #: Usual and minimum width of a network's column, including the gap after it.
 COLUMN, _MIN_COLUMN = 13, 9
@@ -53,7 +56,8 @@ class TopologyModel:
         self.column = 0
         self.removed: Service | None = None
         """The service that was selected when it was removed from the swarm. While this is set, no row is selected."""
-        self.filter = ""
+        self.filter = compile_filter("", SERVICES)
+        self._outside = 0
         self.drawn: dict[int, Key] = {}
         """The services on screen, by line."""
         self._top = 0
@@ -66,37 +70,36 @@ class TopologyModel:
         when the user has only changed the filter.
         """
         at, across = self.removed or self.service, self.network
+        by_user |= self.ctx is not None and self.ctx.stack_scope != ctx.stack_scope
         self.ctx = ctx
-        self._apply_filter(ctx.snapshot)
+        self._apply_filter(ctx)
         ids = [s.id for s in self.services]
         self.removed = at if at is not None and at.id not in ids and not by_user else None
         self.row = _index(ids, at.id if at else "", self.row)
         self.column = _index([n.id for n in self.networks], across.id if across else "", self.column)
 
     def filter_by(self, text: str) -> None:
-        """Shows only the services that have ``text`` in their name or in the name of one of their networks.
-
-        A leading ``!`` inverts the filter.
-        """
-        self.filter = text.strip()
+        """Shows only the services that the Services list would show with this filter."""
+        self.filter = compile_filter(text, SERVICES)
         if self.ctx is not None:
             self.update(self.ctx, by_user=self.removed is None)
 
-    def _apply_filter(self, snapshot: Snapshot) -> None:
-        related = relations(snapshot)
-        needle, inverted = self.filter.removeprefix("!").lower(), self.filter.startswith("!")
-        services = sorted(snapshot.services.values(), key=lambda s: (not s.stack, s.stack, s.name, s.id))
-
-        def matches(service: Service) -> bool:
-            return needle in service.name.lower() or any(needle in n.name.lower() for n in related.networks_of(service))
-
-        services = [service for service in services if not needle or matches(service) is not inverted]
+    def _apply_filter(self, ctx: RenderContext) -> None:
+        snapshot, related = ctx.snapshot, relations(ctx.snapshot)
+        matches = [one for one in snapshot.services.values() if self.filter.predicate(ServiceRow(service=one), ctx)]
+        services = sorted(
+            (s for s in matches if in_scope(snapshot, s.key, ctx.stack_scope)), key=lambda s: (s.name, s.id)
+        )
+        self._outside = len(matches) - len(services)
         used = {n.id: n for s in services for n in related.networks_of(s)}
-        idle = [n for n in snapshot.networks.values() if n.is_swarm and n.id not in used and not needle]
+        idle = [n for n in snapshot.networks.values() if n.is_swarm and n.id not in used and not self.filter]
         self.services = tuple(services)
         self.networks = (
             *sorted(used.values(), key=lambda n: (not n.ingress, n.name, n.id)),
-            *sorted((n for n in idle if not n.config_only), key=lambda n: (n.name, n.id)),
+            *sorted(
+                (n for n in idle if not n.config_only and in_scope(snapshot, n.key, ctx.stack_scope)),
+                key=lambda n: (n.name, n.id),
+            ),
         )
 
     # Cursor
@@ -156,7 +159,7 @@ class TopologyModel:
         if self.ctx is None:
             return ()
         if not self.services:
-            return _empty_state(bool(self.filter), cells)
+            return _empty_state(self.filter, self._outside, self.ctx, cells)
         labels = {s.id: f"  {s.name.removeprefix(f'{s.stack}_')}" if s.stack else s.name for s in self.services}
         texts = frozenset((*labels.values(), *(s.stack for s in self.services)))
         names = max(11, min(max(map(width, texts)), max(cells * 2 // 5, cells - 4 - COLUMN * len(self.networks)))) + GAP
@@ -373,9 +376,11 @@ def _scrolled(first: int, cursor: int, room: int, count: int) -> int:
     return max(first, cursor - room + 1)
 
 
-def _empty_state(filtered: bool, cells: int) -> tuple[Line, ...]:
+def _empty_state(filtered: Filter, outside: int, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     title, hint = (
-        ("Nothing matches the filter.", "Press esc to clear it.")
+        hidden_by_scope(outside, ctx, filtered=bool(filtered))
+        if outside
+        else ("Nothing matches the filter.", filtered.error or "Press esc to clear it.")
         if filtered
         else ("No services in this swarm yet.", "docker service create --network NAME IMAGE creates one on a network.")
     )
