@@ -91,5 +91,5 @@ def test_one_dialog_leads_to_a_shell_on_a_worker(swarm: Lab) -> None:
             app.keys(":")
             app.type(view)
             app.keys("Enter")
-            app.wait(f"━━ {view.title()}")
+            app.wait(f"[{view.title()}]")
             app.until(lambda _, words=words: words in app.listed(), f"the relay service in {view}")

@@ -1,6 +1,6 @@
 """``dnet-tui check``: prints a status line and sets an exit code, for monitoring systems.
 
-It reports the same problems as the "Needs attention" list in the UI.
+It reports the same problems as the Overview in the UI.
 """
 
 from __future__ import annotations

@@ -105,9 +105,8 @@ class Page(PlannedWidget):
 
     def show_tabs(self, tabs: PageTabs) -> None:
         self.tabs = tabs
-        for child in self.children:
-            if isinstance(child, TitleRule) and child.id == "rule":
-                child.show(tabs=tabs)
+        if rule := next((child for child in self.children if isinstance(child, TitleRule)), None):
+            rule.show(tabs=tabs)
 
     # Called by the dock
 

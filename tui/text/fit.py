@@ -5,6 +5,7 @@ Untrusted text must go through ``clean``, which replaces control characters with
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from functools import lru_cache
 from typing import overload
@@ -207,6 +208,10 @@ def _slice(spans: Iterable[Span], start: int, end: int) -> Line:
     return tuple(out)
 
 
+#: The space between a number and its unit, where a row must not end.
+_UNIT = re.compile(r"(?<=\d) (?:%|(?:m?s|min|[hd]|[kKMGT]?i?B)\b)")
+
+
 def _breaks(text: str, first: int, cells: int) -> list[tuple[int, int]]:
     """Wraps ``text`` and returns the (start, end) character offsets of each row.
 
@@ -227,6 +232,8 @@ def _breaks(text: str, first: int, cells: int) -> list[tuple[int, int]]:
                 end = start + space
             elif (slash := piece.rfind("/")) > len(piece) // 3:
                 end = start + slash + 1
+        if _UNIT.match(text, end) and (space := text.rfind(" ", start, end)) > start and text[start:space].strip():
+            end = space
         stop = end
         while stop > start and text[stop - 1] == " ":
             stop -= 1

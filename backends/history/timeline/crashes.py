@@ -160,7 +160,7 @@ def _quoted_log(past: Past, run: Sequence[Failure]) -> str:
     from backends.diagnosis.why.stages.program.log import error_line, excerpt
 
     line = error_line(excerpt([text for text in map(strip, log) if text.strip()]))
-    return line and f" after logging: {line.strip()}"
+    return line and f": {line.strip()}"
 
 
 def _were_rejected(run: Sequence[Failure]) -> bool:

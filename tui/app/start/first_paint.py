@@ -81,12 +81,13 @@ def _page(
     summary: tuple[Line, ...] = ()
     if location.view == "overview":
         from tui.views.overview.overview import overview
+        from tui.views.tables.findings import problem_counts
 
         findings = lines_needed(spec, rows.values(), ctx, width)
         body = overview_areas(width, height, findings, shape).get("body")
         summary = overview(ctx, width, body.height) if body else ()
         areas = overview_areas(width, height, findings, shape, len(summary))
-        counts = titles.findings(len(rows), len(rows))
+        counts = problem_counts(ctx, len(rows), len(rows))
     else:
         shape = yield_to_list(shape, height, len(table.model.order), spec.detail_rows)
         areas = list_areas(width, height, shape, shape.events, spec.detail is not None)

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
+from itertools import islice
 from typing import TYPE_CHECKING
 
 from textual.app import ComposeResult
 from textual.geometry import Region
 
-from backends.model import LinkState
+from backends.model import Key, LinkState
 from backends.state.evaluation import services_health
 from backends.state.findings import findings
 from tui.screens.pages.list import ListPage
@@ -20,8 +21,8 @@ from tui.views.bridge import Frame
 from tui.views.locations import Location
 from tui.views.overview.overview import overview
 from tui.views.render import RenderContext
-from tui.views.tables.findings import FINDINGS
-from tui.widgets.frame import states, titles
+from tui.views.tables.findings import FINDINGS, problem_counts
+from tui.widgets.frame import states
 from tui.widgets.frame.layout import overview_areas
 from tui.widgets.lines import LinesView
 from tui.widgets.rows import lines_needed
@@ -52,7 +53,7 @@ class OverviewPage(ListPage):
         self._recap_started = False
         self._page_actions["overview-timeline"] = self._open_timeline
         self._rows = 1
-        self._summary_rows = 0
+        self._summary_rows = self._recap_rows = 0
         self._health: object = None
         self._findings: object = None
         self._last_check = 0.0
@@ -77,8 +78,9 @@ class OverviewPage(ListPage):
         return regions_of(areas)
 
     @property
-    def _recap_rows(self) -> int:
-        return self._recap.rows if self._recap is not None else 0
+    def reported(self) -> frozenset[Key]:
+        """The objects whose problems the list shows, so that the other panes need not."""
+        return frozenset(row.finding.key for row in self.table.rows_in_scope)
 
     def frame(self, frame: Frame) -> None:
         super().frame(frame)
@@ -106,7 +108,7 @@ class OverviewPage(ListPage):
         return ctx.snapshot.engine is not None
 
     def title_counts(self, ctx: RenderContext) -> Line:
-        return titles.findings(self.table.shown, self.table.total)
+        return problem_counts(ctx, self.table.shown, self.table.total)
 
     def tick(self, now: float) -> bool:
         """Updates the displayed ages and service health. Returns whether the swarm summary changed.
@@ -138,39 +140,40 @@ class OverviewPage(ListPage):
         ctx = self.ctx
         if ctx is None:
             return
-        finding_rows = FINDINGS.rows(ctx.snapshot, self.location)
-        rows = lines_needed(FINDINGS, finding_rows, ctx, self.size.width)
+        rows = lines_needed(FINDINGS, islice(self.table.rows_in_scope, self.size.height), ctx, self.size.width)
         # The body has its new size only after the next layout, and lines for its old size would overflow.
-        areas = overview_areas(*self.size, rows, self.pane_layout, recap=self._recap_rows)
-        self._show_recap(ctx, areas["recap"].height if "recap" in areas else 0)
-        body = areas.get("body")
+        body = overview_areas(*self.size, rows, self.pane_layout).get("body")
         width, height = (body.width, body.height) if body else (0, 0)
         lines: tuple[Line, ...] = ()
         if ctx.snapshot.manager_problem and ctx.snapshot.is_manager:
             lines = states.no_quorum(ctx, max(20, width))
         elif width and height:
             lines = overview(ctx, width, height)
-        if (rows, len(lines)) != (self._rows, self._summary_rows):
-            self._rows, self._summary_rows = rows, len(lines)
+        area = overview_areas(*self.size, rows, self.pane_layout, len(lines), self.size.height).get("recap")
+        heights = rows, len(lines), self._show_recap(ctx, area.height if area else 0)
+        if heights != (self._rows, self._summary_rows, self._recap_rows):
+            self._rows, self._summary_rows, self._recap_rows = heights
             self.relayout()
         if not lines and ctx.snapshot.link.state is LinkState.CONNECTING:
             lines = ((), (("  ", ""), *states.connecting(ctx, self.ui.session)))
         self.body.show(lines, stale=self.stale)
 
-    def _show_recap(self, ctx: RenderContext, height: int) -> None:
-        """Draws the pane that lists past incidents, such as crashes.
+    def _show_recap(self, ctx: RenderContext, height: int) -> int:
+        """Draws the past incidents, such as crashes, in at most ``height`` rows. Returns the rows used.
 
         If the incidents have not been loaded yet, starts loading them once the engine has responded.
         """
         session = self.ui.session
         if self._recap is not None:
-            self._recap = self._recap.rediagnosed(ctx.snapshot)
-            title, key = self._recap.title(ctx.now), self.ui.keymap.key("overview.timeline")
-            self.recap_rule.show(title, self._recap.counts(height, key, self.size.width - line_width(title) - 9))
-            self.recap_view.show(self._recap.lines(ctx.now, self.size.width - 4, height))
-        elif not self._recap_started and self.is_listed(ctx) and session.replay is None:
+            recap = self._recap.beside(self.reported, ctx)
+            title, key = recap.title(ctx.now), self.ui.keymap.key("overview.timeline")
+            self.recap_rule.show(title, recap.counts(height, key, self.size.width - line_width(title) - 9))
+            self.recap_view.show(recap.lines(ctx.now, self.size.width - 4, height))
+            return len(self.recap_view.lines)
+        if not self._recap_started and self.is_listed(ctx) and session.replay is None:
             self._recap_started = True
             self.ui.start_task(self._read_recap(), "past incidents")
+        return 0
 
     async def _read_recap(self) -> None:
         await asyncio.sleep(RECAP_DELAY)
@@ -181,7 +184,6 @@ class OverviewPage(ListPage):
     def _set_recap(self, recap: Recap) -> None:
         self._recap = recap
         if self.is_attached:
-            self.relayout()
             self._show_body()
 
     def _open_timeline(self) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from itertools import accumulate, groupby
+from itertools import accumulate, groupby, zip_longest
 from operator import itemgetter
 
 from msgspec import Struct
@@ -19,8 +19,7 @@ class Block(Struct, frozen=True):
     """A titled section of a page, such as "Swarm" on the overview. Its rows are truncated to its width."""
 
     title: str
-    rows: tuple[Line | Block, ...]
-    """The block's content. A nested ``Block`` starts a subsection, drawn as a horizontal rule with its title."""
+    rows: tuple[Line, ...]
     right: str = ""
     """Text at the right end of the title line, such as a count."""
 
@@ -34,12 +33,8 @@ def text_cells(width: int) -> int:
     return max(width - 2 * MARGIN, 8)
 
 
-def rule(blocks: Sequence[Block], widths: Sequence[int], above: Sequence[int] = ()) -> Line:
-    """Draws the title line for a row of side-by-side page sections: ``── Swarm ───┬── Nodes ─── 8 ──``.
-
-    The argument ``above`` holds the x positions of the vertical dividers in the previous row of sections. A junction
-    such as ``┴`` is drawn at each position.
-    """
+def rule(blocks: Sequence[Block], widths: Sequence[int]) -> Line:
+    """Draws the title line for a row of side-by-side page sections: ``── Swarm ───┬── Nodes ─── 8 ──``."""
     total = sum(widths) + len(widths) - 1
     cells: list[tuple[str, str]] = [("─", "line")] * total
     below = divider_columns(widths)
@@ -48,10 +43,8 @@ def rule(blocks: Sequence[Block], widths: Sequence[int], above: Sequence[int] = 
         write(cells, start + 2, title, "muted")
         if block.right and width(title) + width(right) + 3 <= size - 4:
             write(cells, start + size - 2 - width(right), right, "muted")
-    for column in {*below, *above}:
-        if 0 <= column < total and cells[column][1] == "line":
-            joint = "┼" if column in below and column in above else "┬" if column in below else "┴"
-            cells[column] = (joint, "line")
+    for column in below:
+        cells[column] = ("┬", "line")
     return merge_cells(cells)
 
 
@@ -91,43 +84,19 @@ def share(cells: int, parts: Sequence[int]) -> tuple[int, ...]:
     return (*sizes, room - sum(sizes))
 
 
-def side_by_side(
-    blocks: Sequence[Block], widths: Sequence[int], height: int = 0, above: Sequence[int] = ()
-) -> list[Line]:
-    """Renders page sections (``blocks``) side by side, under a horizontal line that shows their titles.
-
-    The result has exactly ``height`` lines. By default, the height fits the tallest section. A section that is too tall
-    is cut off, and its last line says how many lines are hidden.
-
-    The argument ``above`` holds the x positions of the vertical dividers in the previous row of sections. A junction
-    such as ``┴`` is drawn in the title line at each position.
-    """
-    height = height or max(len(block.rows) for block in blocks) + 1
-    out = [rule(blocks, widths, above)]
-    bodies = [clip_rows(block.rows, height - 1) for block in blocks]
-    for index in range(height - 1):
+def side_by_side(blocks: Sequence[Block], widths: Sequence[int]) -> list[Line]:
+    """Renders page sections (``blocks``) side by side, under a horizontal line that shows their titles."""
+    out = [rule(blocks, widths)]
+    for lines in zip_longest(*(block.rows for block in blocks), fillvalue=BLANK):
         row: list[tuple[str, str]] = []
-        for column, (body, size) in enumerate(zip(bodies, widths, strict=True)):
-            inner = body[index] if index < len(body) else BLANK
+        for column, (inner, size) in enumerate(zip(lines, widths, strict=True)):
             if column:
-                row.append(("├" if isinstance(inner, Block) else "│", "line"))
-            if isinstance(inner, Block):
-                row += rule((inner,), (size,))
-                continue
+                row.append(("│", "line"))
             text = cut_line(inner, text_cells(size))
             # Padding at the end of a row would be truncated to "…" as soon as the pane has a scroll bar.
             row += [(" " * MARGIN, ""), *(fit(text, size - MARGIN) if column < len(widths) - 1 else text)]
         out.append(tuple(row))
     return out
-
-
-def clip_rows(rows: Sequence[Line | Block], height: int) -> Sequence[Line | Block]:
-    """Returns at most ``height`` rows. On overflow, the last row shows the number of omitted rows."""
-    if len(rows) <= height:
-        return rows
-    if height < 1:
-        return ()
-    return (*rows[: height - 1], ((f"{len(rows) - height + 1} more", "faint"),))
 
 
 def flow(items: Sequence[Line], cells: int, rows: int) -> list[Line]:

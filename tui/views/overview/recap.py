@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from backends.model import Snapshot
-from backends.state.known_causes import symptoms
+from backends.model import Key
 from tui.text import hints
 from tui.text.ago import duration, moment, plural
-from tui.text.fit import cut_line, fit, line_width
+from tui.text.fit import cut_line, fit, line_width, wrap_line
 from tui.text.span import Line
 from tui.text.symbols import bullet
 from tui.views.details.timeline.incidents import rank, start_text, summary_line
+from tui.views.render import RenderContext
+from tui.views.scope import in_scope
 
 if TYPE_CHECKING:
     from backends.history.timeline.incident import Incident, Timeline
@@ -39,46 +41,34 @@ def _order(incident: Incident) -> tuple[int, bool, int, float]:
     return rank(incident), incident.end is None, -len(incident.lanes), -incident.start
 
 
-def diagnosed_failures(snapshot: Snapshot) -> dict[str, tuple[str, object]]:
-    """Returns, by service ID, the sentence of ``why`` and what identifies the failure."""
-    return {
-        id: (known.sentence, (known.version, symptoms(task)))
-        for id, known in snapshot.diagnoses.items()
-        if (task := snapshot.tasks.get(known.task_id))
-    }
-
-
 class Recap(Struct, frozen=True):
     """The incidents from before dnet-tui started, as listed on the Overview page."""
 
     timeline: Timeline
     since_visit: bool
     """True if the period starts when the user last viewed the cluster; false if it is a fixed length of time."""
-    quoted: dict[str, tuple[str, object]] = {}
-    """The ``diagnosed_failures`` whose sentences the incidents quote."""
+    is_partial: bool = False
 
-    def rediagnosed(self, snapshot: Snapshot) -> Recap:
-        """Quotes newer diagnoses of the same failures. They improve once a node can be read."""
-        incidents, quoted = self.timeline.incidents, dict(self.quoted)
-        for id, (new, failure) in diagnosed_failures(snapshot).items():
-            old, quoted_failure = quoted.get(id, (new, None))
-            if new != old and failure == quoted_failure:
-                quoted[id] = new, failure
-                incidents = tuple(
-                    replace(each, cause=each.cause.replace(old, new)) if each.lanes and each.lanes[0].id == id else each
-                    for each in incidents
-                )
-        return Recap(replace(self.timeline, incidents=incidents), self.since_visit, quoted)
+    def beside(self, problems: Collection[Key], ctx: RenderContext) -> Recap:
+        """Omits the incidents outside the scope, and the ongoing ones that are listed as ``problems``."""
+        scope = ctx.stack_scope
+        incidents = tuple(
+            each
+            for each in self.timeline.incidents
+            if not each.lanes
+            or (
+                (each.end is not None or each.lanes[0] not in problems)
+                and (each.stack == scope or any(in_scope(ctx.snapshot, key, scope) for key in each.lanes))
+            )
+        )
+        return Recap(
+            replace(self.timeline, incidents=incidents), self.since_visit, incidents != self.timeline.incidents
+        )
 
     @property
     def incidents(self) -> list[Incident]:
         """The incidents to list. The mere creation of a service is omitted."""
         return [incident for incident in self.timeline.incidents if not incident.is_creation]
-
-    @property
-    def rows(self) -> int:
-        """The number of rows needed to show all incidents."""
-        return max(1, len(self.incidents))
 
     def title(self, now: float) -> Line:
         timeline = self.timeline
@@ -104,17 +94,22 @@ class Recap(Struct, frozen=True):
         return ((f"{text}   " if total else "", ""), *hint)
 
     def lines(self, now: float, cells: int, height: int) -> list[Line]:
-        """Renders the ``height`` most severe incidents, one per row, in chronological order."""
+        """Renders the ``height`` most severe incidents in chronological order. They wrap while rows are left."""
         timeline, incidents = self.timeline, self.incidents
         if not incidents:
+            none = "No other incidents" if self.is_partial else "No incidents"
             if timeline.gaps or timeline.pending:
-                return [(bullet("unknown"), ("No incidents found, but parts of this period are unknown.", "muted"))]
-            return [(bullet("check"), ("No incidents.", "muted"))]
+                return [(bullet("unknown"), (f"{none} found, but parts of this period are unknown.", "muted"))]
+            return [(bullet("check"), (f"{none}.", "muted"))]
         worst = sorted(sorted(incidents, key=_order)[:height], key=lambda incident: incident.start)
         times = [start_text(incident, now) for incident in worst]
         until = moment(timeline.until, now, seconds=False)
         time_width = max(map(len, times), default=0)
-        return [
-            cut_line(((f"{fit(time, time_width, 'r')}  ", "muted"), *summary_line(_as_of(incident, until))), cells, "w")
-            for time, incident in zip(times, worst, strict=True)
-        ]
+        rows, spare = list[Line](), height - len(worst)
+        for time, incident in zip(times, worst, strict=True):
+            row = ((f"{fit(time, time_width, 'r')}  ", "muted"), *summary_line(_as_of(incident, until)))
+            whole = wrap_line(row, cells, indent=time_width + 4)
+            if len(whole) > spare + 1:
+                whole[spare:] = [cut_line((*whole[spare], (" ", ""), *whole[spare + 1][1:]), cells, "w")]
+            rows, spare = rows + whole, spare + 1 - len(whole)
+        return rows

@@ -1,29 +1,27 @@
-"""Renders the swarm's sections of the Overview page: quorum and settings, nodes, services and stacks."""
+"""Renders the swarm's sections of the Overview page: quorum and settings, nodes and stacks."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from heapq import nsmallest
 
-from backends.model import Kind, Node
-from backends.model.load import ID_LENGTH, NEAR_LIMIT, NodeLoad
+from backends.model import Node
+from backends.model.load import NEAR_LIMIT, NodeLoad
 from backends.state.evaluation import services_health
 from backends.state.health import node_health, quorum
-from backends.state.load import load_of
-from backends.state.severity import rank, severity
+from backends.state.severity import rank
 from backends.util.wording import count_of
 from tui.text.ago import duration, number, plural
 from tui.text.fit import fit, line_width, width
+from tui.text.names import shorten_names
 from tui.text.span import Align, Line, Span, line, muted
-from tui.text.symbols import bullet, health_state, histogram, state, sym
+from tui.text.symbols import bullet, health_state, state, sym
 from tui.views.details.blocks import Block, flow
-from tui.views.details.load import cpu_line, memory_line, metric_line
+from tui.views.details.load import metric_line
 from tui.views.details.node import availability_line, node_order, node_state_line, role_line, running_on, tasks_known
 from tui.views.details.sheet import Sheet, one_row, spaced, tally
-from tui.views.details.stack.stack import stack_services, stack_state_line, stack_tasks
+from tui.views.details.stack.stack import stack_services, stack_state_counts, stack_state_line, stack_tasks
 from tui.views.details.task import task_state
-from tui.views.locations import Location
 from tui.views.render import RenderContext
 
 
@@ -68,13 +66,11 @@ def swarm_block(ctx: RenderContext, cells: int) -> Block:
     s = ctx.snapshot
     q = quorum(s)
     sheet = Sheet(ctx, cells)
-    sheet.fact("quorum", quorum_line(ctx))
-    sheet.fact("", (fault_tolerance(ctx), "muted"))
+    sheet.fact("quorum", quorum_line(ctx), "  ", muted(fault_tolerance(ctx)))
     if q.leader is not None:
         local_note = ", this node" if q.leader.id == s.node_id else ""
-        sheet.fact("leader", (sym("leader"), "accent"), f" {q.leader.name}{local_note}")
         address = q.leader.manager.address if q.leader.manager else ""
-        sheet.fact("", address)
+        sheet.fact("leader", (sym("leader"), "accent"), f" {q.leader.name}{local_note}  ", muted(address))
     others = [n for n in s.nodes.values() if n.manager is not None and n is not q.leader]
     marks = [_manager_mark(n) for n in sorted(others, key=lambda n: n.name)]
     sheet.facts("managers", flow(marks, cells - sheet.label, len(marks)))
@@ -102,16 +98,15 @@ def _manager_mark(node: Node) -> Line:
     return line(bullet("ok" if reachable else "fail"), node.name)
 
 
-def nodes_block(ctx: RenderContext, cells: int, height: int, *, summary: bool = True) -> Block:
+def nodes_block(ctx: RenderContext, cells: int, height: int) -> Block:
     """Lists each node's state, role, tasks, CPU and memory; unhealthy nodes come first if not all fit."""
     s = ctx.snapshot
     nodes = sorted(s.nodes.values(), key=node_order)
-    room = max(height - (4 if summary else 2), 1)
+    room = max(height - 2, 1)
     if len(nodes) > room:
         nodes = sorted(nodes, key=lambda n: (rank(node_health(n).state), *node_order(n)))[: room - 1]
     columns = _node_columns(ctx, nodes)
     sizes = {title: max([len(title), *map(line_width, values)]) for title, values in columns.items()}
-    sizes["NAME"] = min(sizes["NAME"], max(16, cells // 3))
     if "CPU" in sizes:
         # Fixed, so that the columns do not move with the values.
         sizes["CPU"] = sizes["MEMORY"] = width("▲ 100 %")
@@ -123,6 +118,8 @@ def nodes_block(ctx: RenderContext, cells: int, height: int, *, summary: bool = 
         if excess() > 0:
             sizes.pop(title, None)
     sizes["NAME"] = max(len("NAME"), sizes["NAME"] - max(0, excess()))
+    names = shorten_names([node.name for node in nodes], sizes["NAME"])
+    columns["NAME"] = [line(names[node.name]) for node in nodes]
     rows: list[Line] = []
     for index in range(-1, len(nodes)):
         parts: list[Span] = []
@@ -133,9 +130,7 @@ def nodes_block(ctx: RenderContext, cells: int, height: int, *, summary: bool = 
         rows.append(tuple(parts))
     if len(nodes) < len(s.nodes):
         rows.append(((f"{len(s.nodes) - len(nodes)} more", "faint"),))
-    if summary:
-        rows += [(), ((node_counts(s.nodes.values()), "muted"),)]
-    return Block("Nodes", tuple(rows), number(len(s.nodes)))
+    return Block("Nodes", tuple(rows), node_counts(s.nodes.values()))
 
 
 def _node_columns(ctx: RenderContext, nodes: Sequence[Node]) -> dict[str, list[Line]]:
@@ -167,28 +162,6 @@ def _usage(used: float, total: float) -> Line:
     return metric_line(f"{100 * used / total:.0f} %", used >= NEAR_LIMIT * total) if total else ()
 
 
-def busiest_block(ctx: RenderContext, cells: int, count: int) -> Block:
-    """Lists the ``count`` containers that use the most CPU. The block is empty until metrics are available."""
-    from tui.views.tables.top import TOP
-
-    s = ctx.snapshot
-    loads = [(row, load) for row in TOP.rows(s, Location("top")) if (load := load_of(s, row.key)) is not None]
-    name_cells = min(max((width(row.name) for row, _ in loads), default=0), cells - 40)
-    graph_cells = min(cells - name_cells - 42, 60)
-
-    def table_row(name: Line, node: Line, cpu: Line, memory: Line, graph: Line = ()) -> Line:
-        first = (*fit(name, max(name_cells, 8), truncate="m"), ("  ", ""), *fit(node, 16, truncate="m"))
-        return (*first, *fit(cpu, 10, "r"), *fit(memory, 12, "r"), ("  " if graph else "", ""), *graph)
-
-    rows = [table_row(*(line((title, "muted")) for title in ("NAME", "NODE", "CPU", "MEMORY")))] if loads else []
-    for row, load in nsmallest(count, loads, key=lambda pair: (-round(pair[1].cpu), pair[0].name)):
-        past = [sample.cpu for sample in ctx.history(row.container.id[:ID_LENGTH])]
-        graph = histogram(past, graph_cells, top=max([100.0, *past]))[0] if past and graph_cells >= 8 else ()
-        node = line((s.node_name(row.container.node_id), "muted"))
-        rows.append(table_row(line(row.name), node, cpu_line(load), memory_line(load), graph))
-    return Block("Busiest containers", tuple(rows), "run :top for all")
-
-
 def node_counts(nodes: Iterable[Node]) -> str:
     """Counts nodes by state, such as ``6 active, 1 drained, 1 down``."""
     states = Counter("active" if node.takes_tasks else node_health(node).state for node in nodes)
@@ -196,56 +169,27 @@ def node_counts(nodes: Iterable[Node]) -> str:
     return ", ".join(f"{count} {name}" for name, count in order)
 
 
-def services_block(ctx: RenderContext, cells: int, height: int) -> Block:
-    """Lists services grouped by state, worst first, with as many names as fit."""
+def stacks_block(ctx: RenderContext, cells: int, height: int) -> Block:
+    """Lists the stacks in scope, worst first: one per row if they fit, or else several."""
     s = ctx.snapshot
-    health = services_health(s, ctx.now)
-    groups: dict[str, list[Line]] = {}
-    for service in sorted(s.services.values(), key=lambda x: x.name):
-        h = health.get(service.id)
-        if h is not None:
-            groups.setdefault(h.state, []).append(((service.name, ""), (f" {h.replicas}", "muted")))
-    states = sorted(groups, key=lambda w: (rank(w), w))
-    rows: list[Line] = []
-    left = height - 1
-    for index, status in enumerate(states):
-        members = groups[status]
-        style = severity(status)
-        head = line(
-            fit(health_state(status), 11),
-            (f"{len(members):>3}", f"{style} bold" if style in ("err", "warn", "chg") else "bold"),
-            "  ",
-        )
-        # Every state that follows needs a row of its own.
-        room = max(1, left - len(rows) - (len(states) - index - 1))
-        if room > 1 and max(map(line_width, members)) > cells - 16:
-            # The names do not fit beside the state, so they go below it.
-            rows += [head, *((("  ", ""), *row) for row in flow(members, cells - 2, room - 1))]
-            continue
-        flowed = flow(members, max(cells - 16, 12), room)
-        for number_, row in enumerate(flowed):
-            rows.append((*(head if number_ == 0 else ((" " * 16, ""),)), *row))
-    if not rows:
-        rows = [line(("No services yet.", "muted"))]
-    return Block("Services", tuple(rows[: max(left, 1)]), number(len(s.services)))
-
-
-def stacks_block(ctx: RenderContext, cells: int) -> Block:
-    """Lists each stack with its state, services and tasks."""
-    s = ctx.snapshot
-    rows: list[Line] = []
-    name_cells = max(8, min(20, cells // 4))
-    for stack in sorted(s.stacks.values(), key=lambda k: k.name):
-        services = len(stack_services(stack, s))
-        counts = f"{plural(services, 'service')}, {plural(stack_tasks(stack, ctx)[1], 'task')}"
-        room = max(10, cells - name_cells - 2 - width(counts) - 2)
-        name = fit(stack.name, name_cells, truncate="m")
-        rows.append(spaced(name, fit(stack_state_line(stack, ctx), room), muted(counts), gap=2))
-    return Block("Stacks", tuple(rows), number(len(s.stacks)))
+    stacks = [stack for stack in s.stacks.values() if ctx.stack_scope in ("", stack.name)]
+    worst = {stack.name: min(stack_state_counts(stack, ctx), key=rank, default="none") for stack in stacks}
+    stacks.sort(key=lambda stack: (rank(worst[stack.name]), stack.name))
+    if len(stacks) > height:
+        names = shorten_names(worst, cells - 2)
+        rows = flow([health_state(worst[stack.name], names[stack.name]) for stack in stacks], cells, height)
+    else:
+        names, rows = shorten_names(worst, cells // 2), []
+        size = max(map(width, names.values()), default=0)
+        for stack in stacks:
+            running, desired = stack_tasks(stack, ctx)
+            counts = f"{plural(len(stack_services(stack, s)), 'service'):<11} {f'{running}/{desired}':>5} tasks"
+            rows.append(spaced(fit(names[stack.name], size), muted(counts), stack_state_line(stack, ctx)))
+    return Block("Stacks", tuple(rows), number(len(stacks)))
 
 
 def compact_summary(ctx: RenderContext, cells: int) -> tuple[Line, ...]:
-    """Summarises the swarm in four rows, for 80-column screens."""
+    """Summarises the swarm in three rows, for 80-column screens."""
     s = ctx.snapshot
     q = quorum(s)
     parts: list[Line] = []
@@ -258,11 +202,5 @@ def compact_summary(ctx: RenderContext, cells: int) -> tuple[Line, ...]:
         # Leave out the note, and then the leader, rather than cut the row.
         parts += [variant for variant in (local, leader) if 10 + line_width(spaced(*parts, variant)) <= cells][:1]
     nodes = Counter(node_health(n).state for n in s.nodes.values())
-    services = Counter(h.state for h in services_health(s, ctx.now).values())
-    rows = (
-        ("quorum", spaced(*parts)),
-        ("nodes", tally(nodes)),
-        ("services", tally(services) if services else line(("none yet", "muted")) if Kind.SERVICE in s.listed else ()),
-        ("tasks", task_counts(ctx)),
-    )
+    rows = (("quorum", spaced(*parts)), ("nodes", tally(nodes)), ("tasks", task_counts(ctx)))
     return tuple(one_row(label, row, cells=cells) for label, row in rows if line_width(row))

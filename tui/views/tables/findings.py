@@ -1,4 +1,4 @@
-"""The "Needs attention" list: the swarm's problems, worst first.
+"""The Problems list: the swarm's problems, worst first.
 
 Each entry shows its error message and suggests keys to press next.
 """
@@ -9,26 +9,31 @@ from collections.abc import Iterable, Sequence
 
 from backends.model import Changes, Key, Kind, Snapshot, Value
 from backends.state.findings import Finding, findings
-from tui.text.ago import clock
-from tui.text.fit import wrapped
+from tui.text.ago import clock, plural
+from tui.text.fit import wrap_line, wrapped
 from tui.text.span import Line
 from tui.text.symbols import health_state
 from tui.views.details.container import container_detail
 from tui.views.details.network.network import network_detail
 from tui.views.details.node import node_detail
 from tui.views.details.service import service_detail
-from tui.views.details.sheet import Sheet, hanging_rows, spaced
+from tui.views.details.sheet import spaced
 from tui.views.locations import Location
 from tui.views.render import Detail, RenderContext
+from tui.views.scope import in_scope
 from tui.views.tables.interest import MAX_SERVICES, services_without_tasks_read
 from tui.views.tables.spec import Column, TableSpec
 
-#: Minimum width of the message column in a narrow pane. The ``since`` and ``kind`` columns are hidden to make room.
-_WHAT = 45
+#: Minimum width of the description in a narrow pane. The ``since`` column is hidden to make room.
+_WHAT = 62
+#: Minimum width at which the replica count is added to a known cause.
+_ROOMY = 100
+#: Aligns the lines below a problem with its name.
+_INDENT = 7
 
 
 class FindingRow(Value, frozen=True, kw_only=True):
-    """A row of the "Needs attention" list: one detected problem and its position in the list."""
+    """A row of the Problems list: one detected problem and its position in the list."""
 
     key: Key
     """Identifies the row. This is the key of the Docker object that has the problem, or a generated key if that object
@@ -60,27 +65,31 @@ def _since(row: FindingRow, ctx: RenderContext) -> Line:
     return ((f"since {when}" if when else "", "muted"),)
 
 
+def _what(row: FindingRow, ctx: RenderContext) -> Line:
+    """Returns the name and the cause as one text, which wraps instead of being cut."""
+    f = row.finding
+    kind = f"{f.kind.value} " if f.kind in (Kind.NODE, Kind.NETWORK, Kind.CONTAINER) else ""
+    return ((kind, "muted"), (f.name, "strong bold"), (f"  {f.cause or f.message}", ""))
+
+
 def _under(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Returns the lines shown below a problem on the Overview page: the full error and suggested actions."""
+    """Returns the engine's error until the cause is known, and the suggested keys if the footer lacks one."""
     f = row.finding
-    cells = max(cells, 29)
-    rows = hanging_rows(("status   ", "muted"), f.message if f.cause else "", cells)
-    rows += hanging_rows(("error    ", "err" if f.severity == "err" else "warn"), f.error, cells)
-    if (f.severity == "err" and f.suggestions != ("open",)) or "rollback" in f.suggestions:
-        sheet = Sheet(ctx, cells, label=9)
-        sheet.fact("try", suggestion_line(f, ctx))
-        rows += sheet.rows
-    return rows
+    rows = wrapped(f.message * (cells >= _ROOMY) if f.cause else f.error, max(cells - _INDENT, 20), "muted")
+    if {"rollback", "nodes"}.intersection(f.suggestions):
+        rows += wrap_line(suggestion_line(f, ctx), max(cells - _INDENT, 20))
+    return [((" " * _INDENT, ""), *part) for part in rows]
 
 
-def _expanded(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Returns the lines shown below the selected problem when the "Needs attention" list is narrow.
-
-    Once the row shows the cause, the replica count takes the place of the error.
-    """
-    f = row.finding
-    rows = wrapped(f.message if f.cause else f.error, max(cells, 20))
-    return [*rows, suggestion_line(f, ctx)] if f.cause or "rollback" in f.suggestions else rows
+def problem_counts(ctx: RenderContext, shown: int, total: int) -> Line:
+    """Formats the right end of the title: ``2 findings, 3 outside the scope``."""
+    snapshot, scope = ctx.snapshot, ctx.stack_scope
+    outside = sum(not in_scope(snapshot, f.key, scope) for f in findings(snapshot, snapshot.taken)) if scope else 0
+    number = ("" if shown == total else f"{shown:,} of ") + plural(total, "finding")
+    return (
+        (number, ""),
+        (f", {outside:,} outside the scope", "warn") if outside else ("   worst first" * bool(total), "muted"),
+    )
 
 
 def suggestion_line(finding: Finding, ctx: RenderContext) -> Line:
@@ -136,30 +145,18 @@ def _empty_text(ctx: RenderContext) -> tuple[str, str] | None:
 
 FINDINGS: TableSpec[FindingRow] = TableSpec(
     id="overview",
-    title="Needs attention",
+    title="Problems",
     rows=_rows,
     subject=lambda r: r.finding.key,
     objects=lambda r: (r.finding.key,),
     affected=_affected,
     columns=(
         Column("state", "", 11, lambda r, ctx: health_state(r.finding.state), lambda r, ctx: r.position, keep=True),
-        Column("kind", "", 9, lambda r, ctx: ((r.finding.kind.value, "muted"),), drop_order=1),
-        Column("name", "", 17, lambda r, ctx: ((r.finding.name, "bold"),), truncate="m", keep=True),
-        Column(
-            "what",
-            "",
-            0,
-            lambda r, ctx: r.finding.cause or r.finding.message,
-            truncate="w",
-            keep=True,
-            narrow=_WHAT,
-            wraps=True,
-        ),
+        Column("what", "", 0, _what, truncate="w", keep=True, narrow=_WHAT, wraps=True),
         Column("since", "", 12, _since, align="r", drop_order=2),
     ),
     order=("state",),
     extra_lines=_under,
-    expanded=_expanded,
     cursor_stays_on_top=True,
     gone="no longer needs attention",
     filters={

@@ -148,32 +148,19 @@ def overview_areas(
     Three parameters are preferred heights: ``findings`` for the problems, ``summary`` for the swarm summary, and
     ``recap`` for the past incidents.
 
-    The incidents load last, and must not move the content above them. So their rows are taken from the events pane and
-    from the end of the summary.
+    Each pane gets what those before it leave. The incidents load last and must not move the content above them, so a
+    few rows are always kept for them.
     """
     if height < 3:
         return {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, height)}
-    events = (height // 4 if width >= 120 else max(1, height // 7)) if shape.events else 0
-    below = events + 1 if events else 0
-    room = height - 1 - below
-    # At least as high as the all-clear message, plus one row of padding.
-    rows = max(findings, 3) + (1 if height >= 30 else 0)
-    table = min(rows, max(3, room // 2))
-    body = room - table
-    recap = _fit(min(recap, height // 7), body + max(0, events - 1) - 3)
-    if recap:
-        from_events = _fit(recap + 1, events - 1)
-        events, below, body = events - from_events, below - from_events, body - (recap + 1 - from_events)
-    if events and 0 < summary < body:
-        events, below, body = events + body - summary, below + body - summary, summary
-    # The list has no column titles, so the rule covers its first row.
-    areas = {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, table + 1)}
-    if body > 0:
-        areas["body"] = Area(0, 1 + table, width, body)
-    if recap:
-        areas["recap-rule"] = Area(0, height - below - recap - 1, width, 1)
-        areas["recap"] = Area(0, height - below - recap, width, recap)
-    if events:
-        areas["events-rule"] = Area(0, height - below, width, 1)
-        areas["events"] = Area(0, height - events, width, events)
+    # At least as high as the all-clear message. The list has no column titles, so the rule covers its first row.
+    y = 1 + min(max(findings, 3) + (height >= 30), max(2, height - 5))
+    areas = {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, y)}
+    if body := _fit(summary or height, height - y - _fit(height // 6, height - y - 2)):
+        areas["body"] = Area(0, y, width, body)
+    y += body
+    for name, wanted in (("recap", min(recap, height // 5)), ("events", height if shape.events else 0)):
+        if rows := _fit(wanted, height - y - 1):
+            areas |= {f"{name}-rule": Area(0, y, width, 1), name: Area(0, y + 1, width, rows)}
+            y += rows + 1
     return areas

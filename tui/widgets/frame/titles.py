@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from backends.model import Snapshot
-from tui.text.ago import clock, plural
+from tui.text.ago import clock
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line, Span, line
 from tui.text.symbols import sym
@@ -68,12 +68,6 @@ def counts(
     if order:
         parts.append(((order, ""),))
     return _spaced(parts)
-
-
-def findings(shown: int, total: int) -> Line:
-    """Formats the number of problems for a list's title: ``2 of 3 findings  worst first``."""
-    number = ("" if shown == total else f"{shown:,} of ") + plural(total, "finding")
-    return ((number, ""), ("   worst first", "muted")) if total else ((number, ""),)
 
 
 def events(rows: int) -> Line:

@@ -341,7 +341,7 @@ class TimelinePage(ListPage):
         span = duration(round(self._window.span / 60) * 60)
         is_current = self._window.end >= self._latest - 1 and self.ui.session.replay is None
         progress: Line = (bullet("changing"), (activity, "chg")) if activity else ()
-        return spaced(progress or self._title_keys(), lanes if timeline else "", f"last {span}" if is_current else span)
+        return spaced(f"last {span}" if is_current else span, progress or self._title_keys(), lanes if timeline else "")
 
     def _title_keys(self) -> Line:
         """Returns the key hints for the chart's title bar: the keys that move the time cursor, and the keys that pan.

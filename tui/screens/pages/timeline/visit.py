@@ -12,7 +12,7 @@ from tui.actions.keys.input_guard import InputGuard
 from tui.screens.pages.timeline.reader import TimelineUi, readings, until_loaded
 from tui.views.details.timeline.axis import DEFAULT_SPAN, MAX_SPAN
 from tui.views.overview.last_visit import last_visit, save_visit, visit_paths
-from tui.views.overview.recap import Recap, diagnosed_failures
+from tui.views.overview.recap import Recap
 
 _log = logging.getLogger(__name__)
 
@@ -45,7 +45,7 @@ async def follow_visit(ui: VisitUi, show: Callable[[Recap], None], is_shown: Cal
     except BackendError as error:
         _log.warning("The incidents since the last visit could not be read: %s", error)
         return
-    show(Recap(timelines[-1], since == visited, diagnosed_failures(ui.cluster.snapshot)))
+    show(Recap(timelines[-1], since == visited))
     if not paths:
         return
     looked, saved, was_shown = until, None, False
