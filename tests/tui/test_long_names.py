@@ -3,13 +3,18 @@
 import pytest
 from msgspec.structs import replace
 
+from backends.model.api import LogLine
 from tests.tui.test_table_listing import listing_of, text, update
 from tests.unit.tui.views.tables.table_sample import Thing, World
 from tests.unit.tui.views.tables.tables_world import EVENTS, Log, render_context, world
 from tests.unit.tui.views.tables.test_tables import PLACES
 from tui.text.clean import clean
 from tui.text.fit import width
+from tui.text.rule import rule_line
 from tui.text.span import plain
+from tui.views.details.network.topology import TopologyModel
+from tui.views.details.sheet import Sheet, grid, one_row
+from tui.views.logs import render as logs
 from tui.views.tables.registry import table_of
 from tui.views.tables.spec import Column
 from tui.widgets import column_names, rows
@@ -77,6 +82,48 @@ def test_a_long_list_is_shortened_as_it_scrolls_and_never_repeats_a_text(monkeyp
         seen |= {plain(line)[2:].split()[0] for line, _ in table.screen(TableLook(), 0)[1:]}
     assert len(seen) == sum(sizes) == 900
     assert max(sizes) <= column_names.BATCH
+
+
+@pytest.mark.parametrize("cells", [80, 160])
+def test_topology_keeps_names_apart_and_the_cursor_in_view(cells):
+    model = TopologyModel()
+    model.update(render_context(long_world()))
+    seen = set()
+    for service in model.services:
+        lines = model.lines(cells, 9)
+        (at,) = (at for at, key in model.drawn.items() if key == service.key)
+        seen.add(plain(lines[at]).removeprefix("▌").split()[0])
+        assert "".join(text.strip() for row in lines for text, style in row if style == "accent bold").endswith(
+            "engine"
+        )
+        model.move("down")
+        model.move("right")
+    assert len(seen) == len(model.services)
+
+
+def test_a_breadcrumb_keeps_its_replica_page_and_search_term():
+    title = (("Services › storefront-production_catalog-api.2 › logs", "muted"), ("  /connection-refused", "accent"))
+    assert "catalog-api.2 › logs  /connection-refused" in plain(rule_line(title, (), 60, True, False, {}))
+
+
+@pytest.mark.parametrize("count", [1, 6])
+def test_details_keep_the_tag_of_an_image(count):
+    image = "registry.example.com:5000/platform-engineering/storefront/catalog-api:2026.12.18"
+    compact = Sheet(render_context(), 60).detail("", [one_row("image", image)] * count, "").compact
+    assert plain(compact[-1]).endswith("/catalog-api:2026.12.18")
+    assert ("…" in plain(compact[0])) == (count == 6)
+    table = grid(("Services", "state", "image"), [("recommendation-engine", "healthy", image)], 40, cuts="m l")
+    assert [plain(row).split()[0] for row in table[1:]] == [
+        "recommendation-engine",
+        "…/storefront/catalog-api:2026.12.18",
+    ]
+
+
+def test_a_log_has_a_short_prefix_and_wraps_between_words():
+    sources = {name: (f"settlement-{name}.1", "") for name in ("scheduler", "worker")}
+    options = logs.LogDisplayOptions(times=False, sources=sources, source_width=logs.column(sources, 80))
+    shown = logs.rows(LogLine(time=None, text="connection " * 9, source="worker"), options, 80)
+    assert " ".join(map(plain, shown)).split() == ["settl…worker.1", *["connection"] * 9]
 
 
 def test_an_empty_column_returns_with_its_first_text():

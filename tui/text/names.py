@@ -115,7 +115,7 @@ def _by_difference(texts: Sequence[str], cells: int) -> list[str]:
 def _by_parts(texts: Sequence[str], cells: int) -> list[str]:
     parts = {word: _split(word) for text in texts for word in text.split(" ")}
     forks = [_forks(column) for column in zip(*parts.values(), strict=True)]
-    namesakes = Counter(split[1:] for split in parts.values())
+    namesakes = Counter(base for _, base in {split[:2] for split in parts.values()})
 
     def shorten(word: str, room: int) -> str:
         if width(word) <= room:
@@ -123,12 +123,12 @@ def _by_parts(texts: Sequence[str], cells: int) -> list[str]:
         owner, base, instance = parts[word]
         if _HOST.fullmatch(word) and forks[1].get(word, 0) <= (dot := word.index(".")):
             return _abbreviate(word[:dot], room - 1, forks[1].get(word, 0)).rstrip(ELLIPSIS) + ELLIPSIS
-        needs_owner = namesakes[base, instance] > 1
+        needs_owner = namesakes[base] > 1
         spare = max(room - width(base + instance), min(_LEGIBLE, room // 2) if needs_owner else 1)
         if width(owner) > spare:
             if owner.endswith("/") and not needs_owner:
                 ends = (ELLIPSIS + owner[at:] for at, char in enumerate(owner) if char == "/")
-                owner = next((end for end in ends if width(end) <= spare), ELLIPSIS * (width(base + instance) < room))
+                owner = next((end for end in ends if width(end) <= spare), "")
             else:
                 owner = _abbreviate(owner[:-1], spare - 1, forks[0][owner]) + owner[-1] if spare > 4 else ELLIPSIS
         room -= width(owner)

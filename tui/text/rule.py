@@ -20,7 +20,9 @@ def rule_line(left: Line, right: Line, width: int, active: bool, warn: bool, jun
     first = tuple([(text, style or title_style) for text, style in left])
     second = tuple([(text, style or "muted") for text, style in right])
     room = width - 4
-    if second and line_width(second) + 2 + 8 > room:
+    # A title that is just a name matters more than the hints beside it.
+    least = max(8, line_width(first) + 2) if len(first) == 1 and not (warn or active) else 8
+    if second and line_width(second) + 2 + least > room:
         second = ()
     tail = line_width(second) + 2 if second else 0
     first = _title(first, max(0, room - tail - 2)) if first else ()

@@ -306,7 +306,7 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
         node_name = ctx.snapshot.node_name(slot.node_id) if slot.node_id else status
         slots.append(line(f"#{slot.slot} " if slot.slot else "", symbol, f" {node_name}", (f" {address}", "muted")))
     unread = listed_tasks(service, ctx.snapshot) is None
-    rows.append(one_row("replicas", _loading(ctx) if unread else spaced(*slots)))
+    rows.append(one_row("replicas", _loading(ctx) if unread else spaced(*slots), cells=cells))
     if load := load_row(ctx, service.key, cells):
         rows.append(load)
     vips = {v.network_id: host(v.address) for v in service.virtual_ips}
@@ -317,11 +317,11 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
     if width("; ".join(network_texts)) > cells - 10:
         # Omit the subnets, so that more of the network names fit.
         network_texts = [n.name + (f" {vips[n.id]}" if n.id in vips else "") for n in networks]
-    rows.append(one_row("networks", "; ".join(network_texts) or NONE))
+    rows.append(one_row("networks", "; ".join(network_texts) or NONE, cells=cells))
     others = [r.service.name for r in related.reaches(service)]
     below = len(rows)
     if service.ports:
-        rows.append(one_row("ports", spaced(*(spec_text.port_line(p) for p in service.ports))))
+        rows.append(one_row("ports", spaced(*(spec_text.port_line(p) for p in service.ports)), cells=cells))
     if service.update is not None:
         change = image_change(service.previous_image, service.image) if service.previous_image else ""
         when = f"{service.update.state} {ago(service.update.completed or service.update.started, ctx.now)}".strip()

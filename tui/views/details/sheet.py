@@ -20,8 +20,8 @@ from tui.views.render import Detail, RenderContext
 
 #: Width of the label column, in characters.
 LABEL = 11
-#: Height of the compact detail pane, and width of its labels.
-_COMPACT_ROWS, _COMPACT_LABEL = 6, 10
+#: Rows that wrapped text may fill in the compact detail pane, and width of its labels.
+_COMPACT_ROWS, _COMPACT_LABEL = 5, 10
 #: Names in a row are shortened to this width before the row loses its end.
 _LONG_NAME = 26
 #: Minimum width of a grid column.
@@ -189,6 +189,15 @@ def grid(
     count = max((len(row) for row in table), default=0)
     sizes = [max((line_width(row[i]) for row in table if i < len(row)), default=0) for i in range(count)]
     gap = 2
+    if (
+        count > 2
+        and cuts[count - 1 :] == "l"
+        and sum(sizes[:-1]) + gap * (count - 1) + min(sizes[-1], _LONG_NAME) > cells
+    ):
+        # Images in the last column move below their rows.
+        upper = grid(heads[:-1], [row[:-1] for row in body], cells, aligns, cuts[:-1])
+        lower = [(), *grid((), [("", row[-1]) for row in body], cells, cuts=" l")]
+        return [row for pair in zip(upper, lower[-len(upper) :], strict=True) for row in pair if row]
     while sum(sizes) + gap * (count - 1) > cells:
         widest = max(range(count), key=lambda i: sizes[i])
         if sizes[widest] <= _MIN_COLUMN_WIDTH:

@@ -168,8 +168,7 @@ class TopologyPage(Page):
     def _show_rules(self, ctx: RenderContext, stale: bool, empty: bool) -> None:
         old = titles.as_of(states.read_at(ctx.snapshot, "topology"), ctx.now)
         count = f"{plural(len(self.model.services), 'service')} on {plural(len(self.model.networks), 'network')}"
-        legend = "● attached, with its virtual IP   " if self.rule.size.width >= 90 else ""
-        right: Line = old if stale else ((legend, "faint"), (count, ""))
+        right: Line = old if stale else ((count, ""),)
         left = (("Services × networks", ""), *titles.filter_part(self.location.filter, self._edit))
         self.rule.show(left, () if empty else right, active=not self._on_detail, warn=stale)
         title = self._shown.title if self._shown else ""
