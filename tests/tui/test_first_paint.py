@@ -89,6 +89,7 @@ def shows(program, text):
         ("quiet", "--view tasks --readonly", (200, 60)),
         ("plain", "--view stacks --no-color --ascii", (120, 36)),
         ("worker", "--view services", (160, 48)),
+        ("quiet", "--view services --scope shop", (80, 24)),
     ],
 )
 def test_app_takes_over_the_first_paint_in_place(tmp_path, scene, options, size):

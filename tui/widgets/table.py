@@ -164,6 +164,7 @@ class ResourceTable(Scrolled, can_focus=True):
         explain: Callable[[Iterable[Any], RenderContext], str] = lambda rows, ctx: "",
         *,
         within: Predicate | None = None,
+        prefer: Predicate | None = None,
     ) -> None:
         """Shows only the rows that match ``predicate``.
 
@@ -177,7 +178,7 @@ class ResourceTable(Scrolled, can_focus=True):
             self._jumped = float("-inf")
         self._look = replace(self._look, filter_text=text if predicate is not None else "")
         model = self._table.model
-        self._apply(lambda: Delta(set(model.folded), moved=model.filter_by(predicate, within)), by_user=True)
+        self._apply(lambda: Delta(set(model.folded), moved=model.filter_by(predicate, within, prefer)), by_user=True)
 
     def faults_only(self, on: bool) -> None:
         """Sets whether only rows with a problem are shown."""

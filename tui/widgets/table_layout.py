@@ -16,6 +16,7 @@ from tui.text.span import Line, Span, plain, restyle
 from tui.views.details.objects import name_of
 from tui.views.locations import Location
 from tui.views.render import RenderContext
+from tui.views.scope import hidden_by_scope
 from tui.views.tables.groups import summary
 from tui.views.tables.model import Delta, Folds, TableModel
 from tui.views.tables.spec import Column, TableSpec
@@ -519,7 +520,9 @@ class TableLayout:
         if self.model.location.scope and others and not hidden and ctx is not None:
             title = f"No {self.spec.title.lower()} for {name_of(ctx.snapshot, self.model.location.scope[-1])}."
             hint = "Press esc to go back."
-        if hidden:
+        if ctx is not None and self.model.stack_scope and (outside := self.model.count_outside(ctx)):
+            title, hint = hidden_by_scope(outside, ctx, filtered=bool(view.filter_text))
+        elif hidden:
             hidden_note = f"{hidden:,} {'is' if hidden == 1 else 'are'} hidden"
             if view.filter_text:
                 title = f"Nothing matches /{view.filter_text}."

@@ -219,7 +219,7 @@ class FixDialog(ConfirmDialog):
     def press(self, key: str, character: str | None) -> bool:
         if self.typing or key != "c":
             return super().press(key, character)
-        self._ui.copy(self._fix.command, "the command", command=not self._fix.node)
+        self._ui.copy(self._fix.command, "the command")
         return True
 
 

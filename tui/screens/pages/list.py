@@ -257,6 +257,8 @@ class ListPage(Page):
             return ()
         if self.table.keys:
             return (BLANK, ((f"{self.table.no_row_reason}.", "muted"),))
+        if self.ctx is not None and self.ctx.stack_scope:
+            return ()  # the list says what the scope hides
         message = f"Nothing matches /{self.location.filter}." if self.location.filter else "No problems here."
         return (BLANK, ((message, "muted"),))
 
@@ -363,7 +365,7 @@ class ListPage(Page):
             if location.cursor is not None and location.cursor != self.table.left_key:
                 self.table.move_to(location.cursor)
         self.table.faults_only(location.faults)
-        self._apply_list_filter(location.filter)
+        self._apply_list_filter(location.filter, is_new=location.cursor is None)
         self.show_all()
 
     def frame(self, frame: Frame) -> None:
@@ -505,28 +507,32 @@ class ListPage(Page):
     def interest(self) -> Interest:
         snapshot = self.ctx.snapshot if self.ctx else None
         near = (*self.table.nearby, *self.table.marks)
-        return interest_of(self.spec, self.location, near, self.table.cursor_key, snapshot)
+        interest = interest_of(self.spec, self.location, near, self.table.cursor_key, snapshot)
+        needs_tasks = self._filter and self._filter.needs_tasks and snapshot and snapshot.is_manager
+        return interest.merged(Interest(frozenset({Kind.TASK}))) if needs_tasks else interest
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
+        is_new = text != self.location.filter
         self.location = replace(self.location, filter=text)
         if self.spec.id == "events" and self.ctx is not None and self.table_for(self.location) is not self.spec:
             self.open(replace(self.location, cursor=None), self.ctx)
         self.edit = edit
-        error = self._apply_list_filter(text)
+        error = self._apply_list_filter(text, is_new=is_new)
         self.show_rules()
         if error and edit is None and (self.table.keys or self.pane_layout.only_detail):
             # An empty list shows the error itself.
             self.ui.show_message(error, bad=True)
 
-    def _apply_list_filter(self, text: str) -> str:
+    def _apply_list_filter(self, text: str, *, is_new: bool) -> str:
         """Filters the list. Returns the filter's syntax error, if any."""
         before, self._filter = self._filter, compile_filter(text, self.spec)
-        compiled = self._filter
+        compiled, selected = self._filter, self.table.cursor_row
         self.table.filter_by(
             compiled.predicate if compiled else None,
             text,
             lambda rows, ctx: compiled.error or available_values(text, self.spec, rows, ctx),
             within=compiled.broader_predicate(before),
+            prefer=compiled.by_name if is_new else lambda row, _: row is selected,
         )
         return compiled.error
 

@@ -15,11 +15,14 @@ from msgspec import Struct, field
 from backends.model import Changes, Key, Kind, Snapshot
 from tui.views.locations import Location
 from tui.views.render import RenderContext
+from tui.views.scope import any_in_scope
 from tui.views.tables.ranking import Rank, ranker
 from tui.views.tables.spec import TableSpec
 
 R = TypeVar("R")
 Predicate = Callable[[Any, RenderContext], bool]
+#: Number of matches that are searched for the best one on each key.
+_MAX_PREFERRED = 500
 _STACK_AND_SECTION = itemgetter(0, 1)
 
 
@@ -71,6 +74,8 @@ class TableModel(Generic[R]):
         """Whether the cursor is where the user put it."""
         self.predicate: Predicate | None = None
         self.faults = location.faults
+        self.stack_scope = ""
+        """The cluster's scope, if it applies to this list."""
         self.sort = location.sort
         self.reverse = location.reverse
         self.cursor: Key | None = None
@@ -107,12 +112,18 @@ class TableModel(Generic[R]):
     def set(self, ctx: RenderContext, hold: bool = False) -> Delta:
         """Rebuilds all rows from the cluster state in ``ctx``. With ``hold``, existing rows are not reordered."""
         self.ctx = ctx
+        applies = not self.location.scope and self.spec.id not in ("stacks", "events")
+        before, self.stack_scope = self.stack_scope, ctx.stack_scope if applies else ""
+        if self.stack_scope != before:
+            self.lost, self.marks_lost = None, False
         hold = not self._regroup() and hold
         key = self.spec.key
         self._rank_cache = {}
         self.rows = {key(row): row for row in self.spec.rows(ctx.snapshot, self.location)}
         for removed in [mark for mark in self.marks if mark not in self.rows]:
             self._unmark(removed)
+        if self.stack_scope != before and self._is_outside(self.cursor):
+            self.cursor = None
         return Delta(everything=True, moved=self._arrange(hold))
 
     def update(self, ctx: RenderContext, changes: Changes, hold: bool = False) -> Delta:
@@ -166,7 +177,19 @@ class TableModel(Generic[R]):
         keys = [key for key in changes.keys if key.kind == spec.kind]
         return None if not keys and spec.kind in changes.kinds and not self.rows else keys
 
+    def _is_outside(self, key: Key | None) -> bool:
+        if not self.stack_scope or self.ctx is None or key not in self.rows:
+            return False
+        return not any_in_scope(self.spec.objects_of(self.rows[key]), self.ctx)
+
+    def count_outside(self, ctx: RenderContext) -> int:
+        """Counts the rows that only the scope hides."""
+        return sum(self._is_outside(key) and self._passes(row, ctx) for key, row in self.rows.items())
+
     def _shows(self, row: R, ctx: RenderContext) -> bool:
+        return self._passes(row, ctx) and (not self.stack_scope or any_in_scope(self.spec.objects_of(row), ctx))
+
+    def _passes(self, row: R, ctx: RenderContext) -> bool:
         if self.faults and not self.spec.fault(row, ctx):
             return False
         return self.predicate is None or self.predicate(row, ctx)
@@ -181,7 +204,7 @@ class TableModel(Generic[R]):
         if ctx is None:
             return False
         rank = self._rank
-        unfiltered = self.predicate is None and not self.faults
+        unfiltered = self.predicate is None and not self.faults and not self.stack_scope
         ranks = [rank(key, row, ctx) for key, row in self.rows.items() if unfiltered or self._shows(row, ctx)]
         self.settled = True
         if hold:
@@ -206,7 +229,7 @@ class TableModel(Generic[R]):
         if new:
             self._rank_cache = {entry[-1]: entry for entry in sorted([*self._rank_cache.values(), *new])}
         self.settled = True
-        if self.predicate is None and not self.faults:
+        if self.predicate is None and not self.faults and not self.stack_scope:
             return self._set_order(list(self._rank_cache.values()), by_user=True)
         shown = [entry for key, entry in self._rank_cache.items() if self._shows(rows[key], ctx)]
         return self._set_order(shown, by_user=True)
@@ -279,7 +302,7 @@ class TableModel(Generic[R]):
     @property
     def in_one_stack(self) -> bool:
         inside = any(key.kind in (Kind.STACK, Kind.PROJECT, Kind.SERVICE) for key in self.location.scope[-1:])
-        return inside or bool(self.ctx and self.ctx.stack_scope)
+        return inside or bool(self.stack_scope)
 
     @property
     def ranked(self) -> bool:
@@ -340,11 +363,13 @@ class TableModel(Generic[R]):
 
     # Filter and order
 
-    def filter_by(self, predicate: Predicate | None, within: Predicate | None = None) -> bool:
+    def filter_by(
+        self, predicate: Predicate | None, within: Predicate | None = None, prefer: Predicate | None = None
+    ) -> bool:
         """Shows only rows that match ``predicate``. Returns whether the visible rows changed.
 
         ``within`` is an optimisation. If the new filter only narrows the current one, pass the current filter as
-        ``within``. Only the visible rows are then tested.
+        ``within``. Only the visible rows are then tested. The cursor goes to a row that matches ``prefer``, if any.
         """
         narrower = predicate is not None and within is not None and within is self.predicate
         self.predicate = predicate
@@ -358,6 +383,9 @@ class TableModel(Generic[R]):
             changed = self._set_order([one for one in self._ranks if self._shows(rows[one[-1]], ctx)], by_user=True)
         if predicate is not None and self.cursor is not None:
             self.cursor = chosen if self.chosen and chosen in self._rank_of else self.matches[0]
+            if prefer is not None and ctx is not None:
+                candidates = (self.cursor, *self.matches[:_MAX_PREFERRED])
+                self.cursor = next((key for key in candidates if prefer(rows[key], ctx)), self.cursor)
         self._displaced = {} if predicate is None and self.order else {self.cursor: chosen}
         return changed
 
@@ -387,6 +415,8 @@ class TableModel(Generic[R]):
         If a new filter hides the selected row, the cursor moves to a neighbouring row. If the row disappears for
         another reason, most tables clear the selection instead (see ``TableSpec.reports_lost_row``).
         """
+        if self._is_outside(self.pending_cursor):
+            self.pending_cursor = None
         for wanted in (self.pending_cursor, self.lost and self.lost[0]):
             if wanted in self._rank_of or wanted in self.groups:
                 self._select(wanted)
