@@ -83,15 +83,17 @@ def _page(
         from tui.views.overview.overview import overview
         from tui.views.tables.findings import problem_counts
 
-        findings = lines_needed(spec, rows.values(), ctx, width)
+        findings = lines_needed(spec, map(rows.get, table.model.matches), ctx, width)
         body = overview_areas(width, height, findings, shape).get("body")
         summary = overview(ctx, width, body.height) if body else ()
         areas = overview_areas(width, height, findings, shape, len(summary))
-        counts = problem_counts(ctx, len(rows), len(rows))
+        counts = problem_counts(ctx, len(table.model.matches), len(rows))
     else:
         shape = yield_to_list(shape, height, len(table.model.order), spec.detail_rows)
         areas = list_areas(width, height, shape, shape.events, spec.detail is not None)
-        counts = titles.counts(spec, location, ctx, shown=len(rows), total=len(rows), marked=0, sort=("", False))
+        counts = titles.counts(
+            spec, location, ctx, shown=len(table.model.matches), total=len(rows), marked=0, sort=("", False)
+        )
     area = areas["list"]
     table.resize(area.width, area.height, width >= WIDE)
     table.changed(delta, (None, 0))

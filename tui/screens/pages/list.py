@@ -523,7 +523,7 @@ class ListPage(Page):
             # An empty list shows the error itself.
             self.ui.show_message(error, bad=True)
 
-    def _apply_list_filter(self, text: str, *, is_new: bool) -> str:
+    def _apply_list_filter(self, text: str, *, is_new: bool = False) -> str:
         """Filters the list. Returns the filter's syntax error, if any."""
         before, self._filter = self._filter, compile_filter(text, self.spec)
         compiled, selected = self._filter, self.table.cursor_row

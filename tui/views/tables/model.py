@@ -415,7 +415,8 @@ class TableModel(Generic[R]):
         If a new filter hides the selected row, the cursor moves to a neighbouring row. If the row disappears for
         another reason, most tables clear the selection instead (see ``TableSpec.reports_lost_row``).
         """
-        if self._is_outside(self.pending_cursor):
+        is_heading = self.pending_cursor and self.pending_cursor.kind in (Kind.STACK, Kind.PROJECT)
+        if self._is_outside(self.pending_cursor) or (self.stack_scope and is_heading):
             self.pending_cursor = None
         for wanted in (self.pending_cursor, self.lost and self.lost[0]):
             if wanted in self._rank_of or wanted in self.groups:
