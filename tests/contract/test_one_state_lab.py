@@ -31,7 +31,7 @@ from tests.lab.images import BOX
 from tests.lab.lab import Lab
 from tui.views.details.stack.stack import stack_state_line
 from tui.views.locations import Location
-from tui.views.overview.swarm import services_block
+from tui.views.overview.swarm import stacks_block
 from tui.views.render import RenderContext
 from tui.views.tables.services import SERVICES
 from tui.widgets.frame.tally import Tally
@@ -110,7 +110,7 @@ def _check_views(snapshot: Snapshot, services: Mapping[str, Generated], counts: 
     rows = {row.service.name: row for row in SERVICES.rows(snapshot, Location("services"))}
     attention = {finding.name: finding.state for finding in findings(snapshot, now)}
     alarms = {alarm.name for alarm in advance(Alarms(), snapshot, (), now).listed}
-    overview = " ".join(map(_text, services_block(ctx, 400, 40).rows))
+    overview = {text.split()[0]: text for text in map(_text, stacks_block(ctx, 400, len(snapshot.stacks)).rows)}
     for name, one in services.items():
         row = rows[name]
         assert health[row.service.id].state == one.state, (one, health[row.service.id].reason)
@@ -118,7 +118,8 @@ def _check_views(snapshot: Snapshot, services: Mapping[str, Generated], counts: 
         assert _text(cells["replicas"](row, ctx)) == counts[name], one
         assert one.state in _text(cells["state"](row, ctx)), one
         assert one.state in _text(stack_state_line(snapshot.stacks[name], ctx)), one
-        assert f"{name} {counts[name]}" in overview, one
+        assert one.state in overview[name], one
+        assert one.state == "complete" or f" {counts[name].split()[0]} " in overview[name], one
         assert (attention.get(name), name in alarms) == ((None, False) if one.is_fine else (one.state, True)), one
         assert rollout(row.service, snapshot, now).phase in _PHASES.get(one.state, {one.state}), one
     header = Counter({state: count for state, _, count in Tally().count(snapshot, now).services})

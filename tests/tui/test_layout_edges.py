@@ -150,10 +150,10 @@ def measured() -> Snapshot:
 
 
 @pytest.mark.parametrize("width", [80, 120, 133, 160, 200])
-def test_nodes_show_cpu_and_memory_and_spare_rows_the_busiest(width: int) -> None:
+def test_nodes_show_cpu_and_memory(width: int) -> None:
     text = joined(overview(render_context(measured()), width, 50))
     assert any("manager-1" in row and "37 %" in row and "61 %" in row for row in text.splitlines())
-    assert "── Busiest containers" in text
+    assert text.index("── Swarm") < text.index("── Nodes") < text.index("── Stacks")
 
 
 @pytest.mark.parametrize("width", [120, 133, 160])

@@ -266,12 +266,8 @@ async def test_the_demo_night_is_replayed_from_the_timeline_and_shown_in_the_rep
         await until(pilot, lambda: clock() > before and moment(clock(), clock()) in screen_text(app).splitlines()[3])
 
 
-@pytest.mark.parametrize("view", ["overview", "timeline"])
-async def test_a_better_diagnosis_replaces_the_quoted_one(
-    history: ScriptedHistory, tmp_path, monkeypatch, view
-) -> None:
-    for name in ("overview.RECAP_DELAY", "timeline.reader.MIN_INTERVAL"):
-        monkeypatch.setattr(f"tui.screens.pages.{name}", 0.01)
+async def test_a_better_diagnosis_replaces_the_quoted_one(history: ScriptedHistory, tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr("tui.screens.pages.timeline.reader.MIN_INTERVAL", 0.01)
     monkeypatch.setattr("tui.screens.pages.timeline.reader.MAX_INTERVAL", 3600)
 
     def diagnosed(sentence: str) -> Snapshot:
@@ -283,7 +279,7 @@ async def test_a_better_diagnosis_replaces_the_quoted_one(
             },
         )
 
-    app = make_app(diagnosed("a guess"), view=view, journal=tmp_path / "journal.jsonl")
+    app = make_app(diagnosed("a guess"), view="timeline", journal=tmp_path / "journal.jsonl")
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "a guess"))
         cluster_of(app).change(diagnosed("a fact"), Changes(links=True))

@@ -240,6 +240,8 @@ def expands_on_cursor(spec: TableSpec[Any], cells: int) -> bool:
 def under_room(spec: TableSpec[Any], slots: Sequence[PlacedColumn], cells: int) -> tuple[int, int]:
     """Returns the x offset and width of the extra lines, such as errors, shown below a table row."""
     x = OPENED if expands_on_cursor(spec, cells) else min(slots[1].x, INDENT) if len(slots) > 1 else LEFT + GAP
+    if len(slots) > 1 and slots[1].column.wraps and not expands_on_cursor(spec, cells):
+        x = slots[1].x
     return x, max(1, cells - x - RIGHT)
 
 

@@ -28,8 +28,6 @@ from tui.views.tables.spec import Column, TableSpec
 _WHAT = 62
 #: Minimum width at which the replica count is added to a known cause.
 _ROOMY = 100
-#: Aligns the lines below a problem with its name.
-_INDENT = 7
 
 
 class FindingRow(Value, frozen=True, kw_only=True):
@@ -75,10 +73,10 @@ def _what(row: FindingRow, ctx: RenderContext) -> Line:
 def _under(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
     """Returns the engine's error until the cause is known, and the suggested keys if the footer lacks one."""
     f = row.finding
-    rows = wrapped(f.message * (cells >= _ROOMY) if f.cause else f.error, max(cells - _INDENT, 20), "muted")
+    rows = wrapped(f.message * (cells >= _ROOMY) if f.cause else f.error, max(cells, 20), "muted")
     if {"rollback", "nodes"}.intersection(f.suggestions):
-        rows += wrap_line(suggestion_line(f, ctx), max(cells - _INDENT, 20))
-    return [((" " * _INDENT, ""), *part) for part in rows]
+        rows += wrap_line(suggestion_line(f, ctx), max(cells, 20))
+    return rows
 
 
 def problem_counts(ctx: RenderContext, shown: int, total: int) -> Line:

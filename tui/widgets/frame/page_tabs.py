@@ -31,7 +31,7 @@ class PageTabs(Struct, frozen=True):
         if room < min(line_width(right), width if left[1:] else 20):
             return (current, *left[1:]), right
         # Three spaces separate the parts of ``right``. The last ones, such as the sort order, matter least.
-        ends = (at for at, (text, _) in enumerate(right) if text.startswith("   "))
+        ends = (at for at, (text, _) in enumerate(right) if text[:3] == " " * 3)
         for end in sorted(ends, reverse=True):
             right = right[:end] if line_width(right) > room else right
         return tabs, cut_line(right, room, "w")

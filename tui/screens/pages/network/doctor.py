@@ -171,7 +171,9 @@ class DoctorPage(ListPage):
     @property
     def idle_actions(self) -> frozenset[str]:
         row: DoctorRow | None = self.table.cursor_row
-        has_fix = row is not None and row.fault is not None and row.fault.fix
+        if row is None:
+            return frozenset(("doctor.fix", "doctor.copy", "doctor.open", "doctor.trace"))
+        has_fix = row.fault is not None and row.fault.fix
         return frozenset(() if has_fix else ("doctor.fix", "doctor.copy"))
 
     def show_detail(self) -> None:

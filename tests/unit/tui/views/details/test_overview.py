@@ -9,11 +9,11 @@ import pytest
 
 from backends.model import EngineInfo, Snapshot, SwarmMembership
 from tests.unit.tui.views.tables.tables_world import ENGINE, bare, hostile, render_context, world
-from tui.text.fit import line_width
+from tui.text.fit import line_width, wrap
 from tui.text.span import joined, plain
 from tui.views.locations import Location
 from tui.views.overview.overview import overview
-from tui.views.tables.findings import FINDINGS
+from tui.views.tables.findings import FINDINGS, problem_counts
 from tui.widgets.rows import lines_needed, place_columns, render, under_lines
 
 LOCATION = Location("overview")
@@ -37,8 +37,7 @@ def test_large_overview_shows_all_blocks() -> None:
     text = joined(overview(render_context(), 160, 26))
     for part in (
         "── Swarm ─", "quorum     ● healthy, 3 of 3 managers", "can lose 1 manager",
-        "★ manager-1, this node", "✗ down 6m", "▽ drain", "✗ failing    1  shop_worker 1/4",
-        "8001/tcp", "├── Stacks ─", "observe_metrics",
+        "★ manager-1, this node", "✗ down 6m", "▽ drain", "── Stacks ─", "✗ 1 failing",
     ):  # fmt: skip
         assert part in text
 
@@ -47,7 +46,7 @@ def test_small_overview_shows_essentials() -> None:
     lines = [plain(row) for row in overview(render_context(), 80, 9)]
     assert "quorum    ● 3 of 3, can lose 1 manager   leader ★ manager-1, this node" in lines[1]
     assert "✗ 1 down" in lines[2]
-    assert lines[5].startswith("── Networks ─")
+    assert lines[4].startswith("── Stacks ─")
 
 
 def test_findings_are_sorted_by_severity_with_suggestions() -> None:
@@ -61,7 +60,7 @@ def test_findings_are_sorted_by_severity_with_suggestions() -> None:
     assert FINDINGS.extra_lines is not None
     text = " ".join(" ".join(plain(line) for line in FINDINGS.extra_lines(failing, render_context(), 144)).split())
     assert 'exec: "/app/worker": permission denied: unknown' in text
-    assert "try w why l logs enter tasks ^l roll back to shop/worker:1.9" in text
+    assert "w why l logs enter tasks ^l roll back to shop/worker:1.9" in text
 
 
 @pytest.mark.parametrize("cells", [60, 80, 99, 100, 120, 160, 200])
@@ -74,7 +73,7 @@ def test_long_finding_continues_below_its_row(cells: int) -> None:
         # THEN the column ends with a whole word, and the next one is the first below it
         shown = plain(render(FINDINGS, row, render_context(), slots, cells).cells[at]).strip()
         shown = " ".join([shown.removesuffix("…"), *below])
-        assert shown.startswith(row.finding.message)
+        assert f"{row.finding.name} {row.finding.message}" in " ".join(shown.split())
 
 
 def test_lines_needed_for_findings() -> None:
@@ -83,9 +82,9 @@ def test_lines_needed_for_findings() -> None:
         len(under_lines(FINDINGS, row, render_context(), place_columns(FINDINGS, 160, False), 160)) for row in rows
     ]
     assert lines_needed(FINDINGS, rows, render_context(), 160) == len(rows) + sum(below)
-    # AND where only one of them is open, that one counts
+    # AND a narrow list shows all of them too
     below = [len(under_lines(FINDINGS, row, render_context(), place_columns(FINDINGS, 80, False), 80)) for row in rows]
-    assert lines_needed(FINDINGS, rows, render_context(), 80) == len(rows) + max(below)
+    assert lines_needed(FINDINGS, rows, render_context(), 80) == len(rows) + sum(below)
     assert lines_needed(FINDINGS, (), render_context(), 80) == 0
 
 
@@ -136,3 +135,16 @@ def test_shows_checking_until_tasks_are_loaded() -> None:
     read = world()
     assert FINDINGS.empty_override(render_context(replace(read, tasks={}, tasks_of={}, listed={})))[0] == "Checking…"
     assert FINDINGS.empty_override(render_context(read)) is None
+
+
+def test_the_scope_limits_the_stacks_and_counts_the_problems_outside() -> None:
+    ctx = render_context()
+    assert "shop" in joined(overview(ctx, 160, 26))
+    ctx = replace(ctx, stack_scope="observe")
+    assert "shop" not in joined(overview(ctx, 160, 26))
+    assert "outside the scope" in plain(problem_counts(ctx, 1, 1))
+
+
+def test_a_number_stays_with_its_unit() -> None:
+    for cells in range(6, 40):
+        assert any("10 min" in row for row in wrap("has failed 4 times in 10 min so far", cells))

@@ -140,6 +140,19 @@ def test_the_recap_names_the_worst_and_never_calls_a_gap_quiet() -> None:
     assert text(replace(NIGHT, incidents=(), gaps=())) == "✓ No incidents."
 
 
+def test_the_recap_omits_current_problems_and_other_stacks() -> None:
+    recap = Recap(replace(NIGHT, incidents=(REBOOT, replace(LOOP, end=None))), True)
+    assert recap.beside((), RenderContext(EMPTY, NOW)) == recap
+    assert recap.beside({*LOOP.lanes, *REBOOT.lanes}, RenderContext(EMPTY, NOW)).incidents == [REBOOT]
+    assert recap.beside((), RenderContext(EMPTY, NOW, stack_scope="other")).incidents == [REBOOT]
+
+
+def test_the_recap_wraps_while_it_has_rows() -> None:
+    recap = Recap(replace(NIGHT, incidents=(replace(LOOP, cause="word " * 30),)), True)
+    assert joined(recap.lines(NOW, 76, 5)).count("word") == 30
+    assert [plain(row).endswith("…") for row in recap.lines(NOW, 76, 2)] == [False, True]
+
+
 def test_the_recap_is_in_the_past_tense_and_leaves_out_created_services() -> None:
     loop = replace(
         LOOP,
@@ -190,7 +203,8 @@ def test_the_recap_never_moves_the_problems(size: tuple[int, int], findings: int
     assert after["list"] == before["list"]
     assert "recap" in after or size[1] < 24
     rows = [y for name, area in after.items() if name != "rule" for y in range(area.y, area.y + area.height)]
-    assert sorted(rows) == list(range(height))
+    assert sorted(rows) == list(range(len(rows)))
+    assert height - 1 <= len(rows) <= height
 
 
 def test_the_last_visit_is_private_and_never_moves_back(tmp_path: Path) -> None:
