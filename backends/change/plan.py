@@ -21,7 +21,8 @@ from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict import summary
 from backends.change.predict.inspector import EngineOf, Inspector, OtherTasks
 from backends.change.prediction import predicted
-from backends.change.request import Request, knowing, redacted_line, render
+from backends.change.request import Request, RequestSequence, knowing, redacted_line, render
+from backends.change.service.aliases import unregistered_aliases
 from backends.change.service.logins import with_matching_logins
 from backends.change.service.missing_placement import with_placements
 from backends.change.stack.requests import StackDeploy
@@ -107,6 +108,13 @@ class Plan(PlanSummary):
         """
         names = self.request.subjects
         return names[0] if len(names) == 1 else verb_of(self.request).words[-1]
+
+    @property
+    def confirm_label(self) -> str:
+        """What confirming does, such as ``roll back``."""
+        if self.action or isinstance(self.request, RequestSequence):
+            return self.action.removesuffix(" to").removesuffix(" of") or "apply"
+        return verb_of(self.request).words[-1].replace("rollback", "roll back")
 
     @property
     def fatal(self) -> bool:
@@ -227,7 +235,7 @@ def preview(
     command.
     """
     env, verb = env or CommandEnvironment(environ={}), verb_of(request)
-    pairs: list[tuple[Spec | None, Spec | None]] = [
+    pairs: list[tuple[Spec, Spec]] = [
         (t.before, t.after)
         for t in (compiled.targets if compiled is not None else ())
         if t.kind == "service" and isinstance(t.before, dict) and isinstance(t.after, dict)
@@ -260,7 +268,9 @@ def preview(
         facts.append(("undo", "; ".join(filter(None, (undo_command, undo.note)))))
     from_file = isinstance(request, StackDeploy)
     cautions = (*summary.warnings(effects, moves=description.drain is None, from_file=from_file), *description.cautions)
-    full_description = replace(description, facts=tuple(facts), cautions=cautions)
+    cautions += tuple(text for pair in pairs for text in unregistered_aliases(*pair, snapshot))
+    details = (*description.details, *((facts[-1][1],) if undo.possible and (undo_command or undo.note) else ()))
+    full_description = replace(description, facts=tuple(facts), cautions=cautions, details=details)
     return Plan.of(
         full_description,
         request=request,

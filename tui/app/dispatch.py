@@ -111,7 +111,9 @@ def _try_nodes(workspace: Workspace, *node_ids: str) -> None:
 def _reach_all(workspace: Workspace) -> None:
     async def reach() -> None:
         workspace.prompts.set_origin()
-        await workspace.prompts.reach(workspace.cluster.snapshot.nodes, optional=True, patient=False)
+        await workspace.prompts.reach(
+            workspace.cluster.snapshot.nodes, optional=True, patient=False, to="show the traffic of all nodes"
+        )
 
     workspace.start_task(reach(), "connect")
 

@@ -103,6 +103,8 @@ class PromptScheduler:
         host: bool = False,
         patient: bool = True,
         changes: bool = False,
+        to: str = "",
+        on_no_helpers: Callable[[], object] | None = None,
     ) -> bool:
         """Connects to the nodes that an action needs. Returns ``False`` if the user cancels.
 
@@ -114,7 +116,9 @@ class PromptScheduler:
         missing = [node.id for node in nodes if node is not None and node.state != "down"]
         if not missing or (reach := self.workspace.parts.node_reach) is None:
             return True
-        return await reach.reach(missing, optional=optional, host=host, patient=patient, changes=changes)
+        return await reach.reach(
+            missing, optional=optional, host=host, patient=patient, changes=changes, to=to, on_no_helpers=on_no_helpers
+        )
 
     def done(self, node_id: str) -> None:
         """Records that the user is no longer waiting to connect to a node.

@@ -41,7 +41,7 @@ class SecretDialog(QuestionDialog):
     """Prompts for a passphrase, password or code."""
 
     fields = 1
-    confirm_act, confirm_label = "answer", "submit"
+    confirm_act = "answer"
 
     def __init__(self, prompts: PromptScheduler, question: Question) -> None:
         super().__init__(prompts, question)
@@ -106,7 +106,7 @@ class UnknownHostKeyDialog(QuestionDialog):
 
     docked = False
     border_color = "warn"
-    confirm_act, confirm_label = "trust", "trust"
+    confirm_act = "trust"
 
     def note(self) -> str:
         return super().note() or "not connected"

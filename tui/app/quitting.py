@@ -75,7 +75,7 @@ def _unfinished(workspace: Workspace) -> tuple[list[str], list[str]]:
 
 
 class LeavePrompt(YesNo):
-    escape_label = "stay"
+    cancel_label = "Stay"
 
     def __init__(
         self,
@@ -87,7 +87,7 @@ class LeavePrompt(YesNo):
         running: Sequence[str] = (),
     ) -> None:
         super().__init__(workspace, "", (), verb.lower(), lambda yes: leave() if yes else None)
-        self.verb, self.labels, self.names_cluster = verb, ("Stay", verb), verb != "Quit"
+        self.verb, self.names_cluster = verb, verb != "Quit"
         self._sent, self._dropped, self._running = sent, dropped, running
 
     def title(self) -> str:

@@ -79,7 +79,17 @@ class NodeReach:
         self._unservable: set[str] = set()
         """IDs of the nodes that were reported to the user as not reachable through dnet-tui's relay service."""
 
-    async def reach(self, node_ids: Sequence[str], *, optional: bool, host: bool, patient: bool, changes: bool) -> bool:
+    async def reach(
+        self,
+        node_ids: Sequence[str],
+        *,
+        optional: bool,
+        host: bool,
+        patient: bool,
+        changes: bool,
+        to: str,
+        on_no_helpers: Callable[[], object] | None,
+    ) -> bool:
         """Connects to the nodes that an action needs. If SSH fails, asks the user how to connect instead.
 
         Returns ``False`` if the user cancels. See ``PromptQueue.reach`` for the keyword arguments.
@@ -112,7 +122,7 @@ class NodeReach:
                 await self._use_ssh(needs_choice)
             if not (optional and self._declined):
                 can_skip = optional and not changes
-                if not await self._resolve(node_ids, optional=can_skip, host=host):
+                if not await self._resolve(node_ids, optional=can_skip, host=host, to=to, on_no_helpers=on_no_helpers):
                     self._declined |= optional
                     if not can_skip:
                         return False
@@ -184,7 +194,15 @@ class NodeReach:
             for node_id in node_ids:
                 self._prompts.done(node_id)
 
-    async def _resolve(self, node_ids: Sequence[str], *, optional: bool, host: bool) -> bool:
+    async def _resolve(
+        self,
+        node_ids: Sequence[str],
+        *,
+        optional: bool,
+        host: bool,
+        to: str = "",
+        on_no_helpers: Callable[[], object] | None = None,
+    ) -> bool:
         """Asks the user how to connect to the nodes where SSH has failed, and carries out the choice.
 
         The user can retry SSH, or start the relay service. The dialog reappears if SSH fails again. Returns ``False``
@@ -195,7 +213,7 @@ class NodeReach:
             if link.automatic:
                 await self._outcome(needed)
                 break
-            choices = await self._choices(again)
+            choices = await self._choices(again, to, helpers_only=on_no_helpers is not None)
             yes, instead = await self._ask(choices, needed, optional)
             if yes:
                 link.start(choices.plans)
@@ -207,7 +225,12 @@ class NodeReach:
                     if plan.problem and plan.node_id in needed:
                         raise Unreachable(f"{self._names(needed)} {plan.problem}.", hint=plan.hint)
                 break
+            if instead == "helpers":
+                self._cluster.inside.helpers = True
+                return False
             if not instead:
+                if on_no_helpers is not None and choices.offers_helpers_only:
+                    on_no_helpers()
                 return False
             if instead == "ssh":
                 again = await self._use_ssh(needed)
@@ -221,7 +244,7 @@ class NodeReach:
         """Waits up to ``SETTLE`` seconds until the first SSH attempt to every node has succeeded or failed."""
         await self._wait((), lambda ctx: not self._trying(ctx), SETTLE)
 
-    async def _choices(self, again: bool) -> Choices:
+    async def _choices(self, again: bool, purpose: str, *, helpers_only: bool) -> Choices:
         nodes, link, session = self._nodes, self._nodes.relay_service, self._workspace.session
         self._workspace.hint("checking the other nodes")
         nodes.connect_all()
@@ -245,16 +268,14 @@ class NodeReach:
             helpers=bool(plans) and self._cluster.inside.helpers is None,
             command="" if nodes.remote else own_machine_command(ctx.snapshot, local=nodes.local and not session.demo),
             again=again,
+            purpose=purpose,
+            offers_helpers_only=helpers_only and not all(plan.problem for plan in plans),
         )
 
     async def _ask(self, choices: Choices, needed: Sequence[str], optional: bool) -> tuple[bool, str]:
         """Shows the dialog that offers to reach nodes through the relay service instead of SSH.
 
-        Returns ``(True, "")`` if the user agrees. Otherwise returns ``False`` with one of these strings:
-
-        - ``"ssh"``: the user chose to retry SSH.
-        - ``"obsolete"``: the dialog closed because it was no longer needed.
-        - ``""``: the user declined.
+        Returns whether the user agrees, and ``ReachDialog.instead``.
         """
         dialogs: list[ReachDialog] = []
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from tui.screens.dialog import Button, Dialog
+from tui.screens.dialog import SCROLL, Button, Dialog
 from tui.screens.protocol import PageUi
+from tui.text.fit import line_width, wrap_line
 from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
@@ -20,7 +21,12 @@ class ConfirmDialog(Dialog):
     ignored, so that confirmation is deliberate.
     """
 
-    docked = False
+    docked = fills_screen = False
+    confirm_label = ""
+    """What confirming does, such as ``roll back``."""
+    details_label = ""
+    """What ``d`` shows; empty if the dialog has no details."""
+    shows_details = False
     border_color = "warn"
     status = "not applied yet"
     reason = "PRODUCTION"
@@ -32,30 +38,38 @@ class ConfirmDialog(Dialog):
         self.fields = 0 if word is None else 1
 
     def button_label(self) -> str:
-        raise NotImplementedError
+        return self.confirm_label
 
     @property
     def can_confirm(self) -> bool:
         return self._word in (None, self._typed.text)
 
     def foot(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        return (BLANK, self.word_row()) if self.fields else ()
+        return (BLANK, *self.word_rows(cells)) if self.fields else ()
 
-    def word_row(self) -> Line:
+    def word_rows(self, cells: int) -> Sequence[Line]:
         """Renders the confirmation line, such as ``PRODUCTION  Type web to continue:``, with the input so far."""
-        before, at, after = self._typed.parts
-        return line(
-            (f" {self.reason} ", "onaccent on_err bold"),
-            f"  Type {self._word} to continue:  ",
-            (before, "strong bold"),
-            (at or " ", "reverse" if self.at == 0 else ""),
-            after,
+        request = line((f" {self.reason} ", "onaccent on_err bold"), f"  Type {self._word} to continue:  ")
+        fits = line_width(request) + len(self._word or "") + 4 <= cells
+        typed = line(
+            self._typed.render(cells - 3 - line_width(request) * fits, active=self.at == 0),
             (f"  {sym('check')}" if self._typed.text == self._word else "", "ok"),
         )
+        return [request + typed] if fits else [*wrap_line(request, cells), typed]
 
     def buttons(self) -> Sequence[Button]:
-        label = self.button_label()
-        return (Button("Cancel", "cancel"), Button(label, "go") if self.can_confirm else Button(f"({label})", "closed"))
+        label, act = (self.button_label(), "go") if self.can_confirm else (f"({self.button_label()})", "closed")
+        return (Button("Cancel", "cancel"), Button(label, act, "enter" if self.at < self.fields else ""))
+
+    def other_keys(self) -> list[tuple[str, str]]:
+        details = ("?" if self.typing else "d", "summary" if self.shows_details else self.details_label)
+        return [*([details] if self.details_label else ()), *super().other_keys(), SCROLL]
+
+    def intercept_key(self, key: str, character: str | None) -> bool:
+        if not self.details_label or not (character == "?" or (key == "d" and not self.typing)):
+            return False
+        self.shows_details, self.top = not self.shows_details, 0
+        return True
 
     def press(self, key: str, character: str | None) -> bool:
         if self.at >= self.fields or key in ("up", "down", "pageup", "pagedown"):

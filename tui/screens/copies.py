@@ -114,7 +114,7 @@ class Copies:
         cluster, local = self._cluster, folders.expand(copied.local)
         confirm = confirm_on(self._ui, copied.name)
         try:
-            if not await self._ui.prompts.reach((copy.node_id,)):
+            if not await self._ui.prompts.reach((copy.node_id,), to="copy files"):
                 raise Declined("The node was not connected.")
             container = await container_at(cluster, key)
             if copied.into:

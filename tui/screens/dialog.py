@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Protocol
 
 from msgspec import Struct
@@ -13,10 +14,11 @@ from textual.widget import Widget
 
 from tui.actions.keys.input_guard import InputGuard
 from tui.text.bar import BarItem
-from tui.text.fit import cut_line, cut_text, fit, line_width
+from tui.text.fit import cut_line, cut_text, fit, line_width, wrapped
 from tui.text.fit import width as width_of
 from tui.text.hints import keys as key_line
-from tui.text.span import BLANK, Line, Span, line
+from tui.text.names import shorten_line
+from tui.text.span import BLANK, Line, Span, line, plain
 from tui.views.render import RenderContext
 from tui.widgets.bar import Bar
 from tui.widgets.frame.layout import Layout
@@ -27,6 +29,8 @@ from tui.widgets.paint import painter_of
 WIDTH = 104
 #: Below this screen width, a dialog fills the screen.
 FULL_SCREEN_BELOW = 120
+#: This key hint is shown only if the dialog does not fit.
+SCROLL = ("↑↓", "scroll")
 
 
 class OverlayUi(Protocol):
@@ -60,6 +64,8 @@ class Button(Struct, frozen=True):
 
     label: str
     act: str
+    key: str = ""
+    """The button's key, unless that is ``y`` or ``esc``."""
 
 
 class Dialog:
@@ -86,8 +92,12 @@ class Dialog:
     """Action ID of the confirm button, which the ``y`` key presses. A disabled confirm button has the ID ``"closed"``
     instead.
     """
-    confirm_label = "confirm"
-    """Label shown for the ``y`` key in the dialog's key hints."""
+    fills_screen = True
+    """Whether the dialog takes all rows of a narrow screen, rather than those that it needs, at the bottom."""
+    room = 18
+    """The number of body rows that fit without scrolling. Set before each call of ``body``."""
+    top = 0
+    """Index of the first body row on screen."""
 
     names_cluster = True
     """Whether the cluster's name follows the title, so that the user sees which cluster they are about to change."""
@@ -107,9 +117,15 @@ class Dialog:
         """The ID of the confirm button, which the ``y`` key presses; empty if the dialog has no such button."""
         return next((button.act for button in self.buttons() if button.act in (self.confirm_act, "closed")), "")
 
-    def all_keys(self) -> Sequence[tuple[str, str]]:
-        """Returns all of the dialog's key hints as (key, label) pairs, including ``y`` for confirm when it applies."""
-        return (("y", self.confirm_label), *self.keys()) if self.yes and not self.typing else self.keys()
+    def button_keys(self) -> Sequence[tuple[str, str]]:
+        """Returns the (key, label) pair of each button. While letters are typed into a field, they press no button."""
+        keys = {"cancel": "esc", self.yes: "" if self.typing else "y"}
+        return [(one.key or keys.get(one.act, ""), one.label[:1].lower() + one.label[1:]) for one in self.buttons()]
+
+    def other_keys(self) -> list[tuple[str, str]]:
+        """Returns the key hints that no button shows."""
+        shown = dict(self.button_keys())
+        return [pair for pair in self.keys() if pair[0] not in shown]
 
     def title(self) -> str:
         raise NotImplementedError
@@ -131,7 +147,7 @@ class Dialog:
         return ()
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        """Returns the key hints shown in the dialog's bottom border and in the app's footer, as (key, label) pairs."""
+        """Returns the key hints shown in the dialog's bottom border, as (key, label) pairs."""
         return ()
 
     def on_button(self, act: str) -> None:
@@ -209,8 +225,8 @@ def handle_key(
             guard.expect_rest_of_answer("o")
             dialog.on_button("cancel")
         case _:
-            confirms = f"y: {dialog.confirm_label}; n or esc: cancel"
-            ui.hint(confirms if dialog.yes else "nothing to confirm here; n or esc closes")
+            label = dict(dialog.button_keys()).get("y")
+            ui.hint(f"y: {label}; n or esc: cancel" if label else "nothing to confirm here; n or esc closes")
             # The user is probably typing text meant for something else. A "y" in it must not confirm this dialog.
             guard.interrupt()
 
@@ -225,15 +241,18 @@ def titled(ui: OverlayUi, dialog: Dialog, cells: int, border: Span) -> Line:
         style = {"production": "strong on_prodbg bold", "staging": "strong on_stagebg bold"}.get(ui.session.mark)
         name = cut_text(ui.session.context, max(8, cells // 2 - 10), "m")
         cluster = (border, (" cluster ", "muted"), (name, style or "strong"), (" ", ""))
-    return line(" ", cut_line(((dialog.title(), "strong bold"),), cells - line_width(cluster) - 2), " ", cluster)
+    return line(" ", shorten_line(((dialog.title(), "strong bold"),), cells - line_width(cluster) - 2), " ", cluster)
 
 
 def button_row(dialog: Dialog, *, active: bool) -> Line:
     """Renders a dialog's buttons, each followed by a gap."""
     out: list[Span] = []
-    for number, button in enumerate(dialog.buttons(), dialog.fields):
+    for number, pair in enumerate(dialog.button_keys(), dialog.fields):
         focused = active and dialog.at == number
-        out += [(f"  {button.label}  ", "onaccent on_accent bold" if focused else "strong on_field"), ("  ", "")]
+        out += [
+            (f" {' '.join(pair).strip()} ", "onaccent on_accent bold" if focused else "strong on_field"),
+            ("  ", ""),
+        ]
     return tuple(out)
 
 
@@ -253,7 +272,9 @@ class DialogWidget(Widget):
         self._tail: list[Line] = []
         self.control_rows = range(0)
         """The screen rows from the dialog's input and buttons to its lower edge."""
-        self._top = 0
+        self._keys: list[tuple[str, str]] = []
+        self._spilled: list[tuple[str, str]] = []
+        """The key hints for which the bottom border has no room."""
 
     @property
     def has_keys(self) -> bool:
@@ -262,7 +283,7 @@ class DialogWidget(Widget):
 
     def open(self, content: Dialog) -> None:
         """Shows a dialog and focuses it."""
-        self.content, self.active, self._top = content, True, 0
+        self.content, self.active = content, True
         self.fit()
         self._ui.redraw_footer()
 
@@ -299,7 +320,9 @@ class DialogWidget(Widget):
             return False
         last = content.at + 1 >= content.fields + len(content.buttons())
         if not content.intercept_key(event.key, event.character):
-            handle_key(self._ui, content, event, is_open=lambda: self.content is content, scroll=self._scroll)
+            handle_key(
+                self._ui, content, event, is_open=lambda: self.content is content, scroll=partial(self._scroll, content)
+            )
             if event.key == "tab" and last and content.docked and not self._full_screen:
                 self.activate(False)
         self.redraw()
@@ -313,10 +336,10 @@ class DialogWidget(Widget):
         self.redraw()
         return True
 
-    def _scroll(self, key: str) -> bool:
+    def _scroll(self, content: Dialog, key: str) -> bool:
         page = max(1, self._room - 1)
         step = {"up": -1, "down": 1, "pageup": -page, "pagedown": page, "home": -9999, "end": 9999}.get(key, 0)
-        self._top = max(0, min(self._top + step, len(self._rows) - self._room))
+        content.top = max(0, min(content.top + step, len(self._rows) - self._room))
         return step != 0
 
     # Drawing
@@ -359,17 +382,26 @@ class DialogWidget(Widget):
             cells = min(content.width, width - 4)
             x = (width - cells) // 2
         inner = max(10, cells - 6)
-        self._rows = list(content.body(ui.ctx, inner))
         foot = list(content.foot(ui.ctx, inner))
         self._tail = [*foot, BLANK, button_row(content, active=self.active)] if content.buttons() else foot
+        is_whole = content.fills_screen or content.title() in plain(titled(ui, content, cells - 4, ("─", "")))
+        title = [] if is_whole else wrapped(content.title(), inner, "strong bold", limit=3)
+        content.room = max_rows - 2 - len(self._tail) - len(title)
+        self._rows = [*title, *content.body(ui.ctx, inner)]
         needed = len(self._rows) + len(self._tail) + 2
-        rows = max_rows if self._full_screen else min(max_rows, needed)
-        y = top if self._full_screen or content.docked else max(top, (height - rows) // 2)
+        rows = max_rows if self._full_screen and content.fills_screen else min(max_rows, needed)
+        y = top + max_rows - rows if self._full_screen else top if content.docked else max(top, (height - rows) // 2)
+        self._keys, spilled = [pair for pair in content.other_keys() if pair != SCROLL or needed > rows], []
+        while self._keys and line_width(key_line(*self._keys)) > cells - 6:
+            spilled.insert(0, self._keys.pop())
+        if spilled != self._spilled:
+            self._spilled = spilled
+            ui.redraw_footer()
         room = rows - 2 - len(self._tail)
         self.control_rows = range(y + 1 + room, y + rows)
         if content.cursor >= 0:
-            self._top = max(min(self._top, content.cursor), content.cursor - room + 1)
-        self._top = max(0, min(self._top, len(self._rows) - room))
+            content.top = max(min(content.top, content.cursor), content.cursor - room + 1)
+        content.top = max(0, min(content.top, len(self._rows) - room))
         self.styles.width, self.styles.height, self.styles.offset = cells, rows, (x, y)
         self.refresh(layout=True)
 
@@ -384,24 +416,20 @@ class DialogWidget(Widget):
             title = titled(self._ui, content, width - 4, ("─", color))
             return painter.strip(_edge("╭", "╮", title, content.note(), width, color), width, base)
         if y == height - 1:
-            hints = key_line(*content.all_keys()) if self.active else (("list has focus", "muted"),)
+            hints = key_line(*self._keys) if self.active else (("list has focus", "muted"),)
             return painter.strip(_edge("╰", "╯", line(" ", hints, " ") if hints else (), "", width, color), width, base)
         row: Line = ()
         inner, tail = y - 1, height - 2 - len(self._tail)
         if inner >= tail:
             row = self._tail[inner - tail]
-        elif self._top + inner < len(self._rows):
-            row = self._rows[self._top + inner]
-        more = len(self._rows) > tail and inner == tail - 1 and self._top + tail < len(self._rows)
+        elif content.top + inner < len(self._rows):
+            row = self._rows[content.top + inner]
+        more = len(self._rows) > tail and inner == tail - 1 and content.top + tail < len(self._rows)
         edge: Span = ("▾" if more else "│", color)
         return painter.strip(line(("│", color), "  ", fit(row, width - 6), "  ", edge), width, base)
 
     def show_keys(self, bar: Bar) -> None:
-        """Shows the dialog's key hints in the footer, ``bar``."""
-        content = self.content
-        if content is not None:
-            row = line(" ", key_line(*content.all_keys()))
-            bar.show([BarItem(row)], [BarItem((("  dialog has focus ", "muted"),), drop_order=1)], base="on_surf")
+        bar.show([BarItem(line(" ", key_line(*self._spilled)))], base="on_surf")
 
     def on_mouse_move(self, event: events.MouseEvent) -> None:
         if self.content is not None and self.content.is_menu:
@@ -429,8 +457,8 @@ class DialogWidget(Widget):
             return
         if self._tail and event.y == self.size.height - 2:
             start = 3
-            for button in content.buttons():
-                end = start + width_of(button.label) + 4
+            for button, (text, _) in zip(content.buttons(), self._tail[-1][::2], strict=False):
+                end = start + width_of(text)
                 if start <= event.x < end:
                     content.on_button(button.act)
                     self.redraw()

@@ -27,7 +27,7 @@ async def forward(ui: ForwardsUi, kind: str, id: str, name: str, port: str, loca
     ``local`` is the port on this machine, and ``port`` is the container's port. If the user seems to have typed them in
     the wrong order, offers to swap them. A non-empty ``all_users`` lets other users of this machine connect too.
     """
-    if not await ui.prompts.reach((node_of(ui.cluster.snapshot, Key(Kind(kind), id)),)):
+    if not await ui.prompts.reach((node_of(ui.cluster.snapshot, Key(Kind(kind), id)),), to="forward a port"):
         ui.hint("cancelled")
         return
     ui.hint(f"checking port {port} of {name}")

@@ -48,9 +48,3 @@ class OverwriteDialog(ConfirmDialog):
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         return [((row, ""),) for text in self._overwrite.messages(self._name) for row in wrap(text, cells)]
-
-    def button_label(self) -> str:
-        return "Overwrite"
-
-    def keys(self) -> Sequence[tuple[str, str]]:
-        return (("esc", "cancel"), *((("enter", self.confirm_label),) if self.at < self.fields else ()))

@@ -29,7 +29,7 @@ class ReplicaPicker(Dialog):
     """Dialog for choosing the replica in which to open a shell. Lists each one's slot, state, node and address."""
 
     docked = False
-    confirm_act, confirm_label = "open", "open"
+    confirm_act = "open"
 
     def __init__(self, ui: ShellUi, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:
         self._ui, self._key, self._choice, self._request = ui, key, tuple(choice), request

@@ -12,7 +12,7 @@ from textual import events
 from tui.screens.dialog import Dialog, OverlayUi, button_row, handle_key, titled
 from tui.screens.footer_popup import FooterPopup
 from tui.text.bar import BarItem
-from tui.text.fit import cut_line, line_width
+from tui.text.fit import line_width
 from tui.text.hints import keys as key_line
 from tui.text.span import Line, line
 from tui.text.symbols import sym
@@ -98,14 +98,12 @@ class PromptPane(FooterPopup):
         rule = line(title, (thick * max(0, cells - line_width(title) - line_width(tail)), "accent"), tail)
         buttons = [button_row(prompt, active=True)] if prompt.buttons() else []
         body = list(prompt.body(self._ui.ctx, cells - 4))
-        if note and not fits and buttons:
-            body.append(cut_line(((note, "muted"),), cells - 4))
         # The buttons stay visible on a short terminal.
         body = body[: max(1, self._ui.size.height - 5 - len(buttons))] + buttons
         return [(row, "on_raised") for row in (rule, *(line("  ", row) for row in body))]
 
     def show_keys(self, bar: Bar) -> None:
         if self.prompt is not None:
-            row = line(" ", key_line(*self.prompt.all_keys()))
-            leave = key_line(("esc", f"{self.prompt.escape_label} "))
+            row = line(" ", key_line(*self.prompt.other_keys()))
+            leave = () if self.prompt.buttons() else key_line(("esc", f"{self.prompt.escape_label} "))
             bar.show([BarItem(row)], [BarItem(leave, drop_order=1)], base="on_surf")

@@ -73,6 +73,8 @@ class PromptQueue(Protocol):
         host: bool = False,
         patient: bool = True,
         changes: bool = False,
+        to: str = "",
+        on_no_helpers: Callable[[], object] | None = None,
     ) -> bool:
         """Connects to the nodes that an action needs, and waits for the connections.
 
@@ -88,6 +90,8 @@ class PromptQueue(Protocol):
         - ``patient``: if false, the wait for the first connection attempt is short.
         - ``changes``: true if the action modifies something. Declining then cancels even an optional action. If the
           user starts that action again, it proceeds without the missing nodes.
+        - ``to``: what the user is trying to do, such as ``forward a port``.
+        - ``on_no_helpers``: makes the dialog also offer helper containers alone. Called if the user declines both.
         """
 
     def expect_login(self, node_id: str) -> None:

@@ -31,7 +31,7 @@ class ReachDialog(ConfirmDialog):
     Confirming allows dnet-tui to start its relay service.
     """
 
-    confirm_label = "connect"
+    confirm_label, details_label = "use the relay", "details"
 
     def __init__(
         self, ui: PageUi, answer: Callable[[bool], None], choices: Choices, needed: Collection[str], *, optional: bool
@@ -39,13 +39,13 @@ class ReachDialog(ConfirmDialog):
         super().__init__(ui, answer, choices.confirmation or None)
         self._choices, self._needed, self._optional = choices, needed, optional
         self.status = "simulated" if ui.session.demo else "not started yet"
-        self.instead: Literal["", "ssh", "obsolete"] = ""
+        self.instead: Literal["", "ssh", "helpers", "obsolete"] = ""
         """Why the dialog closed without being confirmed.
 
-        ``"ssh"``: the user chose to use SSH. ``"obsolete"``: SSH is no longer failing on the needed nodes. Empty: the
-        user cancelled.
+        ``"ssh"`` and ``"helpers"``: the user pressed that button. ``"obsolete"``: SSH is no longer failing on the
+        needed nodes. Empty: the user cancelled.
         """
-        self._rows: tuple[int, Sequence[Line]] = (0, ())
+        self._rows: tuple[object, Sequence[Line]] = (None, ())
 
     def title(self) -> str:
         blocked = [node_id for node_id, obstacle in self._choices.obstacles.items() if obstacle is not None]
@@ -53,21 +53,20 @@ class ReachDialog(ConfirmDialog):
         return f"SSH does not reach {name(blocked[0]) if len(blocked) == 1 else plural(len(blocked), 'node')}"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        if self._rows[0] != cells:
-            self._rows = (cells, choice_rows(self._choices, ctx, cells))
+        size = (cells, None if self.shows_details else self.room)
+        if self._rows[0] != size:
+            self._rows = (size, choice_rows(self._choices, ctx, *size))
         return self._rows[1]
-
-    def button_label(self) -> str:
-        return "Connect through the relay"
 
     def buttons(self) -> Sequence[Button]:
         _, connect = super().buttons()
         decline = Button("Skip these nodes" if self._optional else "Cancel", "cancel")
-        return (decline, *((connect,) if self._choices.servable else ()), Button("Use SSH", "ssh"))
+        ssh = Button("Use SSH", "ssh", "" if self.typing else "s")
+        helpers = (Button("Helpers only", "helpers"),) if self._choices.offers_helpers_only else ()
+        return (decline, *((connect,) if self._choices.servable else ()), ssh, *helpers)
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        letters = () if self.typing else (("s", "SSH"), *((("c", "copy"),) if self._choices.command else ()))
-        return (*letters, ("esc", "skip" if self._optional else "cancel"), ("tab", "next"), ("↑↓", "scroll"))
+        return (("tab", "next"), *((("c", "copy command"),) if self._choices.command and not self.typing else ()))
 
     def press(self, key: str, character: str | None) -> bool:
         if self.typing:
@@ -81,8 +80,8 @@ class ReachDialog(ConfirmDialog):
         return True
 
     def on_button(self, act: str) -> None:
-        if act == "ssh":
-            self.instead = "ssh"
+        if act in ("ssh", "helpers"):
+            self.instead = "ssh" if act == "ssh" else "helpers"
         super().on_button(act)
 
     def is_relevant(self, ctx: RenderContext) -> bool:
@@ -100,7 +99,6 @@ class MissingKey(ConfirmDialog):
     """
 
     status = "not connected"
-    confirm_label = "use a password"
 
     def __init__(self, ui: PageUi, answer: Callable[[bool], None], obstacles: Mapping[str, SshObstacle]) -> None:
         super().__init__(ui, answer)
@@ -115,15 +113,11 @@ class MissingKey(ConfirmDialog):
     def buttons(self) -> Sequence[Button]:
         return (Button("Back", "cancel"), Button("Use a password", "go"))
 
-    def keys(self) -> Sequence[tuple[str, str]]:
-        return (("esc", "back"), ("tab", "next"))
-
 
 class HostKeyList(ConfirmDialog):
     """Dialog that asks whether to trust the unknown SSH host keys of several nodes at once. Cancel is the default."""
 
     status = "not connected"
-    confirm_label = "trust"
 
     def __init__(self, ui: PageUi, answer: Callable[[bool], None], questions: Sequence[Question]) -> None:
         super().__init__(ui, answer)
@@ -139,7 +133,7 @@ class HostKeyList(ConfirmDialog):
         return "Trust and connect"
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("esc", "cancel"), ("tab", "next"), ("c", "copy fingerprints"), ("↑↓", "scroll"))
+        return (("c", "copy fingerprints"),)
 
     def press(self, key: str, character: str | None) -> bool:
         if key == "c":

@@ -13,14 +13,14 @@ from tui.views.render import RenderContext
 
 
 class YesNo(Prompt):
-    labels = ("Cancel", "Yes")
+    cancel_label = "Cancel"
 
     def __init__(
         self, ui: PageUi, title: str, messages: Sequence[str], confirm_label: str, answer: Callable[[bool], None]
     ) -> None:
         """Creates a yes/no prompt that calls ``answer`` with the user's choice.
 
-        ``confirm_label`` is the text shown beside the ``y`` key in the footer, such as ``send``.
+        ``confirm_label`` is the text shown beside the ``y`` key, such as ``send``.
         """
         self._ui, self._title, self._messages = ui, title, messages
         self.confirm_label, self._on_answer = confirm_label, answer
@@ -34,13 +34,10 @@ class YesNo(Prompt):
         return self._title
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        return [((row, ""),) for text in self._messages for row in wrap(text, cells, limit=4)]
+        return [((row, ""),) for text in self._messages for row in wrap(text, cells)]
 
     def buttons(self) -> Sequence[Button]:
-        return (Button(self.labels[0], "cancel"), Button(self.labels[1], "go"))
-
-    def keys(self) -> Sequence[tuple[str, str]]:
-        return (("tab", "next"),)
+        return (Button(self.cancel_label, "cancel"), Button(self.confirm_label, "go"))
 
     def on_button(self, act: str) -> None:
         self._ui.close_dialog(self)

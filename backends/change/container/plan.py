@@ -249,6 +249,7 @@ def prune(request: ContainerPrune, snapshot: Snapshot, compiled: Compiled | None
         f"Remove {plural(len(targets), 'stopped container')}{on_node(snapshot)}",
         tuple(lines) or (f"Nothing to remove: no {reason}.",),
         cautions=notes if task_count else (),
+        details=(*lines, *notes),
     )
 
 

@@ -268,7 +268,7 @@ def prune(request: ImagePrune, snapshot: Snapshot, compiled: Compiled | None) ->
         else ()
     )
     title = f"Remove {plural(len(removed), 'unused image')}{on_node(snapshot)}"
-    return PlanSummary(title, tuple(lines), cautions=notes)
+    return PlanSummary(title, tuple(lines), cautions=notes, details=tuple(lines[1 : len(removed) + 1]))
 
 
 def prune_builds(request: BuilderPrune, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:

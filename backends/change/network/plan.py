@@ -198,7 +198,7 @@ def prune(request: NetworkPrune, snapshot: Snapshot, compiled: Compiled | None =
                 f"{retained.reason.rstrip('.') if retained else 'kept by the filter'}."
             )
     title = f"Remove {plural(len(removed), 'unused network')}"
-    return PlanSummary(title, tuple(lines))
+    return PlanSummary(title, tuple(lines), details=tuple(lines[: len(removed)]))
 
 
 def undo_remove(request: NetworkRemove, compiled: Compiled, snapshot: Snapshot) -> Undo:

@@ -51,7 +51,11 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
             outdated = " or because some tasks still use an older service spec" if Action.REPLACE in actions else ""
             unaffected = "Tasks may start or be replaced." if actions else "No task is affected."
             lines.append(f"Because of placement constraints{outdated}, {summary}." if summary else unaffected)
-        description = _merge(name, description, PlanSummary(f"Label {name}", tuple(lines), action="Label"))
+        description = _merge(
+            name,
+            description,
+            PlanSummary(f"Label {name}", tuple(lines), action="Label", details=tuple(lines[: len(added + removed)])),
+        )
     return description
 
 
@@ -67,6 +71,7 @@ def _merge(name: str, first: PlanSummary, second: PlanSummary) -> PlanSummary:
         cautions=(*first.cautions, *second.cautions),
         facts=(*first.facts, *second.facts),
         drain=first.drain or second.drain,
+        details=(*first.details, *second.details),
     )
 
 
@@ -87,6 +92,7 @@ def _availability_summary(availability: str, name: str, nodes: Sequence[Node], s
         cautions=tuple(effects.warnings()),
         facts=(("quorum", quorum), *effects.facts()),
         action="Drain",
+        details=(effects.message, quorum, *(text for _, text in effects.facts())),
     )
 
 
@@ -164,6 +170,7 @@ def _role_summary(action: str, names: str, message: str, change: QuorumChange, c
         quorum=change,
         cautions=(*cautions, *advice),
         action=action,
+        details=(message,),
     )
 
 

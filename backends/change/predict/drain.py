@@ -128,7 +128,17 @@ class Drain:
         pronoun = "it" if count == 1 else "them"
         return f"The swarm stops {plural(count, 'task')} on {names} and starts {pronoun} on other nodes.{stop_note}"
 
-    def warnings(self) -> Iterator[str]:
+    def losses(self) -> Iterator[str]:
+        """Sums up the data that stays behind and the tasks that stay pending, however many services they concern."""
+        if left := [name for moved in self.moved if not moved.stop_only for name in (*moved.volumes, *moved.binds)]:
+            yield f"The data in {listing([*dict.fromkeys(left)], 2)} does not move: tasks start without it elsewhere."
+        if stranded := [moved for moved in self.moved if moved.stranded]:
+            reason = "no other node can run them" if stranded[1:] else stranded[0].pending_reason
+            yield f"{listing([moved.service.name for moved in stranded], 2)} would stay pending: {reason}."
+        if self.linked:
+            yield f"dnet-tui loses access to {listing(self.linked)}: its relay task stops."
+
+    def warnings(self, *, losses: bool = True) -> Iterator[str]:
         """Yields one sentence for each risk of the drain, such as tasks that would stay pending or data left behind."""
         for moved in self.moved:
             name = moved.service.name
@@ -137,13 +147,13 @@ class Drain:
                     f"{name} may stop for good: a move counts as a restart, and its restart attempts are used up. "
                     f"First run {command_line('docker service update --restart-max-attempts 0', name)}."
                 )
-            if moved.stranded:
+            if moved.stranded and losses:
                 pause = f"; {moved.outage}" if moved.outage else ""
                 yield f"{plural(len(moved.tasks), 'task')} of {name} would stay pending: {moved.pending_reason}{pause}."
-            elif moved.failing and not moved.other_tasks:
+            elif moved.failing and not (moved.other_tasks or moved.stranded):
                 yield f"Recent tasks of {name} failed: it may not start on another node."
             for kind, sources in (("volume", moved.volumes), ("directory", moved.binds)):
-                if sources and not moved.stop_only:
+                if sources and losses and not moved.stop_only:
                     where = f" on {moved.destinations[0]}" if len(moved.destinations) == 1 else " elsewhere"
                     yield (
                         f"{name} uses the local {kind} {listing(sources)}. "

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
+from itertools import compress
 
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.data.verbs import DataCreate
@@ -60,6 +61,15 @@ class Batch:
                 if isinstance(request := prepared.plan.request, DataCreate):
                     created_ids.update(zip((awaited_id(request.noun, request.name),), result.outcome.ids, strict=False))
         return tuple(results)
+
+    @property
+    def is_clean_up(self) -> bool:
+        """Whether the commands are independent prunes, of which the user may skip some."""
+        return type(self.whole.plan.request) is RequestSequence and _all_prune([part.plan for _, part in self.parts])
+
+    def only(self, chosen: Sequence[bool]) -> Batch:
+        parts = tuple(compress(self.parts, chosen))
+        return Batch(parts, merge_plans([part for _, part in parts]) if parts[1:] else parts[0][1])
 
     def tracked(self, operation: Operation) -> list[tuple[Changer, Prepared]]:
         """Returns the batch's docker commands, each set up to save its progress in ``operation``. The saved progress
@@ -205,6 +215,8 @@ def merge_plans(parts: Sequence[Prepared]) -> Prepared:
         tuple(dict.fromkeys(text for plan in plans for text in plan.cautions)),
         tuple(facts),
         tuple(replace(value, label=f"{_name(plan)}: {value.label}") for plan in plans for value in plan.values),
+        action=first.plan.action if len({plan.action for plan in plans}) == 1 else "",
+        details=tuple(each for plan in plans for text in plan.details for each in (text, f"{_name(plan)}: {text}")),
         request=request,
         command=" && ".join(plan.command for plan in plans),
         findings=tuple(dict.fromkeys(finding for plan in plans for finding in plan.findings)),
@@ -213,6 +225,10 @@ def merge_plans(parts: Sequence[Prepared]) -> Prepared:
     )
     bound: Bound = {target: id for part in parts for target, id in part.bound.items()}
     return Prepared(whole, first.snapshot, first.entry, bound)
+
+
+def _all_prune(plans: Sequence[Plan]) -> bool:
+    return all(verb_of(plan.request).words[-1] == "prune" for plan in plans)
 
 
 def _name(plan: Plan) -> str:
@@ -228,6 +244,7 @@ def _drains(drains: Sequence[Drain]) -> Drain:
         sum(each.memory for each in drains),
         min(each.free for each in drains),
         tuple(dict.fromkeys(name for each in drains for name in each.full_networks)),
+        tuple(name for each in drains for name in each.linked),
     )
 
 
@@ -251,7 +268,7 @@ def _title(plans: Sequence[Plan], nodes: str = "") -> str:
     if len(plans) > 1 and [isinstance(plan.request, DataCreate) for plan in plans[:2]] == [True, False]:
         then = plans[1].title if len(plans) == 2 else _title(plans[1:], nodes)
         return f"{plans[0].title} and {then[0].lower()}{then[1:]}"
-    if all(verb_of(plan.request).words[-1] == "prune" for plan in plans):
+    if _all_prune(plans):
         return f"Clean up {nodes}"
     verbs, noun = {plan.action for plan in plans}, verb_of(plans[0].request).words[0]
     count = sum(len(plan.request.subjects) or 1 for plan in plans)

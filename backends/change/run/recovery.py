@@ -370,6 +370,7 @@ async def prepare_recovery(changer: Changer, recovery: Recovery) -> RecoveryPlan
     plan = replace(
         whole.plan,
         title=summary.title,
+        action=recovery.name.capitalize(),
         main=(
             f"It was interrupted: {recovery.unfinished.summary}",
             *(f"{n}. {c.line}" for n, c in enumerate(commands, 1)),

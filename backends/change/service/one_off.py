@@ -197,7 +197,9 @@ def describe(
         ("fallback", fallback * bool(command)),
     )
     cautions = tuple(_cautions(service, spec, snapshot, names, node, has_data))
-    return PlanSummary(f"Run a copy of {service.name}", main, cautions=cautions, facts=tuple(f for f in facts if f[1]))
+    return PlanSummary(
+        f"Run a copy of {service.name}", main, cautions=cautions, facts=tuple(f for f in facts if f[1]), action="Run"
+    )
 
 
 def _mount_text(mount: MountSpec, service: Service) -> str:

@@ -284,6 +284,7 @@ def rollback(
     if service is not None and service.previous_image and service.previous_image != service.image:
         image = f": image {image_change(service.image, service.previous_image)}"
     lines, facts = [f"Rolls {name} back to its previous spec{image}."], []
+    details = lines[:]
     if service is not None and service.previous_image and "@" not in service.previous_image:
         facts.append(("image", f"{service.previous_image} has no digest, so a rebuild is not rolled back"))
     if compiled is None:
@@ -298,10 +299,18 @@ def rollback(
             path_label(tuple(path.split("."))) for effect in compiled.effects for path in effect.fields
         ]:
             facts.append(("changes", listing(changed_labels, 8)))
+            details.append(facts[-1][1])
     # The engine swaps the two specs: a second rollback undoes the first one.
     rolled = service is not None and service.is_rolled_back
     notes = (f"{name} was already rolled back; a second rollback undoes the first.",) if rolled else ()
-    return PlanSummary(f"Roll back {name}", tuple(lines), cautions=notes, facts=tuple(facts), action="Roll back")
+    return PlanSummary(
+        f"Roll back {name}",
+        tuple(lines),
+        cautions=notes,
+        facts=tuple(facts),
+        action="Roll back",
+        details=tuple(details),
+    )
 
 
 def remove(request: ServiceRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:

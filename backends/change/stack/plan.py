@@ -206,6 +206,7 @@ def remove(request: StackRemove, snapshot: Snapshot, compiled: Compiled | None =
         for label in ("services", "networks", "secrets", "configs")
     }
     facts = [(label, listing(sorted(object_names), 8)) for label, object_names in removed.items() if object_names]
+    details = tuple(text for _, text in facts)
     if revisions := sum(config.stack in request.names for config in snapshot.own_configs.values()):
         facts.append(("revisions", f"{revisions} removed with the stack, so it cannot be rolled back"))
     volumes = sorted({m.source for service in services for m in service.mounts if m.type == "volume"} - {""})
@@ -213,4 +214,6 @@ def remove(request: StackRemove, snapshot: Snapshot, compiled: Compiled | None =
         ("keeps", f"volume {listing(volumes)}, on the nodes" if volumes else "objects created outside this stack")
     )
     notes = ("To recreate the stack's secrets, you need their original values.",) if removed["secrets"] else ()
-    return PlanSummary(f"Remove {names}", tuple(lines), cautions=notes, facts=tuple(facts), action="Remove")
+    return PlanSummary(
+        f"Remove {names}", tuple(lines), cautions=notes, facts=tuple(facts), action="Remove", details=details
+    )

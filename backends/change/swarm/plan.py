@@ -104,7 +104,7 @@ def _rotation_summary(title: str, texts: tuple[str, tuple[str, str]], snapshot: 
             f"{listing(not_ready, 3)} must be up again to get a new certificate: "
             "the rotation ends when all nodes have one."
         )
-    return PlanSummary(f"Rotate {title}", (texts[0],), facts=tuple(facts), cautions=tuple(cautions))
+    return PlanSummary(f"Rotate {title}", (texts[0],), facts=tuple(facts), cautions=tuple(cautions), action="Rotate")
 
 
 def update(request: SwarmUpdate, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
@@ -158,7 +158,9 @@ def _force_new_cluster(snapshot: Snapshot) -> PlanSummary:
         ("workers", "reconnect to this manager automatically"),
         ("managers", "3 managers are needed to tolerate one failure"),
     )
-    return PlanSummary("Force a new cluster", tuple(lines), cautions=tuple(cautions), facts=facts)
+    return PlanSummary(
+        "Force a new cluster", tuple(lines), cautions=tuple(cautions), facts=facts, action="Force a new cluster"
+    )
 
 
 def undo_rotation(request: Request, compiled: Compiled, snapshot: Snapshot) -> Undo:

@@ -191,7 +191,7 @@ def _plan_prune(request: VolumePrune, snapshot: Snapshot, compiled: Compiled | N
         f"Keeps {volume.name}: {why}." for volume in _unused(request, snapshot) if (why := prune_exemption(volume))
     ]
     title = f"Remove {plural(len(removed), 'unused volume')}{on_node(snapshot)}"
-    return PlanSummary(title, tuple(lines))
+    return PlanSummary(title, tuple(lines), details=tuple(lines[: len(removed)]))
 
 
 #: Settings shared by all volume subcommands.

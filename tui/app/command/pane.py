@@ -295,7 +295,7 @@ class CommandPane(FooterPopup):
         ui.subscriptions.watch_soon()
         try:
             with contextlib.suppress(BackendError):  # the object may still be on a node that did connect
-                if not await ui.prompts.reach(node_ids, patient=False):
+                if not await ui.prompts.reach(node_ids, patient=False, to="look for that name on the other nodes"):
                     ui.prompts.reopen(text, not_found)
                     return
             await wait_until(cluster, is_listed, _LISTING_TIMEOUT)

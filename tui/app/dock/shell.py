@@ -176,7 +176,11 @@ async def _open(
     snapshot, key, request, tools_note = workspace.cluster.snapshot, target.key, target.request, ""
     if not is_connected(snapshot, target.node_id):
         workspace.hint(f"connecting to {target.node}; esc cancels")
-        if not await workspace.prompts.reach((target.node_id,), host=key.kind is Kind.NODE and request.tools is None):
+        if not await workspace.prompts.reach(
+            (target.node_id,),
+            host=key.kind is Kind.NODE and request.tools is None,
+            to=f"open a shell in {target.phrase}",
+        ):
             raise _Cancelled
     if request.tools is not None:
         image, tools_note = await _tools(workspace, target.node_id)
@@ -229,7 +233,7 @@ async def _tools(workspace: Workspace, node_id: str) -> tuple[str, str]:
     workspace.hint(f"checking access to {node}; esc cancels")
     if image and await has_image(workspace.cluster, node_id, image):
         return image, f"binaries from {image}"
-    if not await prepare_node_access(workspace, (node_id,), optional=False):
+    if not await prepare_node_access(workspace, (node_id,), optional=False, to="open a debug shell"):
         raise _Cancelled
     (access,) = await workspace.cluster.inside.check_access((node_id,))
     return "", f"binaries from {node}" if access.method is PrivilegeMethod.HELPER else f"as root on {node}"

@@ -44,7 +44,7 @@ class FileErrorDialog(Dialog):
     status = "nothing has been sent"
     docked = False
     border_color = "err"
-    confirm_act, confirm_label = "again", "reload"
+    confirm_act = "again"
 
     def __init__(self, ui: TerminalUi, errors: Sequence[FlagError], retry: Callable[[Request | None], None]) -> None:
         self._ui, self._errors, self._retry = ui, errors, retry

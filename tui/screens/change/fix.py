@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import time
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 
 from backends.change.request import Request
@@ -26,10 +26,10 @@ from tui.screens.change.protocol import ChangeUi
 from tui.screens.confirm import ConfirmDialog
 from tui.screens.dialog import Button, Dialog
 from tui.screens.helper_consent import prepare_node_access
+from tui.text.fit import wrapped
 from tui.text.span import BLANK, Line
 from tui.text.symbols import sym
 from tui.views.details.fix import result_lines
-from tui.views.details.plan import plan_rows
 from tui.views.details.sheet import Sheet
 from tui.views.render import RenderContext
 
@@ -98,7 +98,7 @@ class FixOffer:
         ui, changer = self.ui, self.ui.parts.change_flow.changer
         changer.require_writable()
         ui.hint(f"connecting to {fix.node}")
-        goes_ahead = await prepare_node_access(ui, (fix.node_id,))
+        goes_ahead = await prepare_node_access(ui, (fix.node_id,), to="run the fix")
         accesses = await ui.cluster.inside.check_access((fix.node_id,)) if goes_ahead else ()
         ui.hint("")
         if not accesses or not self.is_current():
@@ -129,24 +129,19 @@ class FixOffer:
 class DockerFixDialog(PlanDialog):
     """Dialog that asks the user to confirm one docker command of a suggested fix.
 
-    The user did not type this command, so the dialog shows it at the top and never truncates it.
+    The user did not type this command, so the dialog always shows it, in full.
     """
 
     def __init__(
         self, offer: FixOffer, later: Sequence[Request], prepared: Prepared, answer: Callable[[bool], None]
     ) -> None:
+        cautions = tuple(filter(None, (offer.fault.fix.warning, *prepared.plan.cautions)))
+        prepared = replace(prepared, plan=replace(prepared.plan, cautions=cautions))
         super().__init__(offer.ui, prepared, offer.ui.session.mark == "production", answer)
-        self._warning, self._later = offer.fault.fix.warning, len(later)
+        self._later = f"then {plural(len(later), 'more command')}, each with its own plan" if later else ""
 
-    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        sheet = Sheet(ctx, cells)
-        sheet.rows.append(BLANK)
-        sheet.verbatim(self._plan.redacted_command, "accent")
-        if self._later:
-            sheet.note(f"then {plural(self._later, 'more command')}, each with its own plan")
-        if self._warning:
-            sheet.text((f"{sym('look')} {self._warning}", "warn"), hang=2)
-        return (*sheet.lines, *plan_rows(self._plan, cells, with_command=False))
+    def _last_rows(self, cells: int) -> Sequence[Line]:
+        return [*wrapped(self._plan.redacted_command, cells, "accent"), *wrapped(self._later, cells, "muted")]
 
 
 class FixDialog(ConfirmDialog):
@@ -156,7 +151,6 @@ class FixDialog(ConfirmDialog):
     """
 
     status = "not run yet"
-    confirm_label = "run"
 
     def __init__(self, offer: FixOffer, fix: ShellFix, method: PrivilegeMethod, answer: Callable[[bool], None]) -> None:
         ui = offer.ui
@@ -182,21 +176,20 @@ class FixDialog(ConfirmDialog):
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         sheet, fix, fault = Sheet(ctx, cells, label=_LABEL), self._fix, self._offer.fault
-        sheet.rows.append(BLANK)
-        sheet.verbatim(redacted_text(fix.command), "accent")
-        sheet.gap()
-        sheet.fact("node", (fix.node, "strong bold"))
-        sheet.fact("as root", self._root())
-        sheet.facts("effect", fix.effects)
-        sheet.fact("reason", fault.message, (f"  {fault.cause.value}", "muted"))
         warnings = list(fix.warnings)
         if fix.stops_engine and self._in_container:
             warnings.append("Stopping Docker also stops the helper container, so the exit code may be unknown.")
         if (age := time.time() - self._offer.found_at) > _OLD:
             warnings.append(f"This was found {plural(int(age // 60), 'minute')} ago. The node may have changed since.")
-        sheet.gap()
         for text in filter(None, (*warnings, self._obstacle)):
             sheet.text((f"{sym('look')} {text}", "warn"), hang=2)
+        sheet.gap()
+        sheet.verbatim(redacted_text(fix.command), "accent")
+        sheet.gap()
+        sheet.facts("effect", fix.effects)
+        sheet.fact("node", (fix.node, "strong bold"))
+        sheet.fact("as root", self._root())
+        sheet.fact("reason", fault.message, (f"  {fault.cause.value}", "muted"))
         return sheet.lines
 
     def _root(self) -> str:
@@ -214,7 +207,7 @@ class FixDialog(ConfirmDialog):
         return (Button("Close", "cancel"),) if self._obstacle else super().buttons()
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("esc", "cancel"), ("enter", "confirm") if self.typing else ("c", "copy command"), ("↑↓", "scroll"))
+        return () if self.typing else (("c", "copy command"),)
 
     def press(self, key: str, character: str | None) -> bool:
         if self.typing or key != "c":

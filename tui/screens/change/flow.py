@@ -17,6 +17,7 @@ from backends.change.cli.words import separate_commands
 from backends.change.deploy.requests import ComposeDeploy
 from backends.change.effects import Action
 from backends.change.names import find_node
+from backends.change.outline import Row, prune_choice
 from backends.change.plan import ConfirmationLevel, Plan
 from backends.change.plan_summary import AtomicSequence
 from backends.change.request import Request, RequestSequence, render
@@ -41,20 +42,17 @@ from tui.actions.changing import format_error, may_be_elsewhere, request_of
 from tui.screens.change.active import ActiveChanges, SentChange
 from tui.screens.change.file_error import FileErrorDialog, offered_deploy
 from tui.screens.change.plan_dialog import DryRunDialog, PlanDialog
-from tui.screens.change.prompts import ConfirmPrompt
 from tui.screens.change.usage_dialog import UsageDialog
 from tui.screens.change.waiting import PlanningCancelled, WaitingForPlan, WaitingUi, show_pending, status_row
 from tui.screens.custom_command import TerminalUi
 from tui.screens.dialog import Dialog
 from tui.screens.page import Page
+from tui.screens.pages.disk import DiskPage
 from tui.screens.yes_no import YesNo
 from tui.views.details.objects import is_connected, unreached_nodes
 
 if TYPE_CHECKING:
     from tui.terminal.emulation.shell import Shell
-
-#: Plan lines that fit in an inline prompt; longer plans get a dialog.
-_MAX_INLINE_LINES = 3
 
 
 class FlowUi(WaitingUi, TerminalUi, Protocol):
@@ -213,7 +211,7 @@ class ChangeFlow:
         finally:
             self._planning.remove(change)
         mark = self._ui.session.mark
-        if batch is None or not await self._confirm(batch, change):
+        if batch is None or (batch := await self._confirm(batch, change)) is None:
             return
         if self._ui.session.refusal or self._ui.session.mark != mark:
             self._refused("The cluster's safeguards have just changed, so nothing was sent. Try again.", change)
@@ -233,7 +231,7 @@ class ChangeFlow:
                 self.changer.require_writable()
             parts = change.request.parts if isinstance(change.request, RequestSequence) else (change.request,)
             nodes = (find_node(ui.cluster.snapshot, part.node) for part in parts if part.node)
-            if not await ui.prompts.reach(node.id for node in nodes if node is not None):
+            if not await ui.prompts.reach((node.id for node in nodes if node is not None), to="plan this change"):
                 raise PlanningCancelled
             batch = await WaitingForPlan(ui, change.request, self._underway).result(self._prepare(change))
             if await self._connect_more_nodes(change.request, batch):
@@ -297,7 +295,7 @@ class ChangeFlow:
             return False
         node_ids = unreached_nodes(cluster.snapshot)
         with contextlib.suppress(BackendError):  # even if one node fails, the object may be on another
-            if not await self._ui.prompts.reach(node_ids, patient=False):
+            if not await self._ui.prompts.reach(node_ids, patient=False, to="look for that name on the other nodes"):
                 raise PlanningCancelled
         return any(is_connected(cluster.snapshot, node_id) for node_id in node_ids)
 
@@ -328,17 +326,15 @@ class ChangeFlow:
 
     # Confirmation
 
-    async def _confirm(self, batch: Batch, change: _Change) -> bool:
-        """Asks the user to confirm the docker commands in ``batch``, if needed. Returns whether to send them."""
+    async def _confirm(self, batch: Batch, change: _Change) -> Batch | None:
+        """Asks the user to confirm the docker commands in ``batch``, if needed. Returns those to send."""
         ui, whole = self._ui, _with_shell_warning(batch, self._ui.all_shells)
+        choices = _choices(batch, ui.page)
 
         def question(answer: Callable[[bool], None]) -> Dialog:
             if change.dialog is not None:
                 return change.dialog(whole, answer)
-            production = ui.session.mark == "production"
-            if whole.plan.verdict is ConfirmationLevel.ASK and not _is_long(whole.plan):
-                return ConfirmPrompt(ui, whole.plan, answer)
-            return PlanDialog(ui, whole, production, answer, change.title)
+            return PlanDialog(ui, whole, ui.session.mark == "production", answer, change.title, choices)
 
         needs_confirmation = (
             whole.plan.verdict is not ConfirmationLevel.DO
@@ -348,14 +344,15 @@ class ChangeFlow:
         )
         if not whole.changes and _has_deploy_notes(whole.plan) and not await ui.prompts.confirmed(question):
             self._cancelled(f"nothing changes{_skipped_commands(change.then, '; ')}", change)
-            return False
+            return None
         if whole.changes and needs_confirmation and not await ui.prompts.confirmed(question):
             self._record(batch, ChangeStatus.CANCELLED)
             self._cancelled(f"cancelled, nothing was sent{_skipped_commands(change.then, '; ')}", change)
-            return False
+            return None
         if change.page is not None:
             change.page.unmark(change.targets)
-        return True
+        chosen = [bool(row.chosen) for row in choices]
+        return batch.only(chosen) if any(chosen) else batch
 
     def _cancelled(self, hint: str, change: _Change) -> None:
         self._ui.hint(hint)
@@ -567,15 +564,12 @@ class ChangeFlow:
             self._start(_Change(request=both.request, merged=both, title="Merge both changes", on=on))
 
 
-def _is_long(plan: Plan) -> bool:
-    """Returns whether ``plan`` is too long to confirm in the small prompt above the footer."""
-    moves = plan.drain is not None and bool(plan.drain.moved)
-    return (
-        moves
-        or bool(plan.services)
-        or isinstance(plan.request, RequestSequence)
-        or len(plan.lines) + len(plan.all_warnings) > _MAX_INLINE_LINES
-    )
+def _choices(batch: Batch, page: Page) -> list[Row]:
+    """Returns a row to tick for each command of ``batch``, if the user may choose among them."""
+    parts = [part for _, part in batch.parts] if batch.is_clean_up else []
+    freed = {use.node_id: use.freed for use in page.uses or ()} if isinstance(page, DiskPage) else {}
+    several = len({part.snapshot.node_id for part in parts}) > 1
+    return [prune_choice(part, freed.get(part.snapshot.node_id, {}), names_node=several) for part in parts]
 
 
 def _has_deploy_notes(plan: Plan) -> bool:

@@ -90,7 +90,6 @@ class NetworkInUseDialog(Dialog):
     docked = False
     width = 122
     border_color = "err"
-    confirm_label = "disconnect"
 
     def __init__(self, ui: ChangeDialogUi, network: Network, result: Survey, original: str = "") -> None:
         self._ui, self._network, self._survey, self._original = ui, network, result, original

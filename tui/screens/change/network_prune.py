@@ -22,7 +22,7 @@ from backends.util.wording import listing, plural
 from tui.screens.change.protocol import ChangeUi
 from tui.screens.confirm import ConfirmDialog
 from tui.text.line_edit import LineEdit
-from tui.text.span import BLANK, Line, line
+from tui.text.span import Line, line
 from tui.views.details.network.prune import prune_rows, summary_rows
 from tui.views.render import RenderContext
 
@@ -105,35 +105,25 @@ class PruneDialog(ConfirmDialog):
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         candidates = self._pruning.unused
         cursor_id = candidates[self._row].network.id if candidates else ""
-        rows, _ = prune_rows(self._pruning, self._marked, cursor_id, ctx.now, cells)
-        return [BLANK, *rows]
+        return prune_rows(self._pruning, self._marked, cursor_id, ctx.now, cells)[0]
 
     def foot(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         rows: list[Line] = [(("─" * cells, "line"),), *summary_rows(self.selected, self._age, self._label, cells)]
         nodes = len(self._survey.snapshot.nodes)
         coverage = f"{len(self._survey.responded)} of {nodes} nodes checked" if nodes > 1 else ""
         if self._typing_label:
-            before, at, after = self._edit.parts
-            rows.append(line(("label     ", "muted"), (before, "strong bold"), (at or " ", "reverse"), after))
+            rows.append(line(("label     ", "muted"), self._edit.render(cells - 10)))
         else:
-            rows.append(
-                line(("t", "strong bold"), " older than   ", ("=", "strong bold"), " label   ", (coverage, "muted"))
-            )
+            rows.append(((coverage, "muted"),))
         if self.fields:
-            rows.append(self.word_row())
+            rows += self.word_rows(cells)
         return rows
 
     def button_label(self) -> str:
         return f"Remove {plural(len(self.selected), 'network')}"
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (
-            ("space", "mark"),
-            ("t", "older"),
-            ("=", "label"),
-            ("tab", "buttons"),
-            ("esc", "cancel"),
-        )
+        return (("space", "mark"), ("t", "older than"), ("=", "label"), ("tab", "next"))
 
     # Keys
 

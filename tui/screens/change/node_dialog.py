@@ -20,6 +20,7 @@ from tui.screens.dialog import Button, Dialog
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line, line
 from tui.views.details.objects import name_of
+from tui.views.details.sheet import hanging_rows
 from tui.views.render import RenderContext
 
 #: Seconds to wait for the managers to notice that a node has left.
@@ -37,6 +38,7 @@ class NodeChange:
     """Description of the option; if empty, a preview of ``lines`` is shown instead."""
     run: Callable[[], None] | None = None
     """If set, choosing this option calls this function instead of running the docker commands in ``lines``."""
+    preselected: bool = False
 
 
 class NodeDialog(Dialog):
@@ -44,7 +46,7 @@ class NodeDialog(Dialog):
 
     status = "not applied yet"
     docked = False
-    confirm_act, confirm_label = "choose", "select"
+    confirm_act = "choose"
 
     def __init__(self, ui: ChangeDialogUi, keys: Sequence[Key], title: str, options: Sequence[NodeChange]) -> None:
         """Creates a dialog that offers ``options``, such as drain or promote, for the nodes in ``keys``.
@@ -52,7 +54,7 @@ class NodeDialog(Dialog):
         The options are never refreshed, so that they cannot change just as the user presses Enter.
         """
         self._ui, self._keys, self._title, self._options = ui, tuple(keys), title, options
-        self._row = 0
+        self._row = next((number for number, option in enumerate(options) if option.preselected), 0)
 
     def title(self) -> str:
         return self._title
@@ -74,16 +76,20 @@ class NodeDialog(Dialog):
             )
             out += [
                 BLANK,
-                *(((text, "err" if preview.invalid else ""),) for text in wrap(preview.text, cells, limit=4)),
+                *(((text, "err" if preview.invalid else ""),) for text in wrap(preview.text, cells)),
             ]
-            out += [BLANK, line(("command   ", "muted"), " && ".join(option.lines))]
+            out += [BLANK, *hanging_rows(("command   ", "muted"), " && ".join(option.lines), cells)]
+            out += [BLANK, (("If tasks would stop or a role changes, you confirm the plan first.", "muted"),)]
         return out
 
     def buttons(self) -> Sequence[Button]:
-        return (Button("Select", "choose"), Button("Cancel", "cancel"))
+        return (
+            Button(self._options[self._row].label if self._options else "Close", "choose"),
+            Button("Cancel", "cancel"),
+        )
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("↑↓", "move"), ("enter", "show plan"), ("esc", "close"))
+        return (("↑↓", "move"), ("enter", self.button_keys()[self.at][1]))
 
     def press(self, key: str, character: str | None) -> bool:
         if key in ("down", "j", "up", "k") and self._options:
@@ -117,7 +123,9 @@ def availability_dialog(ui: ChangeDialogUi, keys: Sequence[Key]) -> NodeDialog:
         others = [names[node.id] for node in nodes if node.availability != value]
         args = ["docker", "node", "update", "--availability", value]
         if others:
-            options.append(NodeChange(label, tuple(quoting.join([*args, name]) for name in others)))
+            options.append(
+                NodeChange(label, tuple(quoting.join([*args, name]) for name in others), preselected=value == "active")
+            )
     managers = [names[node.id] for node in nodes if node.role == "manager"]
     workers = [names[node.id] for node in nodes if node.role != "manager"]
     if managers:

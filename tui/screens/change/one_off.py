@@ -39,7 +39,7 @@ async def start_one_off(
     if accepted and not is_connected(ui.cluster.snapshot, copy.node_id):
         # Connect before creating the copy, so that nothing needs removing if the user declines the relay service.
         hint(f"connecting to {ui.cluster.snapshot.node_name(copy.node_id)}")
-        accepted = await ui.prompts.reach((copy.node_id,))
+        accepted = await ui.prompts.reach((copy.node_id,), to="run the temporary copy")
     if not accepted:
         with contextlib.suppress(OSError):  # nothing was sent
             changer.record_unsent(copy.prepared, ChangeStatus.CANCELLED)

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 
+from backends.change.outline import Row, outline, with_choices
 from backends.change.plan import ConfirmationLevel, Plan
 from backends.change.request import render
 from backends.change.run.bound import Prepared
 from backends.change.verbs import verb_of
 from tui.screens.confirm import ConfirmDialog
-from tui.screens.dialog import Button, Dialog
+from tui.screens.dialog import Button
 from tui.screens.protocol import PageUi
-from tui.text.span import Line
-from tui.views.details.plan import plan_rows, request_rows
+from tui.text.span import BLANK, Line
+from tui.views.details.plan import detail_rows, file_summary, outline_rows, request_rows
 from tui.views.render import RenderContext
 
 
@@ -23,42 +25,74 @@ class PlanDialog(ConfirmDialog):
     For the riskiest commands, such as one that breaks the swarm's quorum, the user must type a name to confirm.
     """
 
+    details_label = "details and command"
+
     def __init__(
-        self, ui: PageUi, prepared: Prepared, production: bool, answer: Callable[[bool], None], title: str = ""
+        self,
+        ui: PageUi,
+        prepared: Prepared,
+        production: bool,
+        answer: Callable[[bool], None],
+        title: str = "",
+        choices: list[Row] | None = None,
     ) -> None:
-        self._prepared = prepared
+        """``choices`` are rows that the user can tick. They replace the table, and the list is updated in place."""
+        self._prepared, self._choices, self._row = prepared, choices or [], 0 if choices else -1
         self._plan = plan = prepared.plan
         typed = plan.fatal or (production and plan.verdict >= ConfirmationLevel.CONFIRM)
         super().__init__(ui, answer, plan.confirmation_text if typed else None)
         self._safer = verb_of(plan.request).safer_alternative(plan.request)
         self._title = title or plan.title
+        self._rendered: tuple[object, Sequence[Line]] = (None, ())
+        self.confirm_label = "remove" if choices else plan.confirm_label
         if plan.fatal:
             self.border_color, self.reason, self.status = "err", "NO QUORUM", "needs typed confirmation"
         elif not prepared.changes:
             self.border_color, self.status, self.confirm_label = "accent", "nothing changes", "check service health"
+        elif choices or not plan.undo.possible:
+            self.status = "cannot be undone"
 
     def title(self) -> str:
-        return self._title
+        return f"{self._title}?"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        return plan_rows(self._plan, cells)
+        state = (cells, self.room, self.shows_details, self._row, *self._choices)
+        if state != self._rendered[0]:
+            self._rendered = (state, self._rows(cells))
+        return self._rendered[1]
 
-    def button_label(self) -> str:
-        return self._plan.title if self._prepared.changes else "Check the services"
+    def _rows(self, cells: int) -> Sequence[Line]:
+        content = outline(self._plan, self._prepared.snapshot, full=self.shows_details)
+        if self.shows_details:
+            return detail_rows(self._plan, content, cells)
+        content, last = with_choices(content, self._choices) if self._choices else content, self._last_rows(cells)
+        rows = [*outline_rows(content, cells, self.room - len(last), self._row), *last]
+        return [BLANK, *rows] if len(rows) < self.room else rows
+
+    def _last_rows(self, cells: int) -> Sequence[Line]:
+        return file_summary(self._plan, cells)
+
+    @property
+    def _is_choosing(self) -> bool:
+        return bool(self._choices) and not self.shows_details
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        copy_key = "^y" if self.typing else "c"
-        pause = (("p", f"{self._safer[0]} instead"),) if self._safer is not None and copy_key == "c" else ()
-        enter = (("enter", "confirm"),) if self.typing else ()
-        return (("esc", "cancel"), *enter, *_copy_keys(self._plan, copy_key), *pause, ("↑↓", "scroll"))
+        choose = (("↑↓", "move"), ("space", "toggle")) if self._is_choosing else ()
+        pause = (("p", f"{self._safer[0]} instead"),) if self._safer is not None and not self.typing else ()
+        return (*choose, *pause, *_copy_keys(self._plan, "^y" if self.typing else "c"))
 
     def press(self, key: str, character: str | None) -> bool:
+        plan = self._plan
         if key == "ctrl+y":
-            _copy_with_secrets(self._ui, self._plan)
+            self._ui.copy(plan.command, "the command" + " with its secrets" * (plan.redacted_command != plan.command))
+        elif self._is_choosing and key in ("up", "down", *(() if self.typing else "kj")):
+            self._row = (self._row + (1 if key in ("down", "j") else -1)) % len(self._choices)
+        elif self._is_choosing and key == "space":
+            self._choices[self._row] = replace(row := self._choices[self._row], chosen=not row.chosen)
         elif self.typing:
             return super().press(key, character)
         elif key == "c":
-            self._ui.copy(self._plan.redacted_command, "the command")
+            self._ui.copy(plan.redacted_command, "the command")
         elif key == "p" and self._safer is not None:
             self.on_button("cancel")
             self._ui.change(render(self._safer[1]), targets=self._prepared.keys)
@@ -66,57 +100,40 @@ class PlanDialog(ConfirmDialog):
             return False
         return True
 
+    def on_button(self, act: str) -> None:
+        if act != "cancel" and self._choices and not any(row.chosen for row in self._choices):
+            self._ui.hint("nothing is ticked")
+        else:
+            super().on_button(act)
 
-class DryRunDialog(Dialog):
+
+class DryRunDialog(PlanDialog):
     """Dialog for ``:plan``: shows what a docker command would do and its API requests, without sending them."""
 
-    status = "nothing was changed"
-    docked = False
+    details_label, shows_details = "", True
 
     def __init__(self, ui: PageUi, prepared: Prepared, go: Callable[[], None]) -> None:
-        self._ui, self._prepared, self._go = ui, prepared, go
+        """``go`` starts the change anew, with its usual confirmation."""
+        super().__init__(ui, prepared, False, lambda yes: go() if yes else None)
+        self.fields, self._safer, self.border_color, self.status = 0, None, "accent", "nothing was changed"
 
     def title(self) -> str:
-        return f"Dry run: {self._prepared.plan.title}"
+        return f"Dry run: {self._title}"
 
-    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        rows = plan_rows(self._prepared.plan, cells)
-        return [*rows, *request_rows(self._prepared.plan.steps, cells)]
+    def _rows(self, cells: int) -> Sequence[Line]:
+        return [*super()._rows(cells), *request_rows(self._plan.steps, cells)]
 
     def buttons(self) -> Sequence[Button]:
-        return (Button("Close", "cancel"), *((Button(self._prepared.plan.title, "go"),) if self._can_apply else ()))
-
-    @property
-    def _can_apply(self) -> bool:
-        """Whether the dialog offers to run the docker command.
-
-        It does so only if the command would change something and read-only mode is off.
-        """
-        return self._prepared.changes and not self._ui.session.readonly
+        can_apply = self._prepared.changes and not self._ui.session.readonly
+        return (Button("Close", "cancel"), *((Button(self.confirm_label, "go"),) if can_apply else ()))
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (
-            ("esc", "close"),
-            ("↑↓", "scroll"),
-            *_copy_keys(self._prepared.plan, "c"),
-            ("J", "copy API calls"),
-        )
+        return (*super().keys(), ("J", "copy API calls"))
 
     def press(self, key: str, character: str | None) -> bool:
-        if key == "c":
-            self._ui.copy(self._prepared.plan.redacted_command, "the command")
-        elif key == "ctrl+y":
-            _copy_with_secrets(self._ui, self._prepared.plan)
-        elif key == "J":
-            self._ui.copy(json.dumps(self._prepared.plan.requests, indent=2), "the requests")
-        else:
-            return False
-        return True
-
-    def on_button(self, act: str) -> None:
-        self._ui.close_dialog(self)
-        if act == "go":
-            self._go()
+        if key == "J":
+            self._ui.copy(json.dumps(self._plan.requests, indent=2), "the requests")
+        return key == "J" or super().press(key, character)
 
 
 def _copy_keys(plan: Plan, key: str) -> Sequence[tuple[str, str]]:
@@ -128,7 +145,3 @@ def _copy_keys(plan: Plan, key: str) -> Sequence[tuple[str, str]]:
         return ((key, "copy command"),)
     with_secrets = ("^y", "copy with secrets")
     return (with_secrets,) if key == "^y" else ((key, "copy"), with_secrets)
-
-
-def _copy_with_secrets(ui: PageUi, plan: Plan) -> None:
-    ui.copy(plan.command, "the command" if plan.redacted_command == plan.command else "the command with its secrets")

@@ -1,14 +1,13 @@
-"""Inline prompts for a service's replica count and image, and for confirming a command."""
+"""Inline prompts for a service's replica count and image."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from types import MappingProxyType
 from typing import Protocol
 
-from backends.change.plan import Plan
 from backends.model import Image, Key, Kind, Service, Task
 from backends.state.fresh_tasks import fetch_tasks
 from backends.util import quoting
@@ -19,8 +18,7 @@ from tui.actions.keys.input_guard import IDLE_TIME
 from tui.actions.spec import Ui
 from tui.screens.prompt import Prompt, PromptPane
 from tui.screens.protocol import PageUi
-from tui.screens.yes_no import YesNo
-from tui.text.fit import cut_line, image_text, line_width, width, wrap
+from tui.text.fit import cut_line, image_text, line_width, width
 from tui.text.line_edit import LineEdit, next_suggestion
 from tui.text.names import shorten_name
 from tui.text.span import BLANK, Line, line
@@ -41,8 +39,6 @@ from tui.views.render import RenderContext
 
 #: Maximum number of image tags suggested at once.
 MAX_CANDIDATES = 3
-#: Maximum rows of a confirmation, above its buttons.
-_MAX_ROWS = 9
 
 
 class ServicePromptUi(PageUi, Ui, Protocol):
@@ -320,7 +316,13 @@ class ImagePrompt(_ServicePrompt):
         return out
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("enter", "review change"), ("↓ ↑", "tag"), ("tab", "accept"), ("^u", "clear"), ("^e", "form"))
+        return (
+            ("enter", "use this tag" if self._at >= 0 else "update"),
+            ("↓ ↑", "tag"),
+            ("tab", "accept"),
+            ("^u", "clear"),
+            ("^e", "form"),
+        )
 
     def press(self, key: str, character: str | None) -> None:
         candidates = self._candidates()
@@ -347,23 +349,3 @@ class ImagePrompt(_ServicePrompt):
         elif {":", "/"} & set(tag.partition("@")[0]):
             edit, self._repository = LineEdit.of(tag), ""
         self.edit, self._at = edit, -1
-
-
-class ConfirmPrompt(YesNo):
-    """Inline yes/no prompt that confirms a simple change, such as stopping a container.
-
-    Changes that need a longer description use ``PlanDialog`` instead.
-    """
-
-    def __init__(self, ui: PageUi, plan: Plan, answer: Callable[[bool], None]) -> None:
-        super().__init__(ui, f"{plan.title}?", (), "confirm", answer)
-        self._plan, self.labels = plan, ("Cancel", plan.title)
-        self.status = plan.redacted_command
-
-    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        out: list[Line] = [((text, ""),) for text in wrap(self._plan.message, cells, limit=5)]
-        for warning in self._plan.all_warnings:
-            out += [((text, "warn"),) for text in wrap(f"{sym('look')} {warning}", cells, limit=4)]
-        for label, text in self._plan.facts:
-            out.append(cut_line(line((f"{label:<12}", "muted"), text), cells))
-        return out[:_MAX_ROWS]

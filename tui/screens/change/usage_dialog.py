@@ -24,7 +24,6 @@ class UsageDialog(Dialog):
 
     docked = False
     names_cluster = False
-    confirm_label = "edit command"
 
     def __init__(self, ui: PageUi, verb: AnyVerb, typed: str) -> None:
         self._ui, self._verb, self._typed = ui, verb, typed

@@ -19,6 +19,7 @@ class JoinAnyway(ConfirmDialog):
     """Dialog that asks whether a machine should join the swarm despite its failed checks. Cancel has the focus."""
 
     status = "nothing has been changed yet"
+    confirm_label = "join anyway"
 
     def __init__(self, ui: PageUi, row: JoinCandidate, on_confirm: Callable[[], None]) -> None:
         super().__init__(ui, lambda yes: on_confirm() if yes else None)
@@ -34,9 +35,3 @@ class JoinAnyway(ConfirmDialog):
                 out += hanging_rows((f"{sym('fail')} ", "err"), f"{check.id}: {check.message}", max(22, cells - 2))
         risk = "It would become a node, but its tasks may not reach those on other nodes, or it may appear as down."
         return [*out, BLANK, *(((text, "muted"),) for text in wrap(risk, cells))]
-
-    def button_label(self) -> str:
-        return "Join anyway"
-
-    def keys(self) -> Sequence[tuple[str, str]]:
-        return (("esc", "cancel"), ("tab", "move"))

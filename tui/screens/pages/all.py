@@ -179,7 +179,9 @@ class AllPage(FactsPage):
         # The user may have postponed the connection dialog and left this page. The command must not run then, because
         # they may have forgotten about it.
         if (
-            await self.ui.prompts.reach(node_ids, optional=True, host=host, patient=False, changes=True)
+            await self.ui.prompts.reach(
+                node_ids, optional=True, host=host, patient=False, changes=True, to="run the command"
+            )
             and self.display
         ):
             return True

@@ -17,8 +17,8 @@ class DiskPage(ListPage):
     """
 
     def __init__(self, location: Location) -> None:
-        super().__init__(location, disk_table(lambda: self._uses))
-        self._uses: tuple[DiskUse, ...] | None = None
+        super().__init__(location, disk_table(lambda: self.uses))
+        self.uses: tuple[DiskUse, ...] | None = None
         self._measuring = TaskSlot()
         self._page_actions["disk-again"] = self._start_measuring
 
@@ -28,7 +28,7 @@ class DiskPage(ListPage):
             self._start_measuring()
 
     def is_listed(self, ctx: RenderContext) -> bool:
-        return self._uses is not None or not self._measuring.running
+        return self.uses is not None or not self._measuring.running
 
     def _start_measuring(self) -> None:
         self.ui.hint("measuring disk usage on all nodes")
@@ -37,11 +37,13 @@ class DiskPage(ListPage):
 
     async def _measure(self) -> None:
         self.ui.prompts.set_origin()
-        await self.ui.prompts.reach(self.ui.cluster.snapshot.nodes, optional=True, patient=False)
-        self._uses = await query_all(self.ui.cluster)
+        await self.ui.prompts.reach(
+            self.ui.cluster.snapshot.nodes, optional=True, patient=False, to="measure disk usage"
+        )
+        self.uses = await query_all(self.ui.cluster)
         self.ui.hint("")
         if self.ctx is not None and self.is_mounted:
-            self.spec = disk_table(lambda: self._uses, any(usage.disk for usage in self._uses))
+            self.spec = disk_table(lambda: self.uses, any(usage.disk for usage in self.uses))
             self.table.show(self.spec, self.location, self.ctx)
             self._apply_list_filter(self.location.filter)
             self.show_all()

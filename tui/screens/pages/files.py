@@ -156,7 +156,9 @@ class FilesPage(ListPage):
     async def _list(self, location: Location, cursor: Key | None) -> None:
         try:
             self.ui.prompts.set_origin()
-            if not await self.ui.prompts.reach((node_of(self.ui.cluster.snapshot, location.scope[0]),)):
+            if not await self.ui.prompts.reach(
+                (node_of(self.ui.cluster.snapshot, location.scope[0]),), to="browse the files"
+            ):
                 if self.display:
                     self.ui.back()
                 return

@@ -148,7 +148,7 @@ class JournalPage(ListPage):
             )
 
             async def ask() -> None:
-                if await YesNo.ask(ui, f"{what.capitalize()} in this cluster?", messages, "show plan"):
+                if await YesNo.ask(ui, f"{what.capitalize()} in this cluster?", messages, what):
                     go()
 
             ui.start_task(ask(), "journal")

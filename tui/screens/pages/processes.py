@@ -57,7 +57,7 @@ class ContainerProcessesPage(InspectPage):
 
     async def _reach(self, node_id: str) -> None:
         self.ui.prompts.set_origin()
-        if not await self.ui.prompts.reach((node_id,)) and self.display:
+        if not await self.ui.prompts.reach((node_id,), to="list the processes") and self.display:
             self.ui.back()
 
     def tick(self, now: float) -> bool:

@@ -232,7 +232,7 @@ class WhyPage(FactsPage):
         node_ids = [id for id, name in relations(self.ui.cluster.snapshot).node_names.items() if name in names]
 
         async def again() -> None:
-            await self.ui.prompts.reach(node_ids)
+            await self.ui.prompts.reach(node_ids, to="find out why the service fails")
             self._select(self._shown)
             self._show()
 

@@ -1,80 +1,137 @@
-"""Renders the preview that the user sees before confirming a docker command.
-
-It shows a summary, warnings, the values that change, the tasks that move and the command itself.
-"""
+"""Renders the confirmation of a change: a first screen that always fits, and its details."""
 
 from __future__ import annotations
 
 import json
 import os
 from collections.abc import Sequence
+from itertools import accumulate, zip_longest
 
-from backends.change.diagnostic import format_diagnostic
-from backends.change.effects import PredictedEffect
+from backends.change.effects import RiskLevel
+from backends.change.outline import Outline, Row
 from backends.change.plan import Plan
-from backends.change.plan_summary import ChangedValue, DeployAction, Effect, ServiceChange
-from backends.change.predict.drain import DisplacedTasks, Drain
-from backends.change.predict.quorum import ManagerCounts, QuorumChange
-from backends.change.predict.summary import lost_volumes, mounted_at, when_deleted
 from backends.change.stack_change import FileNote, Variable
 from backends.change.steps import ApiCall
 from backends.util import folders
 from backends.util.redaction import redacted
-from backends.util.wording import listing, plural, truncate_at_difference
-from tui.text.fit import cut_line, line_width, wrap
+from backends.util.wording import plural, truncate_at_difference
+from tui.text.fit import cut_line, fit, line_width, width, wrap, wrap_line, wrapped
+from tui.text.names import share_width, shorten_names
 from tui.text.span import BLANK, Line, line, muted
-from tui.text.symbols import ACTION_MARKS, bullet, sym
+from tui.text.symbols import bullet, sym
 from tui.views.details.sheet import grid, hanging_rows
 
 #: Width of the label column, in cells.
 LABEL_WIDTH = 12
-#: Minimum width for tables with all of their columns.
-FULL_TABLE_WIDTH = 90
-#: Maximum number of rows for one message about a stack. Such messages may list many services or end with a command.
-_STACK_ROWS = 20
-#: Maximum number of rows for any other warning, which may end with its fix.
-_WARNING_ROWS = 8
+#: Rows that a long table keeps, with its heading, before text gives way.
+_MIN_TABLE = 5
+_STYLES = {RiskLevel.NONE: "muted", RiskLevel.STOPS: "warn", RiskLevel.LOSES: "err"}
+#: Items that are shown whole or not at all, each as its wrapped rows.
+_Items = Sequence[Sequence[Line]]
 
 
-def plan_rows(plan: Plan, cells: int, *, with_command: bool = True) -> list[Line]:
-    """Renders the body of the dialog that confirms a change: what would happen, warnings and the docker command."""
-    limit = _STACK_ROWS if plan.services else 0
+def outline_rows(outline: Outline, cells: int, room: int | None = None, cursor: int = -1) -> list[Line]:
+    """Renders losses, warnings, the table and the downtime in ``room`` rows. Without a limit, nothing is shortened.
+
+    ``cursor`` is the index of the selected choice.
+    """
+    alerts = [hanging_rows(bullet("fail"), text, cells, "strong bold") for text in outline.losses]
+    alerts += [hanging_rows(bullet("look"), text, cells) for text in outline.warnings]
+    sentences = [wrapped(text, cells) for text in outline.sentences]
+    downtime = _fact("downtime", outline.downtime, cells, "strong bold")
+    facts = [_fact(label, text, cells) for label, text in outline.facts]
+    heading, items = _table(outline.rows, cells, cursor, whole=True)
+    needed = _height([*alerts, *sentences, heading, *items, *facts]) + 2
+    left = needed if room is None else room - len(downtime)
+    if room is not None and (needed > left or any(len(item) > 2 for item in items)):
+        heading, items = _table(outline.rows, cells, cursor, whole=False)
+    height = _height([heading, *items])
+    top = _leading(alerts, left - min(height, 3) - bool(sentences), "warning")
+    left -= len(top)
+    text = _leading(sentences, left - min(height, max(_MIN_TABLE, left // 2)), "note")
+    left -= len(text)
+    gap = [BLANK] if left >= min(height, _MIN_TABLE) + 2 else []
+    top, text = (top + text, []) if outline.removes else (top, text)
+    left -= len(gap) * (bool(top) + bool(items)) + len(heading)
+    first = max(0, cursor - max(0, left - 2)) if _height(items) > left else 0
+    table = [*heading, *_leading(items[first:], left, "", first)]
+    left -= len(table) - len(heading)
+    blocks = (top, table, [*text, *downtime, *(_leading(facts, left, "note") if left > 0 else ())])
+    return [row for block in blocks if block for row in (*gap, *block)][len(gap) :]
+
+
+def _height(items: _Items) -> int:
+    return sum(map(len, items))
+
+
+def _leading(items: _Items, room: int, noun: str, skipped: int = 0) -> list[Line]:
+    """Returns as many of the items as fit, and a row that counts the others."""
+    if items and (skipped or _height(items) > room):
+        count = sum(end < room for end in accumulate(map(len, items)))
+        rest = len(items) - count + skipped
+        text = f"{plural(rest, f'more {noun}')} in the details" if noun else f"{rest} more"
+        items = [*items[:count], [((text, "warn bold" if noun == "warning" else "muted"),)]]
+    return [row for item in items for row in item]
+
+
+def _table(rows: Sequence[Row], cells: int, cursor: int, *, whole: bool) -> tuple[list[Line], _Items]:
+    """Returns the heading and the rows. Long text is wrapped if ``whole`` is set, and otherwise shortened."""
+    marks = {None: "", True: "  [x] ", False: "  [ ] "}
+    flat = [pair for row in rows for pair in ((marks[row.chosen], row), *(("  ", child) for child in row.children))]
+    heads = ("", "NOW", "AFTER", "")
+    texts = [(mark + row.label, row.now, row.after, row.note) for mark, row in flat if row.after]
+    sizes = [max(map(width, column)) for column in zip(heads, *texts, strict=True)]
+    sizes = share_width(sizes, cells - (6 if sizes[3] else 4))
+    indent = max((len(mark) for mark, _ in flat), default=0)
+    names = {} if whole else shorten_names((row.label for _, row in flat if row.after), sizes[0] - indent)
+
+    def joined(parts: Sequence[str], *styles: str) -> Line:
+        spans = (
+            (f"{fit(text, size)}  ", style) for text, size, style in zip(parts, sizes, styles, strict=True) if size
+        )
+        *first, (last, style) = spans
+        return (*first, (last.rstrip(), style))
+
+    items = []
+    for number, (mark, row) in enumerate(flat):
+        if not row.after:  # a heading for the rows below it
+            items.append(wrap_line(line((row.label, "strong bold"), (f"  {row.note}", _STYLES[row.risk])), cells))
+            continue
+        mark = sym("cursor") + mark[1:] if number == cursor else mark
+        now, after = row.now, row.after
+        if not whole and width(now) > sizes[1] and width(after) > sizes[2]:
+            now, after = truncate_at_difference(now, after, min(sizes[1:3]))
+        parts = zip(
+            (names.get(row.label, row.label), now, after, row.note), (sizes[0] - len(mark), *sizes[1:]), strict=True
+        )
+        columns = [wrap(text, max(1, size)) if whole else [text] for text, size in parts]
+        columns[0] = [(" " * len(mark) if n else mark) + text for n, text in enumerate(columns[0])]
+        styles = ("accent bold" if number == cursor else "", "", "strong bold", _STYLES[row.risk])
+        items.append([joined(each, *styles) for each in zip_longest(*columns, fillvalue="")])
+    return [joined(heads, *["muted"] * 4)] if texts else [], items
+
+
+def detail_rows(plan: Plan, outline: Outline, cells: int) -> list[Line]:
+    """Renders the docker command, the whole outline, and what a deploy found in its files."""
     return [
+        *_fact("command", plan.redacted_command, cells),
         BLANK,
-        *_summary(plan, cells),
-        *_listed_below(plan, cells),
-        *_errors(plan, cells),
-        *_warnings([text for text in plan.all_warnings if text not in plan.footnotes], cells, limit or _WARNING_ROWS),
-        *(((row, "muted"),) for text in plan.notes for row in wrap(text, cells, limit=2)),
-        *(_quorum(plan.quorum, cells) if plan.quorum is not None else ()),
-        *_volumes(lost_volumes(plan.effects), cells),
-        *_changes(plan.values, cells),
-        *_services(plan.services, cells),
-        *(_moves(plan.drain, cells) if plan.drain is not None else ()),
-        *_alternatives(plan, cells),
-        *_warnings(plan.footnotes, cells),
-        BLANK,
-        *(row for label, text in plan.facts for row in _fact(label, text, cells, limit or 4)),
-        *(_fact("command", plan.redacted_command, cells) if with_command else ()),
+        *outline_rows(outline, cells),
         *_file_notes("No effect in Swarm", [note for note in plan.file_notes if not note.translated], cells),
         *_file_notes("Translated for Swarm", [note for note in plan.file_notes if note.translated], cells),
         *_variables(plan.variables, cells),
     ]
 
 
-def _listed_below(plan: Plan, cells: int) -> list[Line]:
-    """Renders a line such as ``Listed below: 2 Compose keys without effect, 3 variables``.
-
-    In the preview of a stack deploy, these lists are at the very end. The line tells the user to scroll down to them.
-    """
+def file_summary(plan: Plan, cells: int) -> list[Line]:
+    """Counts what ``detail_rows`` lists: ``2 Compose keys without effect, 3 variables``."""
     translated = sum(note.translated for note in plan.file_notes)
     counts = (
         (len(plan.file_notes) - translated, "Compose key", " without effect"),
         (translated, "key", " translated for Swarm"),
         (len(plan.variables), "variable", ""),
     )
-    text = ", ".join(f"{plural(count, noun)}{rest}" for count, noun, rest in counts if count)
-    return hanging_rows(("Listed below: ", "muted"), text, cells) if text else []
+    return _fact("in details", ", ".join(f"{plural(n, noun)}{rest}" for n, noun, rest in counts if n), cells)
 
 
 def _file_notes(title: str, notes: Sequence[FileNote], cells: int) -> list[Line]:
@@ -103,30 +160,6 @@ def _variables(variables: Sequence[Variable], cells: int) -> list[Line]:
     return [*out, *grid(("NAME", "VALUE", "FROM"), rows, cells, "lll", "mml")]
 
 
-def _summary(plan: Plan, cells: int) -> list[Line]:
-    """Renders a summary of what a docker command will do, or the reason why dnet-tui will not run it."""
-    if plan.refusal is not None:
-        return hanging_rows(bullet("fail"), plan.refusal.message, cells, "strong bold", limit=3)
-    # The quorum has a table of its own.
-    texts = [text for text in plan.main if plan.quorum is None or text != plan.quorum.message]
-    return [((row, ""),) for text in texts for row in wrap(text, cells, limit=4)]
-
-
-def _errors(plan: Plan, cells: int) -> list[Line]:
-    mark = bullet("fail")
-    return [
-        row for finding in plan.errors for row in hanging_rows(mark, format_diagnostic(finding), cells, "err", limit=3)
-    ]
-
-
-def _warnings(texts: Sequence[str], cells: int, limit: int = _WARNING_ROWS) -> list[Line]:
-    out: list[Line] = [BLANK] if texts else []
-    if len(texts) > 1:
-        out.append(line(bullet("look"), (f"{len(texts)} warnings", "strong bold")))
-    mark = (f"{sym('look')} " if len(texts) == 1 else "- ", "warn")
-    return [*out, *(row for text in texts for row in hanging_rows(mark, text, cells, limit=limit))]
-
-
 def section(title: str, right: str, cells: int) -> list[Line]:
     """Returns a blank row and a section heading line: ``── title ────────── right ──``."""
     left = f"── {title} "
@@ -135,130 +168,8 @@ def section(title: str, right: str, cells: int) -> list[Line]:
     return [BLANK, line(("── ", "line"), (title, "strong bold"), (f" {thin}", "line"), (tail, "muted"))]
 
 
-def _quorum(change: QuorumChange, cells: int) -> list[Line]:
-    def row(label: str, votes: ManagerCounts) -> tuple[str | Line, ...]:
-        marks = sym("ok") * min(votes.managers, 9)
-        spare = str(max(0, votes.fault_tolerance)) if votes.has_quorum else f"{sym('fail')} no quorum"
-        style = "" if votes.has_quorum else "err"
-        count = line((marks, "ok" if votes.has_quorum else "err"), f"  {votes.managers}")
-        return (label, count, str(votes.needed), ((spare, style),))
-
-    rows = [row("now", change.before), row("after", change.after)]
-    return [BLANK, *grid(("", "MANAGERS", "NEEDED", "TOLERANCE"), rows, cells, "llll")]
-
-
-_EFFECTS = {Effect.NONE: ("nothing restarts", "muted"), Effect.MOVES: ("tasks may move", "warn")}
-
-
-def _changes(values: Sequence[ChangedValue], cells: int) -> list[Line]:
-    """Renders a table of the settings that a docker command changes: old value, new value and effect on tasks."""
-    if not values:
-        return []
-    rows = [_value_row(v, "", (_EFFECTS.get(v.effect, ("restarts", "warn")),), cells) for v in values]
-    out = section("Changes", plural(len(values), "value"), cells)
-    return [*out, *_value_grid(("SETTING", "FROM → TO", "TASKS"), rows, cells)]
-
-
-#: A table row: its cells, and an optional full-width line of text to show below them.
-_Row = tuple[tuple[str | Line, ...], str]
-
-
-def _value_row(value: ChangedValue, indent: str, remark: Line, cells: int) -> _Row:
-    """Builds the table row of a changed setting: ``old → new``.
-
-    Long values go on a separate line below the row, trimmed to the part that differs.
-    """
-    setting, text, (before, after) = value.label, value.transition, value.sides
-    if value.is_member:
-        if len(indent + setting) <= cells // 2:
-            return (f"{indent}{setting}", "added" if value.after else after, remark), ""
-        setting = setting.removesuffix(f" {value.before or value.after}")
-    if len(text) <= cells // 3:
-        return (f"{indent}{setting}", text, remark), ""
-    indent_below = f"{indent}  "
-    if len(indent_below + text) > cells:
-        text = " → ".join(truncate_at_difference(before, after, (cells - len(indent_below) - 3) // 2))
-    return (f"{indent}{setting}", "", remark), f"{indent_below}{text}"
-
-
-def _value_grid(heads: Sequence[str], rows: Sequence[_Row], cells: int) -> list[Line]:
-    head, *lines = grid(heads, [row for row, _ in rows], cells, "lll", "mmr")
-    out = [head]
-    for shown, (_, below) in zip(lines, rows, strict=True):
-        out += [shown, cut_line(((below, ""),), cells)] if below else [shown]
-    return out
-
-
-def _volumes(volumes: Sequence[PredictedEffect], cells: int) -> list[Line]:
-    """Lists the anonymous volumes that will be deleted."""
-    if not volumes:
-        return []
-    rows: list[tuple[str | Line, ...]] = [
-        (volume.name[:12] or "name unknown", mounted_at(volume), ((when_deleted(volume), "err"),)) for volume in volumes
-    ]
-    out = section("Anonymous volumes", plural(len(volumes), "volume"), cells)
-    return [*out, *grid(("VOLUME", "MOUNTED AT", "DATA"), rows, cells, "lll", "rmr")]
-
-
-def _services(services: Sequence[ServiceChange], cells: int) -> list[Line]:
-    """Renders what a stack deploy would do to each service, and which of the service's settings would change."""
-    if not services:
-        return []
-    rows: list[_Row] = []
-    for service in services:
-        mark, style, _ = ACTION_MARKS[service.action]
-        quiet = "muted" if service.action is DeployAction.UNCHANGED else ""
-        name = line((f"{mark} ", style), (service.name, quiet or "strong bold"))
-        rows.append(((name, ((service.action, quiet),), ((service.tasks, "warn" if service.stops else "muted"),)), ""))
-        for value in service.values:
-            lost: Line = ((f"{sym('look')} changed since deploy", "warn"),) if value.manually_changed else BLANK
-            rows.append(_value_row(value, "    ", lost, cells))
-    out = section("Services", "only these changes are applied", cells)
-    return [*out, *_value_grid(("SERVICE", "FROM → TO", "TASKS"), rows, cells)]
-
-
-def _moves(effects: Drain, cells: int) -> list[Line]:
-    if not effects.moved:
-        return []
-    wide = cells >= FULL_TABLE_WIDTH
-    heads = ("SERVICE", "TASKS", *(("MAY RUN ON",) if wide else ()), "LIKELY ON", "DOWNTIME", "NOTE")
-    rows: list[tuple[str | Line, ...]] = []
-    for moved in effects.moved:
-        row: list[str | Line] = [((moved.service.name, "strong"),), str(len(moved.tasks))]
-        if wide:
-            row.append(listing(moved.destinations, 3) if moved.destinations else "")
-        likely: str | Line = moved.destinations[0] if moved.destinations else ""
-        if moved.stranded:
-            likely = ((f"{sym('fail')} no node", "err"),)
-        style = "warn" if not moved.other_tasks and not moved.stop_only else ""
-        rows.append((*row, likely, ((moved.downtime, style),), _note(moved)))
-    out = section("Rescheduled tasks", "estimate: the scheduler decides", cells)
-    out += grid(heads, rows, cells, "lr" + "l" * (len(heads) - 2), "mr" + "r" * (len(heads) - 2))
-    return out
-
-
-def _note(moved: DisplacedTasks) -> Line:
-    if moved.stop_only:
-        return (("stops, not rescheduled", "muted"),)
-    if moved.leaves_data:
-        return ((f"{sym('fail')} data stays behind", "err"),)
-    if moved.ports:
-        return ((f"port {listing(moved.ports, 2)} moves too", "warn"),)
-    total = moved.other_tasks + len(moved.tasks)
-    return muted(f"{moved.other_tasks} of {total} tasks stay up") if moved.other_tasks else ()
-
-
-def _alternatives(plan: Plan, cells: int) -> list[Line]:
-    if plan.refusal is None or not plan.refusal.alternatives:
-        return []
-    out = section("Safe alternatives", "", cells)
-    for number, alternative in enumerate(plan.refusal.alternatives, 1):
-        out += hanging_rows((f"{number}  ", "accent"), alternative, cells, limit=2)
-    return out
-
-
-def _fact(label: str, text: str, cells: int, limit: int = 4) -> list[Line]:
-    return hanging_rows((label.ljust(LABEL_WIDTH), "muted"), text, max(20 + LABEL_WIDTH, cells), limit=limit)
+def _fact(label: str, text: str, cells: int, style: str = "") -> list[Line]:
+    return hanging_rows((label.ljust(LABEL_WIDTH), "muted"), text, max(20 + LABEL_WIDTH, cells), style)
 
 
 def request_rows(steps: Sequence[ApiCall], cells: int) -> list[Line]:

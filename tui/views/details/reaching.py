@@ -25,8 +25,8 @@ if TYPE_CHECKING:
     from backends.model.access.status import SshObstacle
 
 _Group = TypeVar("_Group", bound=Hashable)
-#: Maximum number of node names per row, and of rows per list. The complete lists are shown below the options.
-_NAMES, _GROUPS = 4, 3
+#: Maximum number of node names per row, and of rows per list. The complete lists are in the details.
+_NAMES = 4
 _TRYING = "still trying SSH; if that fails, you can add the relay service there"
 
 
@@ -53,6 +53,8 @@ class Choices(Struct, frozen=True, kw_only=True):
     """Whether the user is also asked to allow root helper containers, for metrics and network tests, on every node."""
     command: str = ""
     """The command that starts dnet-tui on the user's own machine; empty if dnet-tui is already running there."""
+    purpose: str = ""
+    offers_helpers_only: bool = False
     again: bool = False
     """True if the user has just retried SSH, and it failed again."""
 
@@ -72,13 +74,21 @@ def _grouped(ctx: RenderContext, pairs: Iterable[tuple[_Group, str]]) -> dict[_G
     return {group: sorted(names) for group, names in sorted(groups.items(), key=lambda item: -len(item[1]))}
 
 
-def choice_rows(choices: Choices, ctx: RenderContext, cells: int) -> Sequence[Line]:
+def choice_rows(choices: Choices, ctx: RenderContext, cells: int, room: int | None) -> Sequence[Line]:
     """Renders the dialog that asks the user how to connect to nodes that SSH cannot reach.
 
-    One option grants root access, and the warning about that must stay near the top. So long lists of nodes are
-    shortened, and repeated in full at the end.
+    Lists and advice give way until all options and the warning about root fit in ``room`` rows. ``None`` shows all.
     """
-    sheet = Sheet(ctx, cells)
+    if room is None:
+        return _choice_rows(choices, ctx, cells, len(ctx.snapshot.nodes) + _NAMES)
+    versions = [_choice_rows(choices, ctx, cells, limit) for limit in (_NAMES, 2, 1, 0)]
+    dense = [each for rows in versions for each in (rows, [row for row in rows if row != BLANK])]
+    return next((rows for rows in dense if len(rows) <= room), dense[-1])
+
+
+def _choice_rows(choices: Choices, ctx: RenderContext, cells: int, limit: int) -> Sequence[Line]:
+    """``limit`` is the length of each list."""
+    sheet, full = Sheet(ctx, cells), limit > _NAMES
     reasons = _grouped(
         ctx, ((obstacle.reason if obstacle else _TRYING, id) for id, obstacle in choices.obstacles.items())
     )
@@ -88,69 +98,58 @@ def choice_rows(choices: Choices, ctx: RenderContext, cells: int) -> Sequence[Li
         ctx, ((obstacle.fix, id) for id, obstacle in choices.obstacles.items() if obstacle and obstacle.fix)
     )
 
+    def nodes(names: Sequence[str]) -> str:
+        return listing(names, max(2, limit)) if limit else plural(len(names), "node")
+
     def add(groups: Mapping[str, list[str]], symbol: str, indent: int = 0) -> None:
-        for text, names in list(groups.items())[:_GROUPS]:
-            sheet.text(bullet(symbol), (listing(names, _NAMES), "strong"), f": {text}", indent=indent, hang=2)
-        if rest := sum(map(len, list(groups.values())[_GROUPS:])):
-            sheet.note(f"{plural(rest, 'more node')}, listed below", indent=indent + 2)
+        for text, names in list(groups.items())[:limit]:
+            sheet.text(bullet(symbol), (nodes(names), "strong"), f": {text}", indent=indent, hang=2)
+        if limit and (rest := sum(map(len, list(groups.values())[limit:]))):
+            sheet.note(f"{plural(rest, 'more node')} in the details", indent=indent + 2)
 
-    def choice(key: str, title: str, note: str = "") -> None:
+    def choice(title: str, *text: str) -> None:
         sheet.gap()
-        key = "" if choices.confirmation else key
-        sheet.text((f"{key:<3}", "accent bold"), (title, "strong bold"), (note, "muted"))
+        sheet.text((title, "accent bold"), *text, hang=2)
 
+    if choices.purpose:
+        sheet.text(f"A connection is needed to {choices.purpose}.")
     add(reasons, "look")
     if choices.servable:
-        choice("y", "Connect through the relay", " (temporary)")
-        _consent(sheet, choices, pulls)
+        choice("Connect through the relay", " (temporary)")
+        _consent(sheet, choices, nodes(sorted(ctx.snapshot.node_name(plan.node_id) for plan in choices.servable)))
+        later = f" Nodes added later may pull {choices.relay_image}." * (choices.relay_image not in ("", *pulls))
+        images = "; ".join(f"{image} on {nodes(names)}" for image, names in pulls.items())
+        images = images if full or (limit > 1 and len(pulls) == 1) else plural(len(pulls), "image")
+        if pulls:
+            sheet.text(("May pull", "warn bold"), f" {images}; a tag may then mean a newer image.", later, indent=2)
+        else:
+            sheet.text("Pulls nothing now." if later else "Pulls nothing.", later, indent=2)
     else:
-        choice("", "The relay service is not available")
-        if choices.refusal:
-            sheet.text(choices.refusal, indent=3)
-    add(unserved, "fail", 3)
-    choice("s", "Use SSH", " (just tried, without success)" if choices.again else "")
-    for fix, names in fixes.items():
-        sheet.text((f"{listing(names, _NAMES)}: " if len(fixes) > 1 else "", "muted"), fix, indent=3)
+        choice("The relay service is not available", choices.refusal and f": {choices.refusal}")
+    add(unserved, "fail", 2)
+    advice = " ".join(f"{nodes(names)}: " * (len(fixes) > 1) + fix for fix, names in fixes.items())
+    advice = advice if full or len(advice) < cells * limit // 4 else "see the details for how to set it up."
+    choice("Use SSH", " (just tried, without success)" * choices.again, advice and f": {advice}")
+    if choices.offers_helpers_only:
+        choice("Helpers only", ": skips these nodes, and allows root helpers on the others.")
     if choices.command:
-        choice("c", "Run dnet-tui on your own machine", "" if choices.confirmation else " (copies the command)")
-        sheet.text(choices.command, indent=3)
-    for title, groups in (
-        ("Nodes", reasons),
-        ("Images that may be pulled", pulls),
-        ("Not reachable through the relay", unserved),
-    ):
-        if len(groups) > (1 if groups is pulls else _GROUPS) or any(len(names) > _NAMES for names in groups.values()):
-            sheet.head(title)
-            for text, names in groups.items():
-                sheet.text((f"{text.rstrip('.')}: ", "muted"), ", ".join(names), hang=2)
+        choice("Run on your own machine", f": {choices.command}")
     return sheet.lines
 
 
-def _consent(sheet: Sheet, choices: Choices, pulls: Mapping[str, list[str]]) -> None:
+def _consent(sheet: Sheet, choices: Choices, nodes: str) -> None:
     snapshot = sheet.ctx.snapshot
-    names = sorted(snapshot.node_name(plan.node_id) for plan in choices.servable)
     sheet.text(
-        "Starts a relay service ",
+        "Runs ",
         ("with root rights", "warn bold"),
-        f" on {listing(names, _NAMES)} and on nodes that join or become available later, plus a root container on ",
-        f"{snapshot.node_name(snapshot.node_id)}. This ",
+        f" on {nodes}, on nodes that become available later, and on {snapshot.node_name(snapshot.node_id)}. This ",
         ("bypasses their SSH access controls and login logs", "warn bold"),
-        ". It stops when you quit, ",
-        "and is recorded in the journal." if choices.journaled else ("but the journal cannot be written.", "warn bold"),
+        ". It stops when you quit",
+        ", and is journaled." if choices.journaled else (", but the journal cannot be written.", "warn bold"),
         " Metrics and network tests may run root helper containers ",
         "on any node." if choices.helpers else "on those nodes.",
-        indent=3,
+        indent=2,
     )
-    later = f" Nodes added later may pull {choices.relay_image}." if choices.relay_image not in ("", *pulls) else ""
-    if not pulls:
-        sheet.text(("Pulls nothing now." if later else "Pulls nothing.", "strong bold"), later, indent=3)
-        return
-    (image, where), *others = pulls.items()
-    text = f" {image} on {listing(where, _NAMES)}; the tag may then mean a newer image."
-    if others:
-        count = plural(sum(map(len, pulls.values())), "node")
-        text = f" {len(pulls)} images on {count} (listed below); their tags may then mean newer images."
-    sheet.text(("May pull", "warn bold"), text, later, indent=3)
 
 
 def missing_key_rows(obstacles: Mapping[str, SshObstacle], ctx: RenderContext, cells: int) -> Sequence[Line]:

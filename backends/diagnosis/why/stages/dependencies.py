@@ -6,6 +6,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
+from backends.change.service.aliases import takes_new_alias
 from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.faults.moving import unused_name
 from backends.diagnosis.firewall.matching import within
@@ -113,19 +114,13 @@ def _redirected(case: Case, to: FailedConnection, server: Service | None, result
     fix = _joining(case, server, *flags) if flags and not shared else updating(case, *flags)
     if fix and not fix.placeholders:
         return replace(result, fix=fix, advice="")
-    if not shared or is_local(to.host) or is_address(to.host) or not _takes_new_alias(server):
+    if not shared or is_local(to.host) or is_address(to.host) or not takes_new_alias(server):
         return replace(result, fix=fix)
     network = shared[0]
     aliases = [alias for one in server.networks if one.target in (network.id, network.name) for alias in one.aliases]
     attachment = ",alias=".join((f"name={network.name}", *aliases, to.host.removeprefix(owners.TASKS)))
     fix = case.about(server).update("--network-rm", network.name, "--network-add", attachment)
     return replace(result, fix=fix.warned(f"This restarts {server.name}, to give it the alias {to.host}."))
-
-
-def _takes_new_alias(server: Service) -> bool:
-    """Docker 28 registers the aliases of a virtual IP only with a task that starts while no other runs."""
-    starts_first = server.update_config is not None and server.update_config.order == "start-first"
-    return server.endpoint_mode == "dnsrr" or (server.replicas == 1 and not starts_first)
 
 
 def _joining(case: Case, server: Service, *flags: str) -> Fix:

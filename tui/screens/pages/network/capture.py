@@ -170,7 +170,7 @@ class CapturePage(ListPage):
         """
         cluster, keys = self.ui.cluster, self._keys
         names = [short_name(cluster.snapshot, key) for key in keys]
-        if not await prepare_node_access(self.ui, node_ids, optional=len(node_ids) > 1):
+        if not await prepare_node_access(self.ui, node_ids, optional=len(node_ids) > 1, to="capture packets"):
             self._problem = "The capture was cancelled."
             self.show_state()
             if self.ui.nav.location.view == "capture":

@@ -75,7 +75,7 @@ class InterfacesPage(FactsPage):
         self._polling.replace(self.ui.start_task(self._poll(endpoint), "interfaces"))
 
     async def _poll(self, endpoint: TraceEndpoint) -> None:
-        if not await prepare_node_access(self.ui, (endpoint.node_id,)):
+        if not await prepare_node_access(self.ui, (endpoint.node_id,), to="list interfaces and routes"):
             self.ui.back()
             return
         while True:

@@ -137,7 +137,7 @@ class NamesPage(ListPage):
         from backends.diagnosis.dns.lookup import nodes_of, resolve_all
 
         key, cluster = self.location.scope[-1], self.ui.cluster
-        if not await prepare_node_access(self.ui, nodes_of(cluster.snapshot, key)):
+        if not await prepare_node_access(self.ui, nodes_of(cluster.snapshot, key), to="look up DNS names"):
             self.ui.back()
             return
         result = await resolve_all(cluster, key)

@@ -109,7 +109,9 @@ class TracePage(FactsPage):
 
     async def _run(self) -> None:
         async def prepare(node_ids: Iterable[str]) -> None:
-            if not await prepare_node_access(self.ui, node_ids, on_ask=lambda: self._set_asking(True)):
+            if not await prepare_node_access(
+                self.ui, node_ids, on_ask=lambda: self._set_asking(True), to="trace the path"
+            ):
                 raise LookupError("Cancelled: nothing was tested.")
             self._set_asking(False)
 

@@ -24,7 +24,7 @@ def prune_rows(
     ``cursor_id`` is the ID of the network under the cursor.
     """
     rows = wrapped("Removes the marked networks, each by name on its own node.", cells, limit=2)
-    rows += section("Unused", "space: mark" if pruning.unused else "", cells)
+    rows += section("Unused", "", cells)
     at = len(rows)
     wide = cells >= 90
     sizes = (24, 10, 13, 17, 11) if wide else (max(12, min(22, cells - 48)), 8, 11, 0, 0)

@@ -1,0 +1,205 @@
+"""Reduces a plan to what the user needs for a decision: what is lost, what changes, and the downtime."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from backends.change.diagnostic import format_diagnostic
+from backends.change.differences import json_changes
+from backends.change.effects import Action, PredictedEffect, RiskLevel
+from backends.change.plan import Plan
+from backends.change.plan_summary import ChangedValue, DeployAction, Effect
+from backends.change.predict import summary
+from backends.change.run.bound import Prepared
+from backends.change.service.changes import changed_values, changes
+from backends.change.service.edit import network_names
+from backends.change.verbs import verb_of
+from backends.model import Snapshot
+from backends.model.spec import as_object, nested
+from backends.state.relations import relations
+from backends.util.redaction import redacted
+from backends.util.wording import listing, plural, size
+
+_AFTER = {Action.REMOVE: "removed", Action.STOP: "stopped", Action.RESTART: "restarted", Action.PAUSE: "paused"}
+_LOST = {"volume": "data is lost", "container": "logs and files are lost", "image": "may exist only here"}
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    label: str
+    now: str = ""
+    after: str = ""
+    note: str = ""
+    risk: RiskLevel = RiskLevel.NONE
+    children: tuple[Row, ...] = ()
+    chosen: bool | None = None
+    """Whether the row is ticked; ``None`` if it offers no choice."""
+
+
+@dataclass(frozen=True, slots=True)
+class Outline:
+    losses: Sequence[str]
+    warnings: Sequence[str]
+    rows: Sequence[Row]
+    """Worst first."""
+    sentences: Sequence[str] = ()
+    """What the rows do not say."""
+    removes: bool = False
+    """Whether the sentences describe a loss."""
+    downtime: str = ""
+    facts: Sequence[tuple[str, str]] = ()
+
+
+def outline(plan: Plan, snapshot: Snapshot, *, full: bool = False) -> Outline:
+    """With ``full``, the result keeps the text that repeats its rows."""
+    omitted = set() if full else {*plan.details, plan.quorum.message if plan.quorum else ""}
+    severe = {*summary.warnings([effect for effect in plan.effects if effect.risk_level is RiskLevel.LOSES])}
+    losses = [*([plan.refusal.message] if plan.refusal else ()), *map(format_diagnostic, plan.errors)]
+    losses += [text for text in plan.all_warnings if text in severe]
+    warnings = [f"Instead, {step}" for step in plan.refusal.alternatives] if plan.refusal else []
+    warnings += sorted(plan.all_warnings, key=plan.footnotes.__contains__)
+    if plan.drain is not None and not full:
+        losses += plan.drain.losses()
+        omitted |= {plan.drain.message, *plan.drain.warnings()} - {*plan.drain.warnings(losses=False)}
+    omitted |= {*losses}
+    rows = [*_quorum(plan), *_settings(plan, snapshot), *_moves(plan), *_objects(plan, snapshot)]
+    return Outline(
+        losses,
+        [text for text in warnings if text not in omitted],
+        sorted(rows, key=lambda row: -row.risk),
+        [text for text in (*plan.main, *plan.notes) if text not in omitted],
+        not plan.services and any(step.method == "DELETE" for step in (plan.compiled.writes if plan.compiled else ())),
+        _downtime(plan.effects, snapshot),
+        [(label, text) for label, text in plan.facts if text not in omitted],
+    )
+
+
+def prune_choice(part: Prepared, freed: Mapping[str, tuple[int, int]], *, names_node: bool) -> Row:
+    """Sums up one command of a clean-up. ``freed`` is the node's ``DiskUse.freed``, if it was measured."""
+    snapshot, kind = part.snapshot, verb_of(part.plan.request).words[0].replace("builder", "cache")
+    removed = [effect for effect in part.plan.effects if (effect.action, effect.kind) == (Action.REMOVE, kind)]
+    label = plural(len(removed), f"{'stopped' if kind == 'container' else 'unused'} {kind}")
+    note, chosen = _LOST.get(kind, "") if part.plan.risk_level is RiskLevel.LOSES else "", bool(removed)
+    if kind == "cache":
+        label, note, chosen = "build cache", "builds are slower", freed.get(kind) != (0, 0)
+    elif tagged := {image.image_id for image in snapshot.images.values() if image.tags} & {e.id for e in removed}:
+        note = f"{len(tagged)} tagged{note and ', maybe only here'}"
+    label += f" on {snapshot.node_name(snapshot.node_id)}" * names_node
+    now = size(freed[kind][1]) if kind in freed else ""
+    return Row(label, now, "removed", note * chosen, part.plan.risk_level, chosen=chosen)
+
+
+def _quorum(plan: Plan) -> Iterator[Row]:
+    if plan.quorum is not None:
+        sides = plan.quorum.before, plan.quorum.after
+        for label, (now, after) in {
+            "managers up": [f"{side.reachable} of {side.managers}" for side in sides],
+            "needed for quorum": [str(min(side.needed, side.managers)) for side in sides],
+            "failures tolerated": [str(side.fault_tolerance) if side.has_quorum else "no quorum" for side in sides],
+        }.items():
+            yield Row(label, now, after, risk=plan.risk_level)
+
+
+def _value(value: ChangedValue) -> Row:
+    label, (now, after) = value.label, value.sides
+    (old, _, old_tag), (new, _, new_tag) = now.rpartition(":"), after.rpartition(":")
+    if value.is_member:
+        label = label.removesuffix(f" {value.before or value.after}")
+    elif value.path[1:] == ("ContainerSpec", "Image") and old and old == new and "/" not in old_tag + new_tag:
+        label, now, after = f"{label} tag", old_tag, new_tag
+    if value.manually_changed:
+        return Row(label, now, after, "changed since deploy", RiskLevel.LOSES)
+    return Row(label, now, after, risk=RiskLevel.NONE if value.effect is Effect.NONE else RiskLevel.STOPS)
+
+
+def _settings(plan: Plan, snapshot: Snapshot) -> Iterator[Row]:
+    for service in plan.services:
+        removed, values = service.action is DeployAction.REMOVED, tuple(map(_value, service.values))
+        risk = RiskLevel.LOSES if removed else RiskLevel.STOPS if service.stops else RiskLevel.NONE
+        if service.action is not DeployAction.UNCHANGED:
+            yield Row(service.name, note=f"{service.action}, {service.tasks}", risk=risk, children=values)
+    if plan.services or plan.compiled is None:
+        return
+    targets, writes = plan.compiled.targets, {step.parsed.name: step for step in plan.compiled.writes}
+    for target in targets:
+        before, rows = as_object(target.before), []
+        after = as_object(target.result_of(writes[target.id]) if target.id in writes else target.after) or before
+        if target.kind == "service":
+            listed = () if targets[1:] else plan.values
+            rows = [*map(_value, listed or changed_values(changes(before, after), network_names(snapshot)))]
+        for change in json_changes(before, after) if target.kind == "node" else ():
+            old, new = (nested(redacted(spec), *change.path) for spec in (before, after))
+            label = f"label {change.path[1]}" if change.path[1:] else change.path[0].lower()
+            rows.append(Row(label, old or "none", "removed" if new is None else new or "empty"))
+        yield from [Row(target.name, children=tuple(rows))] if targets[1:] and rows else rows
+
+
+def _moves(plan: Plan) -> Iterator[Row]:
+    if plan.drain is None:
+        return
+    names = {node.id: node.name for node in plan.drain.nodes}
+    for moved in plan.drain.moved:
+        now = f"{len(moved.tasks)} on {listing(sorted({names[task.node_id] for task in moved.tasks}), 2)}"
+        after = "stopped" if moved.stop_only else "no node" if moved.stranded else f"likely {moved.destinations[0]}"
+        if moved.leaves_data and not moved.stop_only:
+            note, risk = "data stays behind", RiskLevel.LOSES
+        elif moved.stranded:
+            note, risk = "stays pending", RiskLevel.LOSES
+        elif moved.other_tasks:
+            note, risk = f"{moved.other_tasks} of {moved.other_tasks + len(moved.tasks)} stay up", RiskLevel.NONE
+        else:
+            note, risk = "down" if moved.stop_only else f"down: {moved.downtime}", RiskLevel.STOPS
+        yield Row(moved.service.name, now, after, note, risk)
+
+
+def _objects(plan: Plan, snapshot: Snapshot) -> Iterator[Row]:
+    """Yields the objects that are removed or stopped."""
+    effects = [e for e in plan.effects if e.action in _AFTER and e.kind != "task" and not (e.housekeeping or e.missing)]
+    sizes = {image.image_id: size(image.size) for image in snapshot.images.values()}
+    for effect in {(e.kind, e.name, e.node, e.owner, e.path): e for e in effects}.values():
+        name, now, after = effect.name, sizes.get(effect.id, "exists"), _AFTER[effect.action]
+        if effect.kind == "service" and (plan.services or effect.action is Action.STOP):
+            continue
+        if effect.kind == "service" and effect.id in snapshot.services:
+            now = f"{snapshot.services[effect.id].running} running"
+        elif effect.id in snapshot.containers:
+            now = snapshot.containers[effect.id].state
+        note = _LOST.get(effect.kind, "") if effect.risk_level is RiskLevel.LOSES else ""
+        if summary.lost_volumes((effect,)):
+            name, now, after, note = name[:12], summary.mounted_at(effect), summary.when_deleted(effect), ""
+        elif not effect.certain:
+            after = f"may be {after}"
+        yield Row(f"{effect.kind} {name}", now, after, note, effect.risk_level)
+
+
+def _downtime(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> str:
+    """Says which services are left without a running task; empty if no running task is known to stop."""
+    ending = {e.id: e for e in effects if e.certain and summary.may_stop((e,)) and e.id in snapshot.tasks}
+    updated = {e.id for e in effects if (e.action, e.kind) == (Action.CHANGE, "service")}
+    stopped, interrupted, affected = list[str](), list[str](), False
+    for id in {snapshot.tasks[id].service_id for id in ending} & snapshot.services.keys():
+        running = [task.id for task in relations(snapshot).tasks_of(id) if task.state == "running"]
+        service, own = snapshot.services[id], [ending[task] for task in running if task in ending]
+        if service.is_job or not own:
+            continue
+        affected, counts = True, Counter(effect.action for effect in own)
+        config = next((effect.rollout for effect in own if effect.rollout), None)
+        at_once = (config.parallelism if config else int(id in updated)) or len(own)
+        overlaps = config is not None and config.order == "start-first"
+        if len(own) == len(running) and counts[Action.REPLACE] <= (0 if overlaps else at_once):
+            returns = any(effect.starts_task and effect.owner == service.name for effect in effects)
+            (interrupted if returns else stopped).append(service.name)
+    parts = [
+        f"{f'{len(names)} services are' if names[1:] else f'{names[0]} is'} down {until}"
+        for names, until in ((stopped, "indefinitely"), (interrupted, "until a new task runs"))
+        if names
+    ]
+    return "; ".join(parts) or "none expected" * affected
+
+
+def with_choices(whole: Outline, rows: Sequence[Row]) -> Outline:
+    """Replaces the description of a batch with one row per command."""
+    shown = [row if row.chosen else replace(row, after="kept", note="") for row in rows]
+    return Outline(whole.losses, whole.warnings, shown, downtime=whole.downtime)
