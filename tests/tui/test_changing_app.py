@@ -254,11 +254,11 @@ async def test_drain_shows_its_plan_with_cancel_focused() -> None:
     async with stage("nodes") as s:
         # WHEN a node is drained
         await s.line("docker node update --availability drain worker-1")
-        await s.see("not applied yet")
+        await s.see("details and command")
         # THEN what moves and what stays behind is shown
-        await s.see("Rescheduled tasks")
+        await s.see("likely ")
         await s.see("data stays behind")
-        await s.see("DOWNTIME")
+        await s.see("downtime  ")
         # WHEN enter is pressed, THEN that is Cancel
         await s.pilot.press("enter")
         await s.see("cancelled, nothing was sent")
@@ -295,7 +295,7 @@ async def test_fatal_change_requires_a_typed_override() -> None:
         await s.line("docker node demote manager-1 manager-2 manager-3")
         # THEN it is refused unless overridden, with safe alternatives
         await s.see("needs typed confirmation")
-        await s.see("Safe alternatives")
+        await s.see("Instead, ")
         await s.see("Type demote to continue")
 
 
@@ -542,7 +542,7 @@ async def test_form_is_notified_of_cancellation() -> None:
         await s.pilot.press("escape")
         await s.until(lambda: form.cancelled == 1, "the first no")
         form.submit(s, "docker service rm webapp1")
-        await s.see("not applied yet")
+        await s.see("details and command")
         await s.pilot.press("enter")
         await s.until(lambda: form.cancelled == 2, "the second no")
         # THEN no other callback was called
@@ -718,7 +718,7 @@ async def test_irreversible_change_explains_why(tmp_path: Path) -> None:
         s.app.workspace.change("docker service create -d --name fresh -e API_TOKEN=hush nginx", targets=())
         await s.until(lambda: s.outcomes == ["taken"], "the service")
         s.app.workspace.change("docker service rm fresh", targets=())
-        await s.see("not applied yet")
+        await s.see("details and command")
         await s.pilot.press("tab", "enter")
         await s.see("fresh removed")
         await s.line("journal")

@@ -66,7 +66,9 @@ class TwoSwarms(Stage):
 
     async def asks_on(self, name):
         """Waits for a confirmation that names the cluster."""
-        await self.until(lambda: all(text in screen_text(self.app) for text in ("Cancel", f" cluster {name} ")), name)
+        await self.until(
+            lambda: all(text in screen_text(self.app) for text in (" esc cancel  ", f" cluster {name} ")), name
+        )
 
     async def open(self, name):
         await self.line(f"ctx {name}")

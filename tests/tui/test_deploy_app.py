@@ -44,7 +44,7 @@ def project(tmp_path, monkeypatch):
 
 
 async def confirm(s):
-    await s.see("not applied yet")
+    await s.see("details and command")
     await s.pilot.press("tab", "enter")
 
 
@@ -65,7 +65,7 @@ async def test_a_project_is_fixed_deployed_repeated_and_undone(project, monkeypa
         await s.see("did you mean mem_limit?")
         # WHEN it is fixed in the editor, THEN the plan follows, with notes and variables
         await s.pilot.press("e")
-        await s.see("Listed below: 1 Compose key without effect, 1 key translated for Swarm, 2 variables")
+        await s.see("in details  1 Compose key without effect, 1 key translated for Swarm, 2 variables")
         assert edited == [("compose.yaml", 6)]
         await s.pilot.press("end")
         await s.see(".env, line 2")
@@ -76,7 +76,7 @@ async def test_a_project_is_fixed_deployed_repeated_and_undone(project, monkeypa
         assert s.app.workspace.location.view == "stacks"
         # WHEN it is repeated without a change, THEN the notes are still shown
         await s.pilot.press("E")
-        await s.see("Check the services")
+        await s.see("y check service health")
         await s.pilot.press("escape")
         # WHEN another tag is deployed and undone in the journal, THEN the first one is back
         (project / ".env").write_text("TAG=2\nDB_PASSWORD=hunter2xyz\n")

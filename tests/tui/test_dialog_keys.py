@@ -39,7 +39,6 @@ from tui.screens.change.network_in_use import NetworkInUseDialog
 from tui.screens.change.network_prune import PruneDialog
 from tui.screens.change.node_dialog import availability_dialog
 from tui.screens.change.plan_dialog import DryRunDialog, PlanDialog
-from tui.screens.change.prompts import ConfirmPrompt
 from tui.screens.change.usage_dialog import UsageDialog
 from tui.screens.dialog import Dialog, DialogWidget
 from tui.screens.form.conflict import ConflictDialog
@@ -90,7 +89,6 @@ async def dialogs(s: Stage) -> list[Callable[[], Dialog | YesNo]]:
 
     return [
         lambda: YesNo(workspace, "Continue?", ("Something.",), "continue", ignore),
-        lambda: ConfirmPrompt(workspace, prepared.plan, ignore),
         lambda: LeavePrompt(workspace, "Quit", ("A change.",), (), ignore),
         lambda: PlanDialog(workspace, prepared, False, ignore),
         lambda: DryRunDialog(workspace, prepared, ignore),
@@ -102,7 +100,7 @@ async def dialogs(s: Stage) -> list[Callable[[], Dialog | YesNo]]:
         lambda: FileErrorDialog(workspace, [FlagError("Wrong.", file=FilePosition("-", 1))], ignore),
         lambda: UsageDialog(workspace, verb_of(prepared.plan.request), ""),
         lambda: ConflictDialog(workspace, stub, "", ignore),
-        lambda: HelperConsentDialog(workspace, (), ignore, optional=True),
+        lambda: HelperConsentDialog(workspace, (), ignore, "test", optional=True),
         lambda: ReachDialog(workspace, ignore, Choices(obstacles={}, plans=(RelayPlan("n"),)), (), optional=False),
         lambda: HostKeyList(workspace, ignore, ()),
         lambda: MissingKey(workspace, ignore, {}),
@@ -158,7 +156,7 @@ async def test_every_dialog_takes_the_same_keys(monkeypatch: pytest.MonkeyPatch)
             # THEN y confirms, where there is something to confirm, and is shown
             confirms = not isinstance(dialog, HostKeysDialog | FixResultDialog)
             assert answers(s, dialog, "y") == ([True] if confirms else []), name
-            assert ("y" in dict(dialog.all_keys() if isinstance(dialog, Dialog) else dialog.keys())) == confirms, name
+            assert ("y" in dict(dialog.button_keys())) == confirms, name
             # AND n, esc and ^c decline
             for key in ("n", "escape", "ctrl+c"):
                 assert answers(s, factory(), key) == [False], (name, key)
@@ -180,7 +178,7 @@ async def test_the_stop_key_pressed_twice_stops_no_container() -> None:
         await s.pilot.press("s")
         await s.see("Stop habit on manager-1?")
         await s.pilot.press("s", "s")
-        await s.see("y: confirm; n or esc: cancel")
+        await s.see("y: stop; n or esc: cancel")
         assert s.outcomes == ["done"]
         await s.pilot.press("y")
         await s.see("habit stopped")

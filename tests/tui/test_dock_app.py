@@ -399,5 +399,5 @@ async def test_a_plan_names_the_shell_that_it_ends(service: str, warns: bool) ->
         await open_shell(s)
         await s.pilot.press(PREFIX, PREFIX)
         await s.line(f"docker service update --force {service}")
-        await s.see("Cancel")
+        await s.see(" esc cancel  ")
         assert ("Can end your shell in webapp1.1" in screen_text(s.app)) == warns

@@ -109,5 +109,5 @@ async def test_read_only_is_enforced_below_the_dialog_too() -> None:
 async def test_docker_fix_that_loses_something_needs_the_name_in_production() -> None:
     async with stage(mark="production") as s:
         await offer(s.app, Fix.of(FixEffect.SWARM, "docker service rm webapp1"))
-        await s.see("Cancel")
+        await s.see(" esc cancel  ")
         assert "Type webapp1" in screen_text(s.app)

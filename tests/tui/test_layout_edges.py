@@ -244,12 +244,12 @@ async def test_a_toast_stays_on_screen_when_the_terminal_shrinks() -> None:
 async def test_a_toast_leaves_the_buttons_of_a_dialog_visible() -> None:
     async with stage() as s:
         await s.line("docker stack rm shop")
-        await s.see("Cancel")
+        await s.see(" esc cancel  ")
         s.app.workspace.show_toast("a long warning " * 10, "warn")
         await s.pilot.resize_terminal(70, 24)
         await s.until(lambda: s.app.main.toast.region.right <= 70, "the toast on screen")
         await s.see("a long warning")
-        await s.see("Cancel")
+        await s.see(" esc cancel  ")
 
 
 async def test_the_quit_question_counts_what_it_cannot_list() -> None:

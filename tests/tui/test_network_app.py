@@ -241,12 +241,12 @@ async def test_unused_network_is_removed_after_its_plan_with_an_undo() -> None:
         s.cursor("lonely")
         # WHEN it is removed THEN its plan comes first, with Cancel under the cursor
         await s.press("ctrl+d")
-        await s.see("not applied yet", "Nothing uses lonely", "--label team=shop lonely")
+        await s.see("details and command", "Nothing uses lonely", "--label team=shop lonely")
         await s.press("enter")
         await s.see("cancelled, nothing was sent")
         assert s.network("lonely", "manager-1") is not None
         await s.press("ctrl+d")
-        await s.see("not applied yet")
+        await s.see("details and command")
         await s.press("tab", "enter")
         await s.until(lambda: s.network("lonely", "manager-1") is None, "its end")
         # THEN the journal has the line that makes it again

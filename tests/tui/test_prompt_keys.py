@@ -62,7 +62,7 @@ async def test_restart_is_confirmed_by_y_not_by_its_own_key(clock: ManualClock) 
         # GIVEN the question of a restart, which says its keys
         await s.pilot.press("r")
         await s.see(RESTART)
-        await s.see("y confirm")
+        await s.see("details and command")
         # WHEN keys arrive immediately, as when typing THEN they do not answer it
         await s.pilot.press("y", "enter", "r")
         clock.advance(0.3)
@@ -129,14 +129,14 @@ async def test_repeating_ctrl_d_after_a_shell_or_editor_is_ignored(clock: Manual
         # WHEN it comes after a pause THEN it is handled
         clock.advance(2)
         await s.pilot.press("ctrl+d")
-        await s.see("not applied yet")
+        await s.see("details and command")
 
 
 async def test_held_enter_does_not_answer_the_plan(clock: ManualClock) -> None:
     async with stage() as s:
         # GIVEN a line whose plan has Cancel first
         await s.line("rm webapp1")
-        await s.see("not applied yet")
+        await s.see("details and command")
         # WHEN its enter is held down THEN the plan stays
         clock.advance(0.66)
         for _ in range(9):

@@ -146,10 +146,11 @@ async def test_shell_continues_after_one_yes_that_covers_only_the_nodes_on_scree
         for words in (
             "worker-1 and worker-2: no SSH key or agent",
             "worker-3: still trying SSH",
-            "with root rights on worker-1 and worker-2 and on nodes that join or become available later",
+            "with root rights on worker-1 and worker-2, on nodes that become available later",
             "bypasses their SSH access controls and login logs",
             "Metrics and network tests may run root helper containers on any node.",
             "Pulls nothing.",
+            "needed to open a shell in web.9 on worker-1",
             "Log in with ssh -A.",
             "dnet-tui -H ssh://",
         ):
@@ -245,9 +246,9 @@ async def test_300_nodes_leave_the_consent_on_screen_and_can_all_be_read() -> No
     async with fake.running() as pilot:
         await pilot.press("A")
         text = await fake.shows(pilot, f"{TITLE} 300 nodes", CONSENT)
-        assert "May pull web:1 on worker-2; the tag may then mean a newer image." in text
+        assert "May pull web:1 on worker-2; a tag may then mean a newer image." in text
         assert "worker-3: is drained. Make it active." in text
-        await pilot.press("end")
+        await pilot.press("d", "end")
         await fake.shows(pilot, "worker-99")
 
 
@@ -261,7 +262,7 @@ async def test_ssh_asks_about_all_host_keys_together_and_then_for_the_password()
         assert "pending login" not in await fake.shows(pilot, CONSENT)
         await pilot.press("s")
         # THEN a user without a key gets the missing step first, and can go back
-        text = await fake.shows(pilot, "SSH needs a key", NO_KEY.fix, "Use a password")
+        text = await fake.shows(pilot, "SSH needs a key", NO_KEY.fix, "y use a password")
         assert world.NEW not in text
         await pilot.press("escape")
         assert "just tried" not in await fake.shows(pilot, CONSENT)
@@ -306,7 +307,7 @@ async def test_cancelling_the_dialog_cancels_a_command_for_all_nodes() -> None:
     async with fake.running() as pilot:
         fake.app.workspace.edit_command("all nodes -- reboot")
         await pilot.press("enter")
-        assert "Skip these nodes" not in await fake.shows(pilot, CONSENT)
+        assert "skip these nodes" not in await fake.shows(pilot, CONSENT)
         await pilot.press("escape")
         await fake.shows(pilot, "the command was not run")
 
@@ -328,7 +329,7 @@ async def test_network_test_goes_on_after_a_no_and_does_not_ask_again() -> None:
     async with fake.running() as pilot:
         key = fake.ask("n1", world.HOST_KEY)
         asking = asyncio.create_task(prepare_node_access(fake.app.workspace, ["n1", "n2"]))
-        await fake.shows(pilot, "Skip these nodes")
+        await fake.shows(pilot, "skip these nodes")
         await pilot.press("escape")
         # THEN the login that would keep the test waiting is declined
         assert await key is None
@@ -336,6 +337,23 @@ async def test_network_test_goes_on_after_a_no_and_does_not_ask_again() -> None:
         assert await asking
         assert await prepare_node_access(fake.app.workspace, ["n1", "n2"])
         assert not fake.started
+
+
+@pytest.mark.parametrize(("keys", "helpers"), [(("escape",), None), (("left", "enter"), True)])
+async def test_one_dialog_asks_about_the_relay_and_the_helpers(keys: tuple[str, ...], helpers: bool | None) -> None:
+    fake = Swarm(30)
+    for number in range(1, 31):
+        fake.set(
+            f"n{number}", LinkState.DENIED, obstacle=SshObstacle(SshStep.KEY, f"reason {number} " * 9, "Fix. " * 40)
+        )
+    async with fake.running() as pilot:
+        nodes = [fake.cluster.snapshot.node_id, "n1"]
+        asking = asyncio.create_task(prepare_node_access(fake.app.workspace, nodes, to="look up DNS names"))
+        text = await fake.shows(pilot, "look up DNS names", "root rights", "Use SSH", "Helpers only", "own machine")
+        assert "scroll" not in text
+        await pilot.press(*keys)
+        assert await asking
+        assert (fake.started, fake.cluster.inside.helpers) == ([], helpers)
 
 
 @pytest.mark.parametrize(

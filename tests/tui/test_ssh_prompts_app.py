@@ -177,7 +177,7 @@ async def test_unknown_host_key_is_trusted_only_when_confirmed() -> None:
         answer = asyncio.create_task(nodes.questions.ask(world.HOST_KEY))
         await notify_links_changed(pilot, app)
         await pilot.press("A")
-        await until(pilot, app, "Unknown host key", world.NEW, "Trust and connect")
+        await until(pilot, app, "Unknown host key", world.NEW, "y trust and connect")
         # WHEN other keys are pressed THEN nothing is answered
         await pilot.press("A", "t", "space")
         assert not answer.done()

@@ -216,7 +216,7 @@ async def test_token_rotation_shows_a_plan_with_cancel_focused() -> None:
         await s.see("To join as a worker")
         await s.pilot.press("R")
         await s.see("Rotate the manager token")
-        await s.see("not applied yet")
+        await s.see("details and command")
         await s.pilot.press("enter")
         await s.see("cancelled, nothing was sent")
         assert s.server.world.cluster["JoinTokens"] == before

@@ -136,7 +136,7 @@ async def test_open_plan_is_not_applied_to_a_recreated_service() -> None:
     async with stage() as s:
         await select(s, cursor="shop_api")
         await s.pilot.press("ctrl+d")
-        await s.see("not applied yet")
+        await s.see("details and command")
         new = await recreate(s, "shop_api")
         await s.pilot.press("tab", "enter")
         await s.see("shop_api was removed")

@@ -34,7 +34,7 @@ async def test_fix_is_copied_planned_run_and_watched() -> None:
         await s.see("f preview and run")
         await s.pilot.press("c", "f")
         assert s.app.workspace.copy.call_args.args[0] == "docker service rollback shop_worker"
-        await s.see("y confirm")
+        await s.see("details and command")
         assert not s.outcomes
         await s.pilot.press("y")
         await s.until(lambda: re.search(r"fix +(\S )?applied", screen_text(s.app)), "the fix")
@@ -108,7 +108,7 @@ async def test_recovered_row_does_not_claim_that_the_service_is_gone() -> None:
         await s.see("no suitable node")
         await select(s, "observe_loki", "down")
         await s.line("scale observe_loki=0")
-        await s.until(lambda: s.outcomes or "y confirm" in screen_text(s.app), "the plan")
+        await s.until(lambda: s.outcomes or "details and command" in screen_text(s.app), "the plan")
         if not s.outcomes:
             await s.pilot.press("y")
         await s.see("observe_loki no longer needs attention")
@@ -126,7 +126,7 @@ async def test_compose_lines_show_the_value_that_was_filled_in(name, shown, monk
         await s.pilot.press("f")
         await s.see("Type the missing VALUE")
         await s.pilot.press(*"north7x", "enter")
-        await s.see("y confirm")
+        await s.see("details and command")
         explain.return_value = None
         await s.pilot.press("y")
         await s.see(f"+ - {name}={shown}")

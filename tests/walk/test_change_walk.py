@@ -102,12 +102,12 @@ def test_pasted_command_creates_service_and_rm_shows_a_plan(lab: Lab, app: Tmux,
     # WHEN it is removed THEN its plan comes first, with Cancel under the cursor
     type_command(app, "rm pasted")
     app.keys("Enter")
-    app.wait("not applied yet")
+    app.wait("details and command")
     app.answer("Enter")
     app.wait("cancelled, nothing was sent")
     type_command(app, "rm pasted")
     app.keys("Enter")
-    app.wait("not applied yet")
+    app.wait("details and command")
     app.answer("Tab", "Enter")
     app.wait("pasted removed")
     # THEN everything is in the journal, which is private and omits the password
@@ -156,13 +156,13 @@ def test_drain_shows_a_plan_and_empties_the_node(lab: Lab, app: Tmux) -> None:
         app.keys("Enter")
         # THEN the plan lists the rescheduled tasks, and enter alone cancels
         app.wait("Drain worker2")
-        app.wait("Rescheduled tasks")
+        app.wait("likely ")
         app.answer("Enter")
         app.wait("cancelled, nothing was sent")
         app.keys("a")
         app.wait("Availability and role of worker2")
         app.keys("Enter")
-        app.wait("Rescheduled tasks")
+        app.wait("likely ")
         app.answer("Tab", "Enter")
         # THEN no task remains on it
         app.wait("worker2 drained in")

@@ -99,7 +99,7 @@ def test_edit_config_and_add_secret_without_leaking_it(app: Tmux, lab: Lab, tmp_
     app.type("docker service update --secret-add pw reader")
     app.wait("--secret-add pw reader")
     app.keys("Enter")
-    app.wait("y confirm")
+    app.wait("details and command")
     app.answer("y")
     app.wait("reader updated in ")
     # THEN it is there, without the line break that editors add

@@ -129,7 +129,7 @@ def test_overlay_form_rejects_the_node_subnet_and_offers_another(lab: Lab, app: 
         assert network["IPAM"]["Config"][0]["Subnet"] != lan
         # WHEN it is removed THEN its plan comes first
         app.keys("C-d")
-        app.wait("not applied yet", SSH_TIMEOUT)
+        app.wait("details and command", SSH_TIMEOUT)
         app.answer("Tab", "Enter")
         app.until(
             lambda _: "walknet" not in lab.manager.docker("network", "ls", "--format", "{{.Name}}"),

@@ -120,7 +120,7 @@ def test_init_join_over_ssh_and_rotate_token(standalone: Lab, app: Tmux, state: 
     # WHEN it is rotated, by its plan with Cancel first
     app.keys("r")
     app.wait("Rotate the worker token", 30)
-    app.wait("not applied yet", 30)
+    app.wait("details and command", 30)
     app.answer("Tab", "Enter")
     app.until(lambda _: run_on(one, "docker", "swarm", "join-token", "-q", "worker").strip() != token, "another", 60)
     assert not TOKEN.search(journal(one, state))

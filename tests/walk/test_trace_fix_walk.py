@@ -174,7 +174,7 @@ def test_docker_command_gets_its_ordinary_plan(shop: Lab) -> None:
         _open_trace(screen, "secrets:80")
         screen.wait("docker network connect hidden web")
         screen.keys("f")
-        screen.wait("y confirm")
+        screen.wait("details and command")
         assert "hidden" not in shop.manager.docker("inspect", "web")
         screen.answer("y")
         screen.wait("web reaches vault:80")

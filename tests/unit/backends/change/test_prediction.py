@@ -27,7 +27,7 @@ from backends.util.errors import NotFound, Unreachable
 from backends.util.wording import truncate_at_difference
 from tests.unit.backends.change.planned import planned, request_of
 from tests.unit.backends.change.world import by_id, task, world
-from tui.views.details.plan import plan_rows
+from tests.unit.tui.views.details.test_plan_dialog import plan_rows
 
 
 class Manager:

@@ -6,6 +6,7 @@ from typing import Any, cast
 
 import pytest
 
+from backends.change.outline import outline
 from backends.change.plan import Plan
 from backends.change.run.bound import Prepared
 from backends.change.run.journal import new_entry
@@ -16,8 +17,12 @@ from tui.screens.change.plan_dialog import PlanDialog
 from tui.screens.change.waiting import status_row
 from tui.text.fit import line_width
 from tui.text.span import plain
-from tui.views.details.plan import plan_rows, request_rows
+from tui.views.details.plan import detail_rows, request_rows
 from tui.views.render import RenderContext
+
+
+def plan_rows(plan: Plan, cells: int):
+    return detail_rows(plan, outline(plan, world(), full=True), cells)
 
 
 class Screen:
@@ -139,22 +144,22 @@ def test_every_plan_fits(name: str, cells: int) -> None:
     # THEN no row of it is wider
     assert max(line_width(row) for row in rows) <= cells
     text = "\n".join(plain(row) for row in rows)
-    assert "\ncommand  " in text
+    assert text.startswith("command  ")
 
 
 def test_plan_shows_changes_and_their_effects() -> None:
-    # THEN each changed value is shown with its effect on tasks
+    # THEN each changed value is shown, those that restart tasks first
     text = "\n".join(plain(row) for row in plan_rows(planned(PLANS["update"]), 98))
-    for part in ("env A  ", "1 → 7", "restarts", "label a", "nothing restarts", "Restarts the 2 tasks of web"):
-        assert part in text
+    text = " ".join(text.split())
+    assert text.index("env A 1 7") < text.index("label a ") < text.index("Restarts the 2 tasks of web")
     # and a drain shows the downtime, the data left behind, and the capacity
     text = "\n".join(plain(row) for row in plan_rows(planned(PLANS["drain"]), 98))
     for part in (
-        "DOWNTIME",
+        "downtime",
         "~ 10 s",
         "data stays behind",
-        "1 of 2 tasks stay up",
-        "stops, not rescheduled",
+        "1 of 2 stay up",
+        "stopped",
         "addresses",
     ):
         assert part in text
@@ -164,9 +169,9 @@ def test_plan_shows_changes_and_their_effects() -> None:
     ("flags", "expected"),
     [
         ("--constraint-rm node.labels.zone==east", "constraint node.labels.zone==east removed"),
-        ("--constraint-add node.labels.zone==west", "constraint node.labels.zone==west added"),
-        ("--env-rm A", "env A 1 → removed"),
-        ("--env-add A=", "env A 1 → empty"),
+        ("--constraint-add node.labels.zone==west", "constraint none node.labels.zone==west"),
+        ("--env-rm A", "env A 1 removed"),
+        ("--env-add A=", "env A 1 empty"),
     ],
 )
 def test_added_and_removed_values_take_one_row(flags, expected):
@@ -180,7 +185,7 @@ def test_added_and_removed_values_take_one_row(flags, expected):
 
 def test_plan_lists_every_changed_value():
     plan = planned(f"service update {' '.join(f'--env-add V{n}=x' for n in range(20))} web")
-    assert sum("env V" in plain(row) and "none → x" in plain(row) for row in plan_rows(plan, 72)) == 20
+    assert sum("env V" in plain(row) and plain(row).split()[-2:] == ["none", "x"] for row in plan_rows(plan, 72)) == 20
 
 
 def test_plan_shows_errors_and_notes() -> None:
