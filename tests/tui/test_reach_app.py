@@ -37,7 +37,7 @@ from tui.app.dock.shell_targets import _following_tasks
 from tui.screens.copies import Copy
 from tui.screens.helper_consent import prepare_node_access
 from tui.text.span import plain
-from tui.views.details.events import event_line
+from tui.views.details.events import mark_line
 from tui.views.details.objects import NODE_LOCAL
 from tui.views.locations import Location
 from tui.widgets.frame.questions import QuestionQueue
@@ -483,7 +483,7 @@ async def test_marks_in_events_name_their_node() -> None:
         for node_id, text in (("n1", "after 3 s"), ("n2", "worker-2 is gone")):
             fake.cluster.emit(Event.marker(EventSource.STREAM, 1.0, node_id, text, type="stream", action="back"))
         assert "worker-2: " not in await fake.shows(pilot, "worker-1: after 3 s", "worker-2 is gone")
-        assert "worker-1: after 3 s" in plain(event_line(fake.cluster.events.entries[0], fake.app.workspace.ctx, 80))
+        assert "worker-1: after 3 s" in plain(mark_line(fake.cluster.events.entries[0], fake.app.workspace.ctx, 80))
 
 
 async def test_views_name_the_key_and_show_the_link_until_it_has_ended() -> None:

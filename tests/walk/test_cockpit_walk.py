@@ -64,7 +64,9 @@ def test_external_kill_appears_in_events(lab: Lab, app: Tmux) -> None:
         app.wait("victim")
         # WHEN it is killed by the plain docker CLI
         lab.manager.docker("kill", "victim")
-        # THEN the die event is shown with the exit code
+        # THEN that is said in words, and the raw die event has the exit code
+        app.until(lambda screen: bool(re.search(r"victim.*was stopped", screen)), "victim was stopped")
+        app.keys("C-e")
         app.until(lambda screen: bool(re.search(r"victim.*die.*137", screen)), "victim die exit 137")
     finally:
         lab.manager.docker("rm", "-f", "victim")

@@ -261,6 +261,8 @@ class Walk:
         app.keys("9", "/")
         app.type("webapp1.2")
         app.keys("Enter")
+        self.row(r"webapp1 .*was scaled from 1 to 2")
+        app.keys("z")
         self.row(r"webapp1\.2.* start")
         self.checkpoint("events", "webapp1.2")
 

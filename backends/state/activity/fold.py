@@ -23,6 +23,7 @@ from backends.state.store import identity
 LIMIT = 2500
 #: Seconds between the events of one command, between a change and its effects, and between repetitions.
 _AT_ONCE, _EFFECT, _REPEAT = 3.0, 60.0, 3600.0
+_SKEW = 1.0
 #: The steps in the life of a task. Its container's events and the polled task list can both report each step.
 STEPS = {"create": "new", "created": "new", "start": "up", "running": "up"}
 STEPS |= dict.fromkeys(("die", "complete", "shutdown", "failed", "rejected", "orphaned"), "end")
@@ -82,6 +83,11 @@ def _task_cause(event: Event) -> str | int:
     if code := re.search(r"non-zero exit \((\d{1,9})\)", error):
         return int(code[1])
     return 0 if event.action == "complete" else "stopped" if event.action == "shutdown" else event.action
+
+
+def _causal_order(event: Event) -> int:
+    """Sorts a change of the swarm before its effects, although the nodes' clocks are known only roughly."""
+    return event.order - (int(_SKEW * 1e9) if event.scope == "swarm" and event.type != "task" else 0)
 
 
 def _within(activity: Activity | None, event: Event, seconds: float) -> Activity | None:
@@ -149,6 +155,8 @@ class _Fold:
                 activity = index["stack", stack] = self._new("change", event, snapshot)
         index[event.id], activity.lead = activity, event
         if event.action != "update" or "replicas.new" in values or "updatestate.new" in values:
+            effect = index.get(("any", event.id))
+            self.is_stale |= effect is not None and effect is not activity and effect.lead.at > event.at - _SKEW
             index.pop(("rolling", event.id), None)
             index["rolling" if values.get("updatestate.new") in _ROLLING else "tasks", event.id] = activity
         return activity
@@ -200,37 +208,41 @@ class _Fold:
             is_explained = event.type == "task" and activity.cause in ("oom", "unhealthy") and cause != "stopped"
             self.is_stale |= step == "end" and cause != (activity.cause or "stopped") and not is_explained
         else:
-            replica = (service, slot_of(event) or event.node_id) if service else run
-            last = _within(index.get(("life", replica)), event, _REPEAT)
-            is_waiting = last is not None and last.ends > 0 and not last.is_up
-            if step == "up":
-                activity = index.get((run, "new")) if service else None
-            elif service and (cause == "stopped" or step == "new"):
-                activity = self._occasion(event, last if is_waiting and step == "new" else None, snapshot)
-            if activity is None and step == "end":
-                activity = _within(index.get((replica, cause)), event, _REPEAT if cause != "stopped" else 0.0)
-                if activity is None and last and not last.ends and cause != "stopped":
-                    activity = _within(last, event, _EFFECT)
-            elif activity is None and last and not last.is_up:
-                activity = last if service or last.cause != "stopped" else _within(last, event, _AT_ONCE)
-            activity = activity or self._new("life", event, snapshot)
-            self.is_stale |= last is not None and event.at < last.lead.at
-            if activity.topic == "life":
-                index["life", replica], activity.is_up = activity, step == "up"
-                activity.lead = activity.lead if step == "new" else event
-                if step == "end":
-                    index[replica, cause], activity.cause = activity, cause
-                    activity.ends += 1
-            else:
-                index.pop(("life", replica), None)
-            index[run, step] = index["any", service] = activity
+            activity = index[run, step] = index["any", service] = self._first_report(event, cause, snapshot)
         if step != "new":
             index[event.id, "ended" if step == "end" else "started"] = activity
         activity.events += signs
         return activity
 
+    def _first_report(self, event: Event, cause: str | int, snapshot: Snapshot) -> Activity:
+        index, step, run, service = self.index, STEPS[event.action], run_of(event), service_id_of(event)
+        replica = (service, slot_of(event) or event.node_id) if service else run
+        last = _within(index.pop(("life", replica), None), event, _REPEAT)
+        self.is_stale |= last is not None and event.at < last.lead.at
+        down = last if last and not last.is_up else None
+        if cause == "stopped":
+            activity = self._occasion(event, None, snapshot) if service else None
+        elif step == "end":
+            fresh = _within(last, event, _EFFECT) if last and not last.ends else None
+            activity = _within(index.get((replica, cause)), event, _REPEAT) or fresh
+            if activity and fresh and fresh is not activity:  # the replacement was reported before the exit
+                activity.events += self.activities.pop(fresh.id).events
+                index |= dict.fromkeys([key for key, one in index.items() if one is fresh], activity)
+        elif not service:
+            activity = _within(down, event, _AT_ONCE) if down and down.cause == "stopped" else down
+        else:
+            activity = index.get((run, "new")) or self._occasion(event, down, snapshot)
+        activity = activity or self._new("life", event, snapshot)
+        if activity.topic == "life":
+            index["life", replica], activity.is_up = activity, step == "up"
+            activity.lead = activity.lead if step == "new" else event
+            if step == "end":
+                index[replica, cause], activity.cause = activity, cause
+                activity.ends += 1
+        return activity
+
     def _occasion(self, event: Event, failure: Activity | None, snapshot: Snapshot) -> Activity | None:
-        """Returns the change of a service or node during which a task was created or stopped."""
+        """Returns the change of a service or node during which a task came or went, or ``failure`` if later."""
         index, service = self.index, service_id_of(event)
         change = index.get(("rolling", service)) or _within(index.get(("tasks", service)), event, _EFFECT)
         outage = None
@@ -243,7 +255,7 @@ class _Fold:
             if earlier:
                 outage = _within(index.get(("out", max(earlier, key=created_at).node_id)), event, _EFFECT)
         latest = max(filter(None, (change, outage, failure)), key=attrgetter("lead.at"), default=None)
-        self.is_stale |= latest is not None and event.at < latest.events[0].at
+        self.is_stale |= latest is not None and event.at < latest.events[0].at - _SKEW
         return latest
 
 
@@ -275,7 +287,7 @@ class _Activities:
         for event in () if is_stale else new:
             fold.add(event, snapshot)
         if is_stale or fold.is_stale or len(events) > 2 * LIMIT:
-            self._events = sorted(events, key=attrgetter("order"))[-LIMIT:]
+            self._events = sorted(events, key=_causal_order)[-LIMIT:]
             self._fold = _Fold(self._events, snapshot)
         self._sorted = sorted(self._fold.activities.values(), key=lambda one: one.lead.ahead - one.lead.time)
         return self._sorted

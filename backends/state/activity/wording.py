@@ -9,6 +9,7 @@ from msgspec import Struct
 
 from backends.model import Event, Snapshot
 from backends.state.activity.fold import STEPS, UNHEALTHY, Activity, run_of, slot_of
+from backends.state.exits import keeps_running
 from backends.state.secrets import service_id_of, service_secrets
 from backends.util.wording import image_change, listing, plural
 
@@ -133,6 +134,8 @@ def sentence(activity: Activity, snapshot: Snapshot) -> Sentence:
         return Sentence(name, what, severity, ", ".join(_tasks(events, "replaced")))
     if activity.topic == "life":
         what, severity = _life(activity)
+        if activity.cause == 0 and (service := snapshot.services.get(service_id_of(lead))):
+            severity = "warn" if keeps_running(service) else ""
         detail = detail if activity.cause in ("failed", "rejected") and not activity.is_up else ""
         # A replacement may run on another node.
         nodes = {event.node_id for event in events if STEPS.get(event.action) == "end"} - {""}

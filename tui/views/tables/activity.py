@@ -16,6 +16,7 @@ from backends.state.secrets import service_id_of
 from backends.state.store import identity
 from tui.text.ago import clock, plural
 from tui.text.fit import cut_line
+from tui.text.names import shorten_name
 from tui.text.span import Line, line, muted
 from tui.views.details.activity import happened, symbol_of
 from tui.views.details.events import event_action, event_key, event_object, short_event_text
@@ -56,7 +57,7 @@ def _what(row: ActivityRow, ctx: RenderContext) -> Line:
     if row.part:
         return _raw(row.part, ctx)
     said = row.said
-    detail = cut_line(muted(f": {said.detail}"), 100) if said.detail else ()
+    detail = muted(f": {shorten_name(said.detail, 60)}") if said.detail else ()
     return line((symbol_of(said), said.severity or "muted"), f" {said.what}", detail)
 
 

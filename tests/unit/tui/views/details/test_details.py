@@ -37,7 +37,8 @@ from tui.text.span import ATTRIBUTES, TOKENS, Line, joined, plain
 from tui.views.details.command import check_line, command_lines
 from tui.views.details.container import container_state_line
 from tui.views.details.describe import describe
-from tui.views.details.events import event_key, event_line, newest
+from tui.views.details.events import event_key
+from tui.views.details.activity import activity_lines, happened
 from tui.views.details.info import info
 from tui.views.details.network.model import model_lines
 from tui.views.details.network.network import network_detail
@@ -136,7 +137,7 @@ def test_every_event_fits(cells: int) -> None:
     hostile_events = tuple(msgspec.structs.replace(e, name="".join(HOSTILE), text="".join(HOSTILE)) for e in EVENTS)
     stream = Event(time=NOW, source=EventSource.STREAM, action="ended", text="replayed on return")
     for event in (*EVENTS, *hostile_events, stream, Event(time=0.0)):
-        fits([event_line(event, render_context(), cells)], cells)
+        fits(event_lines(event, cells), cells)
 
 
 def test_removed_object_has_no_description() -> None:
@@ -240,31 +241,35 @@ def test_long_command_wraps_between_arguments() -> None:
 # -- events
 
 
-def test_event_line_drops_columns_when_narrow() -> None:
-    # GIVEN a container that died
-    wide = plain(event_line(EVENTS[2], render_context(), 156))
-    narrow = plain(event_line(EVENTS[2], render_context(), 76))
-    # THEN node and type are there when it is wide, object and action always
-    assert "manager-1" in wide
-    assert "container" in wide
+def event_lines(event: Event, cells: int) -> list[Line]:
+    ctx = render_context()
+    return activity_lines(happened(Log(event), ctx.snapshot), ctx, cells)
+
+
+def newest(*events: Event) -> list[Event]:
+    return [one.lead for one in happened(Log(*events), render_context().snapshot)]
+
+
+def test_event_line_gives_up_the_node_and_the_name_before_what_happened() -> None:
+    event = msgspec.structs.replace(EVENTS[2], name="a-container-with-a-long-name")
+    assert plain(event_lines(event, 156)[0]).endswith(f"✗ {event.name} on manager-1 exited with 126")
+    narrow = plain(event_lines(event, 44)[0])
     assert "manager-1" not in narrow
-    assert narrow.split()[1:] == ["webapp1.1.m0qd", "▲", "die", "exit", "126"]
+    assert narrow.endswith(" exited with 126")
 
 
 def test_event_strip_skips_health_checks() -> None:
     # GIVEN two events, followed by many exec events
     checks = [
-        msgspec.structs.replace(EVENTS[2], action=action, text="", severity="")
-        for action in ("exec_create: /bin/sh -c true", "exec_start: /bin/sh -c true", "exec_die") * 40
+        msgspec.structs.replace(EVENTS[2], time=NOW + at, action=action, text="", severity="")
+        for at, action in enumerate(("exec_create: /bin/sh -c true", "exec_start: /bin/sh -c true", "exec_die") * 40)
     ]
-    log = Log(EVENTS[0], EVENTS[2], *checks)
-    # WHEN the strip requests the newest five THEN it gets the relevant ones, newest first
-    assert newest(log, 5) == [EVENTS[2], EVENTS[0]]
-    assert newest(log, 1) == [EVENTS[2]]
+    # THEN the strip gets the relevant ones, newest first
+    assert newest(EVENTS[0], EVENTS[2], *checks) == [EVENTS[2], EVENTS[0]]
 
 
 def test_a_gap_is_a_dashed_rule() -> None:
-    row = plain(event_line(EVENTS[1], render_context(), 100))
+    row = plain(event_lines(EVENTS[1], 100)[0])
     assert "╌╌╌ ▲ gap events from 14:28:10 to 14:28:55 may be missing ╌╌╌" in row
     assert event_key(EVENTS[1]) is None
 
@@ -335,12 +340,12 @@ def test_only_known_errors_are_explained() -> None:
 def test_event_strip_skips_noise() -> None:
     # GIVEN health checks, and a node update without a visible change
     noise = (
-        Event(time=NOW, type="container", action="exec_start: check", id="c", name="c"),
+        *(Event(time=NOW + at, type="container", action="exec_start: check", id="c", name="c") for at in (0, 5, 10)),
         Event(time=NOW, type="node", action="update", id="n", name="n"),
     )
     node_down = Event(time=NOW, type="node", action="update", id="n", name="n", text="ready → down")
     # THEN only the node's state change is shown
-    assert newest(Log(*noise, node_down, *noise), 5) == [node_down]
+    assert newest(*noise, node_down, *noise) == [node_down]
 
 
 @pytest.mark.parametrize(
