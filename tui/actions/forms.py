@@ -11,7 +11,7 @@ from tui.actions.spec import ActionContext, ActionSpec, always
 from tui.text.ago import cpu, size
 
 EDIT_FORMS = {Kind.SERVICE: "service-edit", Kind.NODE: "node-update"}
-_KEYS = {"new": "n", "edit": "E", "duplicate": "D"}
+_KEYS = {"new": ("n",), "edit": ("e", "E"), "duplicate": ("D",)}
 
 
 def opens_form(id: str, form: str, help: str, **fields: Any) -> ActionSpec:
@@ -27,7 +27,8 @@ def opens_form(id: str, form: str, help: str, **fields: Any) -> ActionSpec:
     return ActionSpec(
         id=id,
         help=help,
-        keys=(_KEYS[operation],),
+        keys=_KEYS[operation],
+        low_priority_keys=_KEYS[operation][:-1],
         kinds=frozenset({Kind(noun)} if of_row else ()),
         group="" if of_row else "Object",
         changes=True,

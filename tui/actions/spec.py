@@ -227,6 +227,10 @@ class ActionSpec:
     The action loses its default key if the user binds that key to another action, and its ``:`` command if a custom
     command has the same name. Set it on new actions, so that existing configurations stay valid.
     """
+    low_priority_keys: tuple[str, ...] = ()
+    """Those of ``keys`` that were added later, and give way to a user's binding."""
+    keyless_kinds: frozenset[Kind] = frozenset()
+    """Those of ``kinds`` on which the default keys belong to another action. A user's binding applies to all kinds."""
     changes: bool = False
     """Whether the action changes the swarm or an engine, and is therefore refused with ``--readonly``."""
     choices: Callable[[ActionContext], Sequence[str]] | None = None

@@ -221,7 +221,7 @@ class Keymap:
 
     def _find_actions(self, view: str, kind: Kind | None, pane: str) -> Iterable[ActionSpec]:
         has_modes = bool(self.mode_keys.of_view(view))
-        for action in self.actions:
+        for action in (replace(a, keys=()) if kind in a.keyless_kinds else a for a in self.actions):
             if action.mode or (action.kinds and kind is not None and kind not in action.kinds):
                 continue
             if shown_in(action, view):
@@ -253,11 +253,16 @@ class Keymap:
         if view not in self._views:
             table = self._views[view] = {}
             # An action restricted to a kind or pane is more specific and wins.
-            for action in sorted(self.actions, key=lambda action: (not action.kinds, not action.panes)):
+            for action in sorted(map(_keyed, self.actions), key=lambda action: (not action.kinds, not action.panes)):
                 if not action.mode and shown_in(action, view):
                     for key in action.keys:
                         table.setdefault(normalize_key(key), []).append(action)
         return self._views[view]
+
+
+def _keyed(action: ActionSpec) -> ActionSpec:
+    """Narrows an action to the kinds on which its keys apply."""
+    return replace(action, kinds=action.kinds - action.keyless_kinds) if action.keyless_kinds else action
 
 
 def _restriction_hint(key: str, name: str, actions: Sequence[ActionSpec], kind: Kind | None) -> str:
@@ -316,7 +321,7 @@ def _apply_bindings(
             problems.append(KeyConflict(name, refused))
     while requested:
         keys = {ident: new for new, members in requested.values() for ident in members}
-        actions = tuple(replace(a, keys=keys[a.id]) if a.id in keys else a for a in defaults)
+        actions = tuple(replace(a, keys=keys[a.id], keyless_kinds=frozenset()) if a.id in keys else a for a in defaults)
         actions = _drop_yielding_keys(actions, keys)
         # A key that moves to another action frees the old one, so apply all bindings at once and drop the last
         # conflicting one until none conflict.
@@ -333,16 +338,18 @@ def _apply_bindings(
 def _drop_yielding_keys(actions: tuple[ActionSpec, ...], bindings: Mapping[str, object]) -> tuple[ActionSpec, ...]:
     """Removes an action's default key if the user has bound that key to another action.
 
-    This applies only to actions with ``low_priority`` set. For other actions, such a binding is reported as a conflict.
+    This applies only to ``low_priority`` actions and keys. For others, such a binding is reported as a conflict.
     """
     lost = {
         (later.id, key)
         for first, second, key, _ in _pairs(actions)
         for later, other in ((first, second), (second, first))
-        if later.low_priority and later.id not in bindings and other.id in bindings
+        if (later.low_priority or key in later.low_priority_keys) and later.id not in bindings and other.id in bindings
     }
     return tuple(
-        replace(a, keys=tuple(key for key in a.keys if (a.id, normalize_key(key)) not in lost)) if a.low_priority else a
+        replace(a, keys=tuple(key for key in a.keys if (a.id, normalize_key(key)) not in lost))
+        if a.low_priority or a.low_priority_keys
+        else a
         for a in actions
     )
 
@@ -395,7 +402,7 @@ def clashes(actions: Iterable[ActionSpec]) -> list[KeyConflict]:
 
 def _pairs(actions: Sequence[ActionSpec]) -> Iterable[tuple[ActionSpec, ActionSpec, str, str]]:
     by_key: dict[str, list[ActionSpec]] = {}
-    for action in actions:
+    for action in map(_keyed, actions):
         for key in dict.fromkeys(normalize_key(key) for key in action.keys):
             by_key.setdefault(key, []).append(action)
     for key, users in by_key.items():
@@ -412,7 +419,7 @@ def _shared_view(first: ActionSpec, second: ActionSpec) -> str:
     if first.panes and second.panes and not first.panes & second.panes:
         return ""
     are_disjoint = first.kinds and second.kinds and not first.kinds & second.kinds
-    if are_disjoint and _same_operation(first.id, second.id):
+    if are_disjoint and (_same_operation(first.id, second.id) or first.keyless_kinds or second.keyless_kinds):
         return ""
     # A problem has the keys that its object has in its own list.
     views = (view for view in VIEWS if not (are_disjoint and view in ("overview", "why")))

@@ -11,10 +11,11 @@ from tui.actions.views import LIST_IDS
 NAMES: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="names",
-        title="names",
+        title="DNS names",
         help="Shows how each DNS name resolves in the container, next to the expected address.",
         section="Network",
         keys=("e",),
+        keyless_kinds=frozenset({Kind.SERVICE}),
         low_priority=True,
         kinds=frozenset({Kind.SERVICE, Kind.TASK, Kind.CONTAINER}),
         views=(LIST_IDS | {"describe"}) - {"names"},

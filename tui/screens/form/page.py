@@ -23,6 +23,7 @@ from backends.change.request import Request, render
 from backends.change.run.outcome import Outcome
 from backends.model import Key, Kind
 from backends.model.api import Interest
+from tui.actions.spec import ActionSpec
 from tui.forms.drafts import DraftKey, Drafts, StoredDraft, draft_of
 from tui.forms.draw import (
     RenderedFields,
@@ -329,13 +330,13 @@ class FormPage(OwnKeysPage):
             "form.side-up": lambda: self._scroll("page-up"),
         }
 
-    def consume_key(self, event: events.Key) -> bool:
+    @property
+    def _loading(self) -> bool:
         current = self.form
-        loading = current is not None and current.one_section and not (current.ready or current.fetched.problem)
-        if loading and event.key != "escape" and not self.ui.keymap.is_global(event.key):
-            self._typed_ahead.append(event)
-            return True
-        return super().consume_key(event)
+        return current is not None and current.one_section and not (current.ready or current.fetched.problem)
+
+    def accepts_action(self, action: ActionSpec) -> bool:
+        return not self._loading
 
     def type_key(self, key: str, character: str | None) -> bool:
         """Passes a key press to the focused field and returns whether it was consumed.
@@ -344,6 +345,9 @@ class FormPage(OwnKeysPage):
         """
         if self.form is None:
             return False
+        if self._loading:
+            self._typed_ahead.append(events.Key(key, character))
+            return True
         used, shown = type_key(self.form, key, character), self.ui.keymap.key
         if not used and self.form.picking and key != "escape":
             self.ui.hint(f"{shown('values.change')} changes this value, {shown('values.add')} adds one")

@@ -314,7 +314,7 @@ def test_field_parses_alike_in_its_section_and_on_the_first_page(
         pages = [n for n, group in enumerate(form.groups) if name in [field.name for field in group.fields]]
         form.open_page(pages[section])
         form.go(name)
-        assert form.by_rows == section
+        assert form.by_rows(form.group.fields[form.at]) == section
         # WHEN several values are typed as one text THEN they are several
         type_in(form, typed)
         assert form.values[name] == values

@@ -68,7 +68,7 @@ def names_table(names: Callable[[], DnsReport | None]) -> TableSpec[NameComparis
 
     return TableSpec(
         id="names",
-        title="Names",
+        title="DNS names",
         rows=lambda _, __: result.rows if (result := names()) else (),
         key=lambda r: Key(Kind.ENGINE, f"name/{r.entry.name}"),
         subject=lambda _: None,

@@ -34,11 +34,11 @@ from tests.unit.tui.views.tables.tables_world import (
 )
 from tui.text.fit import line_width
 from tui.text.span import ATTRIBUTES, TOKENS, Line, joined, plain
+from tui.views.details.activity import activity_lines, happened
 from tui.views.details.command import check_line, command_lines
 from tui.views.details.container import container_state_line
 from tui.views.details.describe import describe
 from tui.views.details.events import event_key
-from tui.views.details.activity import activity_lines, happened
 from tui.views.details.info import info
 from tui.views.details.network.model import model_lines
 from tui.views.details.network.network import network_detail
