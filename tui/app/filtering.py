@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from textual import events
 
+from tui.actions.keys.names import display
 from tui.text import hints
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line, line
@@ -90,6 +91,9 @@ class FilterInput:
                 self.cancel()
             case "up" | "down" if self._browse_history(event.key):
                 pass
+            case key if self._asks_for_scope(key):
+                self.end()
+                self._workspace.press(key)
             case key if key in _MOVES:
                 self._workspace.page.act(_MOVES[key], ())
             case key:
@@ -122,6 +126,13 @@ class FilterInput:
             key = self._workspace.keymap.key
             pairs.append((f"{key('page.next')} {key('page.previous')}".strip(), "next/previous match"))
         return line(" ", hints.keys(*pairs))
+
+    def _asks_for_scope(self, key: str) -> bool:
+        """A list without matches suggests the scope's key, so that key must work while the filter is being typed."""
+        workspace, page = self._workspace, self._workspace.page
+        if not workspace.stack_scope or len(key) == 1 or display(key) != workspace.keymap.key("scope"):
+            return False
+        return not (page.searches or page.targets or page.candidates)
 
     def _enter(self) -> None:
         """Applies the typed search or filter.

@@ -338,7 +338,7 @@ def _reader(name: str, spec: TableSpec[Any], script: bool = False) -> Reader | N
         keys = [key for key in keys if (key.kind is Kind.NODE) == (name == "node")] or keys
         return " ".join(sorted({value for key in keys for value in RELATED[name](ctx.snapshot, key) if value}))
 
-    if own is None or (name == "stack" and spec.kind in SHARED):
+    if own is None or spec.kind is None or (name == "stack" and spec.kind in SHARED):
         return own or related
     return lambda row, ctx: own(row, ctx) or related(row, ctx)
 

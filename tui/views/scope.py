@@ -68,8 +68,10 @@ def resolve_scope(snapshot: Snapshot, text: str) -> str:
     return found[0]
 
 
-def hidden_by_scope(count: int, ctx: RenderContext, *, filtered: bool) -> tuple[str, str]:
+def hidden_by_scope(count: int, ctx: RenderContext, *, filtered: bool, problems: bool = False) -> tuple[str, str]:
     """Returns the title and hint of a list that is empty because of the scope."""
-    hidden = plural(count, "match", "matches") if filtered else plural(count, "row")
-    title = f"Nothing {'matches' if filtered else 'to show'} in {ctx.stack_scope}."
+    hidden = plural(count, "match", "matches") if filtered else plural(count, "problem" if problems else "row")
+    title = (
+        f"{'Nothing matches' if filtered else 'No problems' if problems else 'Nothing to show'} in {ctx.stack_scope}."
+    )
     return title, f"The scope hides {hidden}; {ctx.hint('#')} then enter shows all stacks."

@@ -294,9 +294,10 @@ class ResourceTable(Scrolled, can_focus=True):
         return [model.rows[key] for key in model.matches]
 
     @property
-    def rows_in_scope(self) -> Collection[Any]:
-        """All rows of the table, including those hidden by the filter."""
-        return self._table.model.rows.values()
+    def rows_in_scope(self) -> Iterable[Any]:
+        """All rows of the table, including those hidden by the filter but not those outside the scope."""
+        model = self._table.model
+        return (row for key, row in model.rows.items() if not model.is_outside(key))
 
     def row_of(self, key: Key) -> Any | None:
         """Returns the row with this key, even if the filter hides it; ``None`` if it does not exist."""

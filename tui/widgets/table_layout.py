@@ -521,7 +521,9 @@ class TableLayout:
             title = f"No {self.spec.title.lower()} for {name_of(ctx.snapshot, self.model.location.scope[-1])}."
             hint = "Press esc to go back."
         if ctx is not None and self.model.stack_scope and (outside := self.model.count_outside(ctx)):
-            title, hint = hidden_by_scope(outside, ctx, filtered=bool(view.filter_text))
+            title, hint = hidden_by_scope(
+                outside, ctx, filtered=bool(view.filter_text), problems=self.model.faults or self.spec.id == "overview"
+            )
         elif hidden:
             hidden_note = f"{hidden:,} {'is' if hidden == 1 else 'are'} hidden"
             if view.filter_text:

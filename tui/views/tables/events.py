@@ -302,6 +302,7 @@ def events_table(log: EventLog, stack: str = "") -> TableSpec[EventRow]:
         ),
         order=("time",),
         cursor_stays_on_top=True,
+        objects=lambda r: (event_key(r.event),),
         filters={
             "type": lambda r, ctx: r.event.type,
             "action": lambda r, ctx: r.event.action,

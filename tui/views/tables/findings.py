@@ -83,6 +83,7 @@ def problem_counts(ctx: RenderContext, shown: int, total: int) -> Line:
     """Formats the right end of the title: ``2 findings, 3 outside the scope``."""
     snapshot, scope = ctx.snapshot, ctx.stack_scope
     outside = sum(not in_scope(snapshot, f.key, scope) for f in findings(snapshot, snapshot.taken)) if scope else 0
+    total -= outside
     number = ("" if shown == total else f"{shown:,} of ") + plural(total, "finding")
     return (
         (number, ""),

@@ -122,7 +122,7 @@ class TableModel(Generic[R]):
         self.rows = {key(row): row for row in self.spec.rows(ctx.snapshot, self.location)}
         for removed in [mark for mark in self.marks if mark not in self.rows]:
             self._unmark(removed)
-        if self.stack_scope != before and self._is_outside(self.cursor):
+        if self.stack_scope != before and self.is_outside(self.cursor):
             self.cursor = None
         return Delta(everything=True, moved=self._arrange(hold))
 
@@ -177,14 +177,14 @@ class TableModel(Generic[R]):
         keys = [key for key in changes.keys if key.kind == spec.kind]
         return None if not keys and spec.kind in changes.kinds and not self.rows else keys
 
-    def _is_outside(self, key: Key | None) -> bool:
+    def is_outside(self, key: Key | None) -> bool:
         if not self.stack_scope or self.ctx is None or key not in self.rows:
             return False
         return not any_in_scope(self.spec.objects_of(self.rows[key]), self.ctx)
 
     def count_outside(self, ctx: RenderContext) -> int:
         """Counts the rows that only the scope hides."""
-        return sum(self._is_outside(key) and self._passes(row, ctx) for key, row in self.rows.items())
+        return sum(self.is_outside(key) and self._passes(row, ctx) for key, row in self.rows.items())
 
     def _shows(self, row: R, ctx: RenderContext) -> bool:
         return self._passes(row, ctx) and (not self.stack_scope or any_in_scope(self.spec.objects_of(row), ctx))
@@ -416,7 +416,7 @@ class TableModel(Generic[R]):
         another reason, most tables clear the selection instead (see ``TableSpec.reports_lost_row``).
         """
         is_heading = self.pending_cursor and self.pending_cursor.kind in (Kind.STACK, Kind.PROJECT)
-        if self._is_outside(self.pending_cursor) or (self.stack_scope and is_heading):
+        if self.is_outside(self.pending_cursor) or (self.stack_scope and is_heading):
             self.pending_cursor = None
         for wanted in (self.pending_cursor, self.lost and self.lost[0]):
             if wanted in self._rank_of or wanted in self.groups:

@@ -99,7 +99,7 @@ def header(
     else:
         left += badges
         if wide or not session.demo:
-            left.append(BarItem(line(" " if len(left) == 1 else "", (session.context, "strong bold"), gap[1:])))
+            left.append(BarItem(line(" " if len(left) == 1 else "", (session.context, "strong bold"), gap)))
     state = state_of(ctx.snapshot)
     left += _scope(ctx, width, gap)
     if state is LinkState.LIVE:
@@ -112,7 +112,7 @@ def header(
     base = "on_prodbar" if session.mark == "production" else "on_surf"
     is_fine = state is LinkState.LIVE and not ctx.snapshot.link.problem
     yields = is_fine and (ctx.stack_scope or session.demo)
-    status = BarItem(line(" ", connection_status(ctx, session, state), " "), drop_order=3 if yields else 0)
+    status = BarItem(line(" ", connection_status(ctx, session, state), " "), drop_order=4 if yields else 0)
     right = [*_pending_items(ctx, wide), status]
     essential = [item for item in (*left, *right) if not 0 < item.drop_order < _PROBLEM]
     if len(right) > 1 and sum(line_width(item.row) for item in essential) > width:
@@ -209,7 +209,7 @@ def _scope(ctx: RenderContext, width: int, gap: str) -> list[BarItem]:
         return []
     name = (shorten_name(scope, max(12, width // 3 - 4), ctx.snapshot.stacks), "accent bold") if scope else (ALL, "")
     noun = "stack: " if ctx.snapshot.in_swarm else "project: "
-    return [BarItem(line(" ", ctx.key_hint("#", noun), name, gap), f"key:{key}", 0 if scope else 4)]
+    return [BarItem(line(ctx.key_hint("#", noun), name, gap), f"key:{key}", 0 if scope else 4)]
 
 
 def chips(session: Session | Banner, *, short: bool) -> list[Line]:
@@ -300,7 +300,7 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
         # The key opens waiting prompts first.
         hint = () if ctx.pending_confirmations or logins_waiting(ctx) else line(" ", ctx.key_hint("A", "connect"))
         row = line((f"{blocked:,} without SSH", "warn bold"), hint, gap)
-        out.append(BarItem(row, f"key:{ctx.hint('A')}" if hint else "nodes", _PROBLEM - 1))
+        out.append(BarItem(row, f"key:{ctx.hint('A')}" if hint else "nodes", 3))
     if (snapshot.services or Kind.SERVICE in snapshot.listed) and (wide or not counts.services):
         out.append(BarItem(line(("services ", "muted"), f"{len(snapshot.services):,}", gap), "services", 2))
     elsewhere = [state for state, stack in counts.stacks if ctx.stack_scope not in ("", stack)]

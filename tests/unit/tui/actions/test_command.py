@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from backends.model import Key, Kind, Link, LinkState, PortBinding
+from backends.model import STACK_LABEL, Key, Kind, Link, LinkState, PortBinding, Service
 from tests.unit.tui.actions.support import DB, WEB, FakeUi, services_table, swarm
 from tui.actions.keys.keymap import Keymap
 from tui.actions.line import docker_lines
@@ -437,3 +437,52 @@ def test_why_is_not_misled_by_a_container_of_the_same_name(name: str, kind: Kind
     namesake = msgspec.structs.replace(swarm().containers["ctr-plain"], name=name)
     context = replace(known(), snapshot=replace(swarm(), containers={namesake.id: namesake}))
     assert first_ui_call(f"why {name}", context)[1].scope[-1].kind is kind
+
+
+def with_stacks(scope: str = "") -> LineContext:
+    context = known()
+    context.ui.stack_scope = scope
+    services = {
+        name: Service(id=name, name=name, replicas=1, labels={STACK_LABEL: name.partition("_")[0]})
+        for name in ("live_api", "test_api", "live_redis", "live_web")
+    }
+    return replace(context, snapshot=replace(context.snapshot, services={**context.snapshot.services, **services}))
+
+
+@pytest.mark.parametrize(
+    ("scope", "text", "full"),
+    [
+        ("", "redis", "live_redis"),
+        ("test", "logs -n 5 api", "logs -n 5 test_api"),
+        ("live", "scale api=2 redis=3", "scale live_api=2 live_redis=3"),
+        ("", "image redis redis:7", "image live_redis redis:7"),
+        ("live", "logs web", ""),
+    ],
+)
+def test_short_names_are_completed_unless_a_service_has_that_name(scope: str, text: str, full: str) -> None:
+    command = parse(text, with_stacks(scope))
+    assert isinstance(command, ParsedCommand), command
+    assert command.full_line == full
+
+
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [
+        ("restart api", "api matches live_api and test_api"),
+        ("logs --tial 5 web", "Did you mean --tail?"),
+        ("logs web -n", "--tail needs a value"),
+        ("logs -n many web", "--tail takes a number or all"),
+        ("docker service logs --since soon web", "--since takes"),
+        ("logs --since 1m --until 1h web", "earlier than --until"),
+        ("scope shpo", "Did you mean shop?"),
+    ],
+)
+def test_errors_of_log_flags_scopes_and_short_names(text: str, error: str) -> None:
+    assert error in str(parse(text, with_stacks()))
+
+
+@pytest.mark.parametrize(
+    ("text", "rest"), [("logs web --si", "nce "), ("logs -n a", "ll"), ("docker service logs -n 5 we", "b")]
+)
+def test_log_flags_are_completed(text: str, rest: str) -> None:
+    assert complete(text, len(text), known())[0].insert == text + rest

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from typing import Any
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from backends.model import Container, Node, Service, Snapshot
+from backends.model import Container, Node, PublishedPort, Service, Snapshot, VirtualIP
 from backends.model.load import Load, NodeLoad
 from tests.unit.tui.actions.support import render_context, services_table, swarm
 from tests.unit.tui.views.tables import tables_world
@@ -255,3 +256,28 @@ def test_a_name_can_be_anchored_at_both_ends(view: str) -> None:
     row = table.rows(now.snapshot, Location(view))[-1]
     name = row.service.name if view == "services" else row.name
     assert compile_filter(f"^{name}$", table).predicate(row, now)
+
+
+@pytest.mark.parametrize(
+    ("view", "text", "ids"),
+    [
+        ("services", "8443", ["a"]),
+        ("services", "10.0.7.3", ["a"]),
+        ("services", "node=manager-1", ["svc-web"]),
+        ("services", "service=api", ["a"]),
+        ("nodes", "service=db", ["node-worker-id"]),
+        ("tasks", "label=tier slot=2", ["task-web-2"]),
+        ("containers", "stack=blog", ["c"]),
+        ("containers", "serve", ["c"]),
+        ("containers", "hunter2", []),
+    ],
+)
+def test_the_ui_matches_more_than_a_script(view: str, text: str, ids: list[str]) -> None:
+    ports, vips = (PublishedPort(target=80, published=8443),), (VirtualIP(network_id="n", address="10.0.7.3/24"),)
+    service = Service(id="a", name="shop_api", ports=ports, virtual_ips=vips)
+    container = Container(id="c", command="serve --password hunter2x", labels={"com.docker.compose.project": "blog"})
+    snapshot = replace(SNAPSHOT, services={**SNAPSHOT.services, "a": service}, containers={"c": container})
+    table, ctx = TABLES[view], render_context(snapshot)
+    for script, expected in ((False, ids), (True, [])):
+        test = compile_filter(text, table, script=script).predicate
+        assert [row.key.id for row in table.rows(snapshot, Location(view)) if test(row, ctx)] == expected
