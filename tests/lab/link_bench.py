@@ -90,7 +90,7 @@ def _lists(lab: Lab, engine: BenchEngine, method: str, size: tuple[int, int]) ->
     with _logged_in(lab, method, [*(f"{name}={value}" for name, value in environment.items()), *words], size) as app:
         _shown(app, b"", "? help")
         seconds = {"`G` after `j` was held for 3 s": statistics.median(_held(app) for _ in range(3))}
-        seconds["another list"], _ = _effect(app, b"3", "REPLICAS")
+        seconds["another list"], _ = _effect(app, b"3", "READY")
         _effect(app, b"n", "Image*")
         _effect(app, b"qq", "qq")
         seconds["a letter in a form"] = statistics.median(_shown(app, b"q", "q" * n) for n in range(3, 6))

@@ -151,7 +151,7 @@ def test_action_key_before_the_first_paint_is_refused(tmp_path):
 
 def test_early_key_waits_for_a_slow_feed(tmp_path):
     with drawn(tmp_path, "quiet", "--view", "services", prelude=_LATE_FEED.format(polls=600_000)) as program:
-        program.send(b"s")
+        program.send(b"js")
         (tmp_path / "load").touch()
         shows(program, "s scale")
         (tmp_path / "list").touch()

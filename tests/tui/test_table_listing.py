@@ -169,9 +169,9 @@ def test_cursor_row_keeps_its_line_when_rows_above_change() -> None:
     assert text(listing)[line].startswith("▌ thing00050")
 
 
-def test_an_untouched_list_stays_at_its_start() -> None:
+def test_an_untouched_feed_stays_at_its_start() -> None:
     world = World(*names(100))
-    listing = listing_of(world)
+    listing = listing_of(world, cursor_stays_on_top=True)
     update(listing, world, world.put(Thing("x", "a-first")))
     assert text(listing)[1].split()[0] == "a-first"
 

@@ -15,6 +15,7 @@ from textual.strip import Strip
 from textual.timer import Timer
 
 from backends.model import Changes, Key, Kind
+from backends.state.evaluation import services_health
 from tui.text.look.tokens import Depth
 from tui.text.span import Line
 from tui.views.locations import Location
@@ -47,7 +48,8 @@ def _problems_known(ctx: RenderContext | None, spec: TableSpec[Any]) -> bool:
     snapshot = ctx.snapshot
     if spec.kind not in (Kind.SERVICE, Kind.STACK) or Kind.TASK in snapshot.listed:
         return True
-    return all(one.running >= one.desired or one.id in snapshot.tasks_of for one in snapshot.services.values())
+    healths = services_health(snapshot, ctx.now)
+    return all(health.severity != "chg" or id in snapshot.tasks_of for id, health in healths.items())
 
 
 class ResourceTable(Scrolled, can_focus=True):
@@ -236,7 +238,8 @@ class ResourceTable(Scrolled, can_focus=True):
 
     def toggle_columns(self) -> bool:
         """Switches between the usual columns and the others. Returns whether the columns changed."""
-        del self._table.passed[1:]
+        if self._table.passed:
+            self._table.passed, self._wide = self._table.passed[:1], None
         return self.fewer_columns() or self.more_columns()
 
     def fold(self, every: bool = False) -> bool:

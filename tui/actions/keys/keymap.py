@@ -15,7 +15,7 @@ from tui.actions.keys.names import control_character, display, normalize_key, pa
 from tui.actions.keys.presets import PRESETS
 from tui.actions.replay.refusals import replay_refusal
 from tui.actions.spec import ActionContext, ActionSpec, Applies
-from tui.actions.views import LIST_IDS, ROW_KINDS, list_of
+from tui.actions.views import GROUPED_IDS, LIST_IDS, ROW_KINDS, list_of
 from tui.text.spelling import nearest
 from tui.views.catalog import VIEWS
 from tui.views.details.objects import name_of
@@ -224,7 +224,9 @@ class Keymap:
         for action in (replace(a, keys=()) if kind in a.keyless_kinds else a for a in self.actions):
             if action.mode or (action.kinds and kind is not None and kind not in action.kinds):
                 continue
-            if shown_in(action, view):
+            if action.id == "groups.fold" and view in GROUPED_IDS and kind in (Kind.STACK, Kind.PROJECT):
+                yield replace(action, footer=1)
+            elif shown_in(action, view):
                 if not action.panes or pane in action.panes:
                     yield action
             elif kind is not None and is_object_action(action, kind) and not has_modes:
@@ -234,7 +236,7 @@ class Keymap:
 
     def _is_free(self, key: str, view: str, kind: Kind) -> bool:
         """Returns whether ``view`` uses ``key`` at most for the ordinary actions of other kinds of object."""
-        if key == "enter" and view not in LIST_IDS:
+        if key == "enter" and view not in LIST_IDS - GROUPED_IDS:  # on a heading, it folds
             return False
         return all(
             kind not in other.kinds and any(is_object_action(other, its) for its in other.kinds)

@@ -553,7 +553,7 @@ class ListPage(Page):
     def consume_key(self, event: events.Key) -> bool:
         self.table.note_key()
         on_heading = self.table.cursor_key in self.table.groups
-        return on_heading and self.ui.keymap.is_bound_to(event.key, "open.stack") and self.table.fold()
+        return on_heading and event.key == "enter" and self.table.fold()
 
     def _hint_unless(self, done: bool, reason: str) -> None:
         if not done:

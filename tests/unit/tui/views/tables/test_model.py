@@ -82,7 +82,7 @@ def test_groups_are_sorted_with_ungrouped_rows_first() -> None:
     )
     model = model_of(world, group=by_group)
     assert ids(model) == "2 4 1 3"
-    assert model.headings() == [(1, "Local"), (2, "Past")]
+    assert model.sections == {1: "Local", 2: "Past"}
 
 
 def test_a_filter_and_faults_only_hide_rows() -> None:
