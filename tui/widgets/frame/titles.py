@@ -27,14 +27,13 @@ def path(snapshot: Snapshot, location: Location, title: str) -> Line:
         parts += [step, (short_name(snapshot, key), "muted")]
     if location.others:
         parts.append((f" and {len(location.others)} more", "muted"))
-    return (*parts, step, (location.argument or title.lower(), ""))
+    return (*parts, step, (location.argument or (title if title[:2].isupper() else title.lower()), ""))
 
 
 def filter_part(text: str, edit: LineEdit | None) -> Line:
     """Returns the filter shown after the breadcrumb, with a cursor while it is being edited."""
     if edit is not None:
-        before, at, after = edit.parts
-        return (("  ", "line"), ("/" + before, "accent bold"), (at or " ", "accent reverse"), (after, "accent bold"))
+        return (("  ", "line"), ("/", "accent bold"), *edit.spans("accent bold"))
     return (("  ", "line"), (f"/{text}", "accent bold")) if text else ()
 
 
