@@ -1,0 +1,162 @@
+"""Lists that are grouped by stack, their first cursor position, and their hidden columns."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+
+import pytest
+from msgspec import structs
+
+from backends.model import STACK_LABEL, Container, Key, Kind, Service, Snapshot, Stack, Task
+from tests.tui.stage import NOW, all_changed, cluster_of, live, make_app, screen_text
+from tests.unit.tui.actions.support import MANAGER, by_id
+from tui.views.locations import Location
+
+NAMES = ("blog_api", "blog_web", "shop_api", "shop_queue", "shop_web", "cron")
+SHOP = Key(Kind.STACK, "shop")
+
+
+def swarm(*more: str) -> Snapshot:
+    """``shop_queue`` cannot be scheduled."""
+    services, tasks = [], []
+    for name in (*NAMES, *more):
+        stack, up = name.rpartition("_")[0], name != "shop_queue"
+        fields = {"image": "registry/app:1.2", "labels": {STACK_LABEL: stack}, "created": NOW - 999}
+        services.append(Service(id=name, name=name, running=int(up), desired=1, has_counts=True, **fields))
+        state = {"state": "running", "node_id": MANAGER} if up else {"state": "pending", "error": "no suitable node"}
+        tasks.append(Task(id=f"t-{name}", service_id=name, slot=1, desired_state="running", created=NOW - 999, **state))
+    stacks = by_id(Stack(name="blog"), Stack(name="shop"))
+    return replace(live(), services=by_id(*services), tasks=by_id(*tasks), stacks=stacks)
+
+
+def rows(app) -> list[str]:
+    table = app.workspace.page.table
+    lines = (table.render_line(y).text.rstrip("▕ ") for y in range(1, table.size.height))
+    return [line for line in lines if line]
+
+
+def names(app) -> list[str]:
+    return [re.split(r"(?<=\w)  ", line)[0] for line in rows(app)]
+
+
+def target(app) -> str:
+    return " ".join(key.id for key in app.workspace.page.targets)
+
+
+async def test_stack_is_printed_once_and_the_cursor_starts_on_the_problem():
+    app = make_app(swarm())
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.pause()
+        assert names(app) == ["  ▾ blog", "    api", "    web", "  ▾ shop", "    api", "▌   queue", "    web", "  cron"]
+        assert re.search(r"NAME +READY +STATE +TAG +PORTS", screen_text(app))
+        await pilot.press("j", "2", "3")
+        assert target(app) == "shop_web"
+
+
+async def test_folded_heading_sums_up_and_stands_for_its_stack(tmp_path):
+    app = make_app(swarm())
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.press("z", "4", "3")
+        assert re.fullmatch(r"▌ ▸ shop +2/3  ▲ 1 pending  ● 2 healthy", rows(app)[3])
+        assert app.workspace.page.targets == (SHOP,)
+        assert "── shop ─" in screen_text(app) and "z fold" in screen_text(app)
+        cluster_of(app).change(bigger := swarm("shop_new"), all_changed(bigger))
+        app.workspace.bridge.flush()
+        assert "3/4" in rows(app)[3]
+        await pilot.press("ctrl+s")
+        assert "shop_queue\t" in next(tmp_path.glob("*.tsv")).read_text()
+        await pilot.press("enter")
+        assert "▌ ▾ shop" in names(app)
+        await pilot.click(app.workspace.page.table, offset=(5, 1))
+        assert names(app)[0] == "▌ ▸ blog"
+        await pilot.press("space")
+        assert target(app) == "blog_api blog_web"
+
+
+async def test_filter_and_going_to_an_object_reach_into_folded_groups():
+    app = make_app(swarm())
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.press("asterisk", "slash", *"web", "enter")
+        assert target(app) == "blog_web"
+        await pilot.press("escape")
+        assert names(app) == ["  ▾ blog", "    api", "▌   web", "  ▸ shop", "  cron"]
+        app.workspace.go(Location("services", cursor=Key(Kind.SERVICE, "shop_api")))
+        assert names(app)[3:5] == ["  ▾ shop", "▌   api"]
+
+
+async def test_flat_and_sorted_lists_have_full_names_and_a_stack_has_short_ones():
+    app = make_app(swarm())
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.press("S")
+        assert names(app)[:2] == ["▌ shop_queue", "  blog_api"]
+        await pilot.press("ctrl+g")
+        assert names(app)[0] == "  ▾ blog"
+        await pilot.press("ctrl+g", "4")
+        assert names(app)[0] == "  blog_api.1"
+        app.workspace.go(Location("services", (SHOP,)))
+        assert names(app) == ["  api", "▌ queue", "  web"]
+
+
+async def test_heading_is_pinned_and_the_selected_row_keeps_its_line():
+    many = [f"shop_b{number}" for number in range(40)]
+    app = make_app(swarm(*many))
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.pause()
+        line = names(app).index("▌   queue")
+        cluster_of(app).change(bigger := swarm(*many, "shop_c", "alpha_a"), all_changed(bigger))
+        app.workspace.bridge.flush()
+        assert (names(app)[0], names(app)[line]) == ("  ▾ shop", "▌   queue")
+        await pilot.press("pageup", "pageup")
+        assert names(app)[0] == "  ▾ shop" and names(app)[1].startswith("▌")
+
+
+@pytest.mark.parametrize(("keys", "selected"), [((), "shop_queue"), (("colon",), "blog_api")])
+async def test_late_tasks_move_the_cursor_only_until_a_key_is_pressed(keys, selected):
+    whole = swarm()
+    app = make_app(replace(whole, tasks={}, listed={Kind.SERVICE: NOW, Kind.NODE: NOW}))
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.pause()
+        await pilot.press(*keys)
+        cluster_of(app).change(whole, all_changed(whole))
+        app.workspace.bridge.flush()
+        assert app.workspace.page.table.cursor_key.id == selected
+
+
+async def test_tasks_omit_repeated_states_and_count_past_failures():
+    base = swarm()
+    new = structs.replace(base.tasks["t-blog_api"], state="starting", message="starting")
+    old = structs.replace(base.tasks["t-blog_web"], id="old", state="failed", desired_state="shutdown", created=1.0)
+    app = make_app(replace(base, tasks={**base.tasks, **by_id(new, old)}), view="tasks")
+    async with app.run_test(size=(80, 40)) as pilot:
+        await pilot.pause()
+        assert names(app)[:5] == ["  ▾ blog", "    api.1", "    web.1", "    Past tasks", "    web.1"]
+        assert target(app) == "t-shop_queue"
+        await pilot.press("asterisk")
+        assert rows(app)[0].endswith("1 failed earlier")
+
+
+async def test_compose_project_in_a_swarm_acts_only_through_its_containers():
+    box = Container(id="c", name="wiki-db-1", state="running", labels={"com.docker.compose.project": "wiki"})
+    app = make_app(replace(swarm(), containers=by_id(box)), view="containers")
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.press("g")
+        assert (names(app)[:2], target(app)) == (["▌ ▾ wiki", "    db-1"], "")
+        await pilot.press("space")
+        assert target(app) == "c"
+
+
+@pytest.mark.parametrize("view", ["nodes", "services", "tasks", "containers", "networks"])
+async def test_every_column_can_be_reached_at_80_cells(view):
+    app = make_app(swarm(), view=view)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.pause()
+        table = app.workspace.page.table
+        pages = [table.column_layout]
+        for _ in range(7):
+            await pilot.press("right")
+            assert table.column_layout != pages[-1] or "no more columns" in screen_text(app)
+            pages.append(table.column_layout)
+        assert {slot.column.id for page in pages for slot in page} == {column.id for column in table.spec.columns}
+        await pilot.press("ctrl+w")
+        assert [slot.column.id for slot in table.column_layout] == [slot.column.id for slot in pages[0]]
