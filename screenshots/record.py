@@ -65,7 +65,7 @@ def tour(film: Recorder) -> None:
     film.caption = "The Overview shows the whole Swarm live, problems first"
     film.press(until="shop_worker", seconds=4)
     film.caption = "5: networks and what is attached to them"
-    film.press("5", "j", "j", until="━━ Networks", seconds=3)
+    film.press("5", "g", "j", "j", until="━━ Networks", seconds=3)
     film.caption = "3: services"
     film.press("3", until="━━ [Services]", seconds=2.5)
     film.caption = "/ filters, and T traces why webapp1 cannot reach its database"

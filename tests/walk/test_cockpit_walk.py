@@ -93,11 +93,12 @@ def test_drill_down_from_stack_to_container(lab: Lab, app: Tmux) -> None:
     app.wait("▌ shop")
     # WHEN the stack and then a service are opened
     app.keys("Enter")
-    app.wait("shop_api")
+    app.wait("shop › services")
+    app.until(lambda _: "worker" in app.listed(), "the services of shop")
     app.keys("/")
     app.wait("enter apply")
     app.type("api")
-    app.until(lambda _: "shop_worker" not in app.listed(), "a list without shop_worker")
+    app.until(lambda _: "worker" not in app.listed(), "a list without shop_worker")
     app.keys("Enter", "Enter")
     # THEN the tasks of the service are there
     app.wait("› tasks")
@@ -115,7 +116,7 @@ def test_drill_down_from_stack_to_container(lab: Lab, app: Tmux) -> None:
     # AND escape leads back to the stack
     app.keys("Escape", "Escape", "Escape")
     app.gone("› tasks")
-    app.wait("shop_api")
+    app.wait("▌ api")
 
 
 def test_local_container_shell_resizes_and_runs_nano(lab: Lab, app: Tmux) -> None:

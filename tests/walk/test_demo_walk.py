@@ -20,7 +20,7 @@ PREFIX = "C-]"
 def app(tmp_path: Path) -> Iterator[Tmux]:
     env = {"XDG_STATE_HOME": str(tmp_path), "XDG_CONFIG_HOME": str(tmp_path), "LC_ALL": "C.UTF-8"}
     with Tmux([sys.executable, "-m", "tui.app.cli", "--demo", "--view", "services"], env=env) as app:
-        app.wait("edge_traefik")
+        app.wait("traefik")
         yield app
 
 
@@ -64,14 +64,14 @@ def test_programs_keep_their_state_across_a_scale_and_a_resize(app: Tmux) -> Non
     command(app, "logs webapp1", "following")
     app.keys("_")
     app.wait("[3 logs webapp1]")
-    app.keys("j", "j")
-    app.wait("▌ edge_whoami")
+    app.keys("g", "j", "j")
+    app.wait("▌   whoami")
     app.keys("s")
     app.wait("docker service scale edge_whoami=2")
     app.keys("+")
     app.wait("edge_whoami=3")
     app.answer("Enter")
-    app.until(lambda screen: bool(re.search(r"edge_whoami +3/3", screen)), "the third replica")
+    app.until(lambda screen: bool(re.search(r"whoami +3/3", screen)), "the third replica")
 
     app.resize(200, 60)
     app.wait("─│─")

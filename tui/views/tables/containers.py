@@ -25,6 +25,7 @@ from tui.views.tables.cells import (
     state_column,
     text_column,
 )
+from tui.views.tables.groups import stack_key
 from tui.views.tables.load import load_measures, metric_columns
 from tui.views.tables.spec import ByStack, Column, Record, TableSpec
 from tui.views.tables.unconnected import coverage_note, unconnected_rows
@@ -136,7 +137,7 @@ def _searched_names(row: ContainerRow) -> str:
 
 def _owner(row: ContainerRow, ctx: RenderContext) -> Key | None:
     if stack := row.container.stack:
-        return Key(Kind.STACK, stack)
+        return stack_key(stack)
     return Key(Kind.PROJECT, project) if (project := row.container.project) else None
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
+from functools import lru_cache
 from typing import Any
 
 from msgspec.structs import replace
@@ -14,6 +15,12 @@ from tui.views.details.objects import get
 from tui.views.details.sheet import spaced, tally
 from tui.views.render import Detail, RenderContext
 from tui.views.tables.spec import ByStack, Column
+
+
+@lru_cache(maxsize=4096)
+def stack_key(name: str) -> Key | None:
+    """Cached because every row of a list needs it."""
+    return Key(Kind.STACK, name) if name else None
 
 
 def without_prefix(column: Column[Any], by: ByStack[Any], indent: str) -> Column[Any]:

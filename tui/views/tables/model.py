@@ -461,7 +461,8 @@ class TableModel(Generic[R]):
             return
         faults: list[Key] = []
         if spec.needs and not (spec.cursor_stays_on_top or self.ranked or self.predicate):
-            faults = [key for key in self.matches if spec.fault(rows[key], ctx)]
+            faults = [key for key, row in rows.items() if spec.fault(row, ctx) and key in self._rank_of]
+            faults.sort(key=self._rank_of.__getitem__)
             faults = [key for key in faults if not (spec.by_stack and spec.by_stack.past(rows[key], ctx))]
         if state := next((column.sort for column in spec.columns if column.id == "state"), None):
             faults.sort(key=lambda key: state(rows[key], ctx))

@@ -16,6 +16,7 @@ from tui.views.details.service import health, service_detail
 from tui.views.locations import Location
 from tui.views.render import RenderContext
 from tui.views.tables.cells import age_column, image_column, labels_text, name_column, state_column, text_column
+from tui.views.tables.groups import stack_key
 from tui.views.tables.load import load_measures, metric_columns
 from tui.views.tables.spec import ByStack, Column, Record, TableSpec
 
@@ -203,7 +204,7 @@ SERVICES: TableSpec[ServiceRow] = TableSpec(
     columns=_COLUMNS,
     order=("name",),
     by_stack=ByStack(
-        lambda r, ctx: Key(Kind.STACK, stack) if (stack := r.service.stack) else None,
+        lambda r, ctx: stack_key(r.service.stack),
         lambda r, ctx: health(r.service, ctx).state,
         ready=_ready,
     ),

@@ -27,6 +27,7 @@ from tui.views.tables.cells import (
     state_column,
     text_column,
 )
+from tui.views.tables.groups import stack_key
 from tui.views.tables.load import load_measures, metric_columns
 from tui.views.tables.spec import ByStack, Column, Record, TableSpec
 
@@ -179,6 +180,8 @@ def _error_cell(row: TaskRow, ctx: RenderContext) -> Line:
 
 def _under(row: TaskRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
     """Returns the lines shown below a task's table row: why the task is not running, and its full error."""
+    if row.task.state == "running" and not row.error:
+        return ()
     task_note = "" if row.past else note(row.task, ctx, row.same_error_as)
     rows = wrapped("" if task_note in _PROGRESS else task_note, cells, "muted")
     if row.error and not row.same_error_as and not (row.past and width(row.error) <= MAX_INLINE_ERROR):
@@ -315,7 +318,7 @@ TASKS: TableSpec[TaskRow] = TableSpec(
     order=("task", "since"),
     group=_group,
     by_stack=ByStack(
-        lambda r, ctx: Key(Kind.STACK, stack) if (stack := _stack(r, ctx)) else None,
+        lambda r, ctx: stack_key(_stack(r, ctx)),
         lambda r, ctx: "failed" if r.past and r.task.failed else task_state(r.task, ctx),
         lambda r, ctx: r.past,
     ),
