@@ -87,7 +87,7 @@ SHOTS: tuple[Shot, ...] = (
     Shot("trace-80x24", "services", TRACED, SMALL),
     Shot("routes-160x48", "routes"),
     Shot("trace-url-160x48", "services", ("colon", *"trace https://metrics.example.com/", "enter")),
-    Shot("names-160x48", "services", ("slash", *"shop_web", "enter", "e")),
+    Shot("names-160x48", "services", ("slash", *"shop_web", "enter", "colon", *"names", "enter")),
     Shot("doctor-160x48", "services", ("colon", *"doctor", "enter")),
     Shot("stacks-160x48", "stacks", ("g", "j", "j")),
     Shot("revisions-160x48", "stacks", ("g", "j", "j", "ctrl+l")),

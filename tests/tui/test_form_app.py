@@ -324,7 +324,7 @@ async def test_conflict_page_is_not_truncated_in_a_narrow_terminal() -> None:
         await until(pilot, shows(app, "shop/web:1"))
         await _select_service(pilot, app, "s-web")
         await pilot.press("E")
-        await until(pilot, shows(app, "Only your changes are applied"))
+        await until(pilot, shows(app, "1 variable"))
         paste(app, "docker service update --env-add A=2 web")
         await pilot.press("ctrl+s")
         await until(pilot, lambda: bool(changes.requests))

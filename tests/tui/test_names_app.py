@@ -22,7 +22,7 @@ async def test_e_shows_failing_names_and_their_fix() -> None:
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, shows(app, "shop/web:"))
         # WHEN the names of a service are requested
-        await pilot.press("e")
+        await pilot.press(*":names", "enter")
         await until(pilot, shows(app, "1 fault"))
         # THEN the name that it uses but cannot resolve comes first, with the reason and the fix
         assert "shop_web and shop_redis share no network." in screen_text(app)

@@ -37,7 +37,7 @@ async def test_every_declared_form_action_is_implemented() -> None:
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
         # THEN the declared and the implemented actions are the same
-        declared = {action.id for action in app.main.keymap.mode_keys.of_view("form") if action.mode.startswith("form")}
+        declared = {action.id for action in app.main.keymap.mode_keys.of_view("form") if action.mode != "conflict"}
         assert set(page(app).action_handlers) == declared
 
 

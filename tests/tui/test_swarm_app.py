@@ -19,7 +19,8 @@ from backends.engine.contexts import EndpointSpec
 from backends.model.access.questions import Question, QuestionKind
 from backends.nodes.transport.base import transport_for
 from tests.fake import FakeServer
-from tests.tui.stage import FakeSessionFactory, screen_text
+from tests.tui.stage import FakeSessionFactory, live, make_app, screen_text
+from tests.tui.test_app_start import shows, until
 from tests.tui.test_changing_app import Stage
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
@@ -369,3 +370,49 @@ async def test_the_demo_session_has_machines_to_join() -> None:
         assert isinstance(session.host_connector(), FakeHostConnector)
     finally:
         await session.cluster.aclose()
+
+
+async def test_join_command_is_copied_hidden_and_selectable_when_shown() -> None:
+    async with stage(size=(80, 24)) as s:
+        assert s.server.world.cluster is not None
+        token = s.server.world.cluster["JoinTokens"]["Manager"]
+        copied: list[str] = []
+        s.app.copy_to_clipboard = copied.append  # type: ignore[method-assign, assignment]
+        await s.pilot.press("n")
+        await s.see("waiting for a new node")
+        await s.pilot.press("ctrl+t", "ctrl+y")
+        await s.until(lambda: copied == [f"docker swarm join --token {token} 10.20.0.11:2377"], "the copy")
+        assert token[-10:] not in screen_text(s.app)
+        await s.pilot.press("ctrl+o")
+        await s.see(token[-10:])
+        assert copied[0] in "\n".join(row.ljust(80) for row in screen_text(s.app).splitlines()).replace("\\\n", "")
+        await s.pilot.press("escape", "n")
+        await s.see("hidden")
+
+
+@pytest.mark.parametrize("verb", ["force-new-cluster", "recover"])
+async def test_both_verbs_force_a_new_cluster_without_quorum(verb: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    app = make_app(replace(live(), manager_problem="The swarm has no leader."), view="nodes")
+    lines: list[str] = []
+    async with app.run_test(size=(80, 24)) as pilot:
+        monkeypatch.setattr(app.workspace, "change", lambda line, **_: lines.append(line))
+        await until(pilot, shows(app, "quorum"))
+        await pilot.press(*f":{verb}", "enter")
+        await until(pilot, lambda: bool(lines))
+        assert lines[0].startswith("docker swarm init --force-new-cluster")
+
+
+@pytest.mark.parametrize(
+    ("keys", "expected"),
+    [
+        ("i 9 x", "/web:9x"),
+        ("i a / b : 2", "--image a/b:2 "),
+        ("T p _ a p i down", "▌ shop_api"),
+    ],
+)
+async def test_typing_into_the_image_and_trace_prompts(keys: str, expected: str) -> None:
+    async with stage(size=(80, 24)) as s:
+        await s.line("services shop_web")
+        await s.see("/web:")
+        await s.pilot.press(*keys.split())
+        await s.see(expected)

@@ -114,7 +114,7 @@ def test_init_join_over_ssh_and_rotate_token(standalone: Lab, app: Tmux, state: 
     app.keys("w")
     app.wait("shown, hides in", 30)
     token = run_on(one, "docker", "swarm", "join-token", "-q", "worker").strip()
-    assert token in re.sub(r"[\s▕│▌]", "", app.screen())
+    assert token in re.sub(r"[\s\\]", "", app.screen())
     app.keys("w")
     app.gone("shown, hides in", 30)
     # WHEN it is rotated, by its plan with Cancel first

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from tui.text.fit import cut_line, line_width
+from tui.text.line_edit import scroll_offset, scrolled
 from tui.text.names import shorten_line
 from tui.text.span import Line, Span
 
@@ -43,7 +44,9 @@ def _title(title: Line, cells: int) -> Line:
         return title
     at = next((at for at, (text, _) in enumerate(title) if at and text.lstrip().startswith("/")), len(title))
     start = shorten_line(title[:at], cells - min(line_width(title[at:]), cells // 2))
-    return (*start, *cut_line(title[at:], cells - line_width(start), "l"))
+    term, room = title[at:], cells - line_width(start)
+    has_cursor = scroll_offset(term, 0) > 0
+    return (*start, *(scrolled(term, room) if has_cursor else cut_line(term, room, "l")))
 
 
 def _joined(row: Line, junctions: Mapping[int, str], style: str) -> Line:

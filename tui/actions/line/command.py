@@ -146,7 +146,7 @@ def _name_alone(line: str, words: list[str], line_ctx: LineContext) -> ParsedCom
 
 
 def applicable_action(actions: Sequence[ActionSpec], line_ctx: LineContext, args: Sequence[str] = ()) -> ActionSpec:
-    """Chooses which action to run when several have the same command name, such as ``:recover``.
+    """Chooses which action to run when several have the same command name, such as ``:restart``.
 
     Returns the first action that is currently available. If none is, returns the first action.
     """

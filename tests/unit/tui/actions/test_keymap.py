@@ -46,7 +46,7 @@ def test_every_action_can_be_reached(action: object) -> None:
         if shown_in(spec, view)
         for kind in (spec.kinds & (ROW_KINDS[view] or spec.kinds) if spec.kinds else [None])
         for pane in (spec.panes or ["list"])
-        if not (pane == "events" and view != "events")
+        if not (pane == "events" and view != "events") and kind not in spec.keyless_kinds
     ]
     # THEN each press resolves to this action, and an action without a key has a verb
     assert all(reached)
@@ -364,3 +364,23 @@ def test_bindings_of_earlier_releases_stay_valid(name, key, view, expected) -> N
     keymap = Keymap(EVERY, {name: [key]})
     assert keymap.clashes == []
     assert keymap.resolve(key, view=view, kind=Kind.SERVICE).id == expected
+
+
+@pytest.mark.parametrize(
+    ("bindings", "key", "on_service", "on_task"),
+    [
+        ({}, "e", "service.edit", "names"),
+        ({"names": ["e"]}, "e", "names", "names"),
+        ({"names": ["e"]}, "E", "service.edit", None),
+        ({"names": ["f7"]}, "f7", "names", "names"),
+        ({"logs": ["e"]}, "e", "logs", "logs"),
+    ],
+)
+def test_e_edits_a_service_unless_bound(
+    bindings: dict[str, list[str]], key: str, on_service: str, on_task: str
+) -> None:
+    keymap = Keymap(ACTIONS, bindings)
+    assert keymap.clashes == []
+    for kind, expected in ((Kind.SERVICE, on_service), (Kind.TASK, on_task)):
+        for view in (f"{kind.value}s", "describe"):
+            assert getattr(keymap.resolve(key, view=view, kind=kind), "id", None) == expected

@@ -67,7 +67,10 @@ def secret_rows(which: str, title: str, secrets: RevealedToken, ctx: RenderConte
         return [rule(title, "hidden", cells - 2), *paragraph(masked, "", cells - 2)]
     left = max(0, min(round(SHOWN_FOR), round(secrets.until - ctx.now)))
     rows = continued(clipboard_text(which, secrets.value, ctx), cells)
-    return [rule(title, f"shift+drag selects; shown, hides in {left} s", cells - 2), *(((row, "strong bold"),) for row in rows)]
+    return [
+        rule(title, f"shift+drag selects; shown, hides in {left} s", cells - 2),
+        *(((row, "strong bold"),) for row in rows),
+    ]
 
 
 def continued(command: str, cells: int) -> list[str]:
