@@ -298,9 +298,10 @@ async def test_switch_key_closes_the_palette_and_switches() -> None:
         await s.until(lambda: "prod-eu" in s.header, "both clusters")
         # WHEN the other switch key, a printable one, is pressed in the palette THEN it is text
         await pilot.press("ctrl+p", "backslash")
-        assert (app.screen is app.main, app.workspace.session.id) == (False, "default")
+        assert (app.workspace.dialog.has_keys, app.workspace.session.id) == (True, "default")
+        first = app.workspace
         await pilot.press("f6")
-        await s.until(lambda: app.screen is app.main and app.workspace.session.id == "prod-eu", "the switch")
+        await s.until(lambda: first.dialog.content is None and app.workspace.session.id == "prod-eu", "the switch")
         await s.see("shop/web:1")
 
 

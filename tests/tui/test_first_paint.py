@@ -175,7 +175,7 @@ def test_resize_during_startup_repaints_the_screen(tmp_path):
 
 def test_palette_finishes_searching_before_a_replayed_enter(tmp_path):
     with drawn(tmp_path, "quiet") as program:
-        program.send(b"\x10whoami\r")
+        program.send(b"\x10whoami\r\r")
         (tmp_path / "load").touch()
         shows(program, "› edge_whoami")
 

@@ -139,7 +139,7 @@ async def test_the_palette_names_objects_and_searches_descriptions() -> None:
         assert "zebra:1  image on manager-1" in screen_text(app)
         # AND an action is found by its description, with its object
         await pilot.press("ctrl+u", *"policy")
-        await until(pilot, shows(app, "restart  r  (service db)"))
+        await until(pilot, lambda: "r restart selected service" in " ".join(screen_text(app).split()))
 
 
 async def test_enter_runs_the_highlighted_completion_but_not_a_change() -> None:

@@ -46,7 +46,7 @@ async def test_every_declared_page_action_is_implemented(view: str) -> None:
     # GIVEN a page that takes keys before all others
     app = make_app(live(world()), view="nodes")
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, ": command  ? help"))
+        await until(pilot, shows(app, "? help"))
         app.workspace.go(Location(view, (Key(Kind.NODE, "n-1"),) if view == "reach" else ()))
         await until(pilot, lambda: view in app.workspace.pages.by_id and app.workspace.page.ready)
         # THEN the declared and the implemented actions are the same
@@ -62,7 +62,7 @@ async def test_tokens_page_uses_rebound_keys() -> None:
     app = make_app(live(world()), view="nodes", keys={"tokens.join": ["F7"], "tokens.leave": ["E"]})
     assert [clash.text for clash in app.main.keymap.clashes] == ["E is taken by settings in Tokens."]
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, shows(app, ": command  ? help"))
+        await until(pilot, shows(app, "? help"))
         app.workspace.go(Location("tokens"))
         await until(pilot, shows(app, "F7 join"))
         # WHEN ^s is pressed THEN nothing is done: there is nothing to save or send
@@ -152,7 +152,7 @@ async def test_opening_help_keeps_the_forms_caller() -> None:
         await until(pilot, shows(app, "docker network create --driver overlay back"))
         # WHEN help is looked at in between
         await pilot.press("f9")
-        await until(pilot, shows(app, "is focused, so its keys come first"))
+        await until(pilot, shows(app, "━ Keys"))
         await pilot.press("escape")
         await until(pilot, shows(app, "docker network create --driver overlay back"))
         # THEN the line goes on once the network is created
@@ -172,9 +172,9 @@ async def test_palette_lists_form_actions() -> None:
         # WHEN the palette is requested the next section THEN it is there, and goes to it
         before = filled(app).page
         await pilot.press("ctrl+p")
-        await until(pilot, lambda: app.screen is not app.main)
+        await until(pilot, shows(app, "Actions"))
         await pilot.press(*"next section")
-        await until(pilot, lambda: "next section  F4" in screen_text(app))
+        await until(pilot, shows(app, "▌F4 next section"))
         await pilot.press("enter")
         await until(pilot, lambda: filled(app).page != before)
 

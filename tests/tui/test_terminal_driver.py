@@ -355,7 +355,7 @@ def test_a_page_is_sent_once() -> None:
         for key, words in (
             (b"?", "━ Keys"),
             (b"\x1b", "━ [Services]"),
-            (b"\x10", "Find an action"),
+            (b"\x10", "type a key"),
             (b"\x1b", "━ [Services]"),
         ):
             offset = program.written

@@ -30,7 +30,7 @@ STACKS: tuple[ActionSpec, ...] = (
         when=needs_manager,
         run=OpensForm("stack-deploy"),
     ),
-    # A typed ``:deploy`` is parsed by ``tui.actions.line.own_lines``. ``run`` is for the palette, and opens the form.
+    # A typed ``:deploy`` is parsed by ``tui.actions.line.own_lines``. ``run`` is for the menu, and opens the form.
     ActionSpec(
         id="stack.deploy",
         title="deploy",

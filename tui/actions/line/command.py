@@ -12,7 +12,7 @@ from backends.model import Key, Kind
 from backends.util import quoting
 from backends.util.wording import listing
 from tui.actions.exec_targets import exec_targets
-from tui.actions.keys.keymap import Keymap, availability
+from tui.actions.keys.keymap import Keymap, availability, is_object_action
 from tui.actions.line import docker_lines
 from tui.actions.line.change_lines import change_line, parse_batch
 from tui.actions.line.context import (
@@ -181,7 +181,8 @@ def _parse_verb(
             return as_sentence(message_of(error))
     if takes_name(action):
         return _named(verb, actions, args, line_ctx, kinds_of(actions))
-    if action.views and line_ctx.location.view not in action.views:
+    is_for_row = any(is_object_action(action, key.kind) for key in line_ctx.targets[:1])
+    if action.views and line_ctx.location.view not in action.views and not is_for_row:
         views = ", ".join(title(view) for view in VIEWS if view in action.views)
         return f":{verb} works in {views}, not in {title(line_ctx.location.view)}."
     problem = _argument_problem(action, verb, args, line_ctx)

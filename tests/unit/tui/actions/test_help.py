@@ -6,7 +6,7 @@ import pytest
 
 from backends.model import Key, Kind
 from tests.unit.tui.actions.support import DB, WEB, on, services_table, swarm
-from tui.actions.keys.footer import MAX_HINTS, footer, footer_actions
+from tui.actions.keys.footer import footer, footer_actions
 from tui.actions.keys.help import help_page
 from tui.actions.keys.help_rows import help_groups
 from tui.actions.keys.keymap import Keymap
@@ -24,30 +24,33 @@ WIDTHS = (20, 40, 60, 80, 100, 120, 160, 200)
 def test_the_footer_shows_the_keys_of_the_list() -> None:
     # GIVEN a selected service WHEN the footer is drawn at 160 THEN its keys come first, help at the end
     row = plain(footer(KEYMAP, on(WEB), 160, kind=Kind.SERVICE))
-    assert (
-        row
-        == (" enter tasks   x shell   s scale   n new   l logs   w why   i image   r restart").ljust(
-            160 - len(": command  ? help ")
-        )
-        + ": command  ? help "
-    )
+    assert row.startswith(" w why   l logs   x shell   e edit   s scale   enter tasks   i image   r restart   ^l roll")
+    assert row.endswith("^p actions  : command  ? help ")
+    assert len(row) == 160
 
 
 def test_the_footer_of_a_narrow_screen_is_shorter() -> None:
     # GIVEN 80 columns WHEN the footer is drawn THEN the first keys that fit are there, closer together
     row = plain(footer(KEYMAP, on(WEB), 80, kind=Kind.SERVICE))
-    assert row.startswith(" enter tasks  x shell  s scale  n new  l logs  w why")
-    assert row.endswith(": command  ? help ")
+    assert row.startswith(" w why  l logs  x shell  e edit  s scale  / filter")
+    assert row.endswith("^p actions  ? help ")
 
 
 @pytest.mark.parametrize("width", WIDTHS)
 @pytest.mark.parametrize("view", VIEWS)
-def test_the_footer_fits_and_has_eight_keys_at_most(view: str, width: int) -> None:
-    # GIVEN any view and width WHEN the footer is drawn THEN it is exactly as wide, with few keys
+def test_the_footer_fits(view: str, width: int) -> None:
+    # GIVEN any view and width WHEN the footer is drawn THEN it fits, and names help
     kind = next(iter(ROW_KINDS[view]), None)
     row = footer(KEYMAP, on(view=view), width, kind=kind)
     assert line_width(row) <= width
-    assert sum(style in ("strong bold", "faint") and not text.startswith(" ") for text, style in row) <= MAX_HINTS + 2
+    assert width < 60 or plain(row).endswith("? help ")
+
+
+def test_the_footer_omits_keys_with_nothing_to_act_on() -> None:
+    assert "shell" not in plain(footer(KEYMAP, on(view="events"), 200))
+    for text in ("", "error"):
+        row = plain(footer(KEYMAP, on(WEB, view="why", filter=text), 200, kind=Kind.SERVICE))
+        assert ("next match" in row) == bool(text)
 
 
 def test_unavailable_keys_are_dimmed() -> None:
@@ -83,27 +86,27 @@ def test_help_starts_with_the_focused_list() -> None:
     assert [group.title for group in groups] == [
         "Services",
         "Everywhere",
-        "Views",
-        "Panes",
         "List",
+        "Sort by",
+        "Views",
         "Program",
-        "Replay",
         "Filter",
-        "Dock, after ^]",
+        "More",
         "Symbols",
     ]
     assert [(row.key, row.text) for row in groups[0].rows[:4]] == [
-        ("enter", "tasks"),
-        ("o", "stack"),
-        ("u", "networks"),
         ("w", "why"),
+        ("l", "logs"),
+        ("x", "shell"),
+        ("e E", "edit"),
     ]
 
 
 def test_help_says_why_a_key_does_not_apply() -> None:
-    # GIVEN a healthy service WHEN help is drawn THEN why is dimmed and has its reason
+    # GIVEN a healthy service WHEN help is drawn THEN why is dimmed, and a search gives its reason
     rows = help_page(KEYMAP, on(DB, snapshot=swarm("ready")), 160, kind=Kind.SERVICE)
-    assert "why  (db has all replicas, 1" in joined(rows)
+    found = help_page(KEYMAP, on(DB, snapshot=swarm("ready")), 200, kind=Kind.SERVICE, search="why")
+    assert "(db has all replicas, 1" in joined(found)
     assert any(text.startswith("w ") and style == "faint" for row in rows for text, style in row)
 
 

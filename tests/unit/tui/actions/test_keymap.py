@@ -10,7 +10,7 @@ from textual.keys import _character_to_key
 
 from backends.model import Kind
 from tests.unit.tui.actions.support import FakeUi, on, services_table
-from tui.actions.keys.keymap import Keymap, availability, clashes, shown_in
+from tui.actions.keys.keymap import Keymap, availability, clashes, is_object_action, shown_in
 from tui.actions.keys.modes import MODES, is_typed
 from tui.actions.keys.names import CHARACTER_KEYS, display, normalize_key, parse_key
 from tui.actions.keys.presets import PRESETS
@@ -48,9 +48,9 @@ def test_every_action_can_be_reached(action: object) -> None:
         for pane in (spec.panes or ["list"])
         if not (pane == "events" and view != "events") and kind not in spec.keyless_kinds
     ]
-    # THEN each press resolves to this action, and an action without a key has a verb
+    # THEN each press resolves to this action, and an action without a key has a verb or is in the menu
     assert all(reached)
-    assert reached or spec.verb
+    assert reached or spec.verb or any(is_object_action(spec, kind) for kind in spec.kinds)
 
 
 def test_ids_are_unique() -> None:
@@ -143,7 +143,7 @@ def test_unknown_key_resolves_to_none() -> None:
 @pytest.mark.parametrize(
     ("key", "view", "kind", "expected"),
     [
-        ("r", "rollouts", Kind.SERVICE, "restart: only in Services, Containers, Stacks and Top"),
+        ("ctrl+x", "rollouts", Kind.SERVICE, "cancel copy: only in Files"),
         ("x", "volumes", Kind.VOLUME, "shell: only for nodes, services, tasks and containers"),
         ("y", "journal", None, "yaml: not for these rows"),
         ("S", "volumes", Kind.VOLUME, "S does not sort this list; press F1 to change the sort column"),
