@@ -88,17 +88,16 @@ def test_a_long_list_is_shortened_as_it_scrolls_and_never_repeats_a_text(monkeyp
 def test_topology_keeps_names_apart_and_the_cursor_in_view(cells):
     model = TopologyModel()
     model.update(render_context(long_world()))
-    seen = set()
+    seen, heads = set(), {}
     for service in model.services:
         lines = model.lines(cells, 9)
         (at,) = (at for at, key in model.drawn.items() if key == service.key)
         seen.add(plain(lines[at]).removeprefix("▌").split()[0])
-        assert "".join(text.strip() for row in lines for text, style in row if style == "accent bold").endswith(
-            "engine"
-        )
+        heads[model.network.name] = tuple(text for row in lines for text, style in row if style == "accent bold")
         model.move("down")
         model.move("right")
     assert len(seen) == len(model.services)
+    assert len(set(heads.values()) - {()}) == len(heads) > 1
 
 
 def test_a_breadcrumb_keeps_its_replica_page_and_search_term():
@@ -122,7 +121,7 @@ def test_details_keep_the_tag_of_an_image(count):
 def test_a_log_has_a_short_prefix_and_wraps_between_words():
     sources = {name: (f"settlement-{name}.1", "") for name in ("scheduler", "worker")}
     options = logs.LogDisplayOptions(times=False, sources=sources, source_width=logs.column(sources, 80))
-    shown = logs.rows(LogLine(time=None, text="connection " * 9, source="worker"), options, 80)
+    shown = logs.rows(LogLine(time=None, stream="stdout", text="connection " * 9, source="worker"), options, 80)
     assert " ".join(map(plain, shown)).split() == ["settl…worker.1", *["connection"] * 9]
 
 

@@ -54,7 +54,7 @@ def test_service_row_shows_vip_on_each_network() -> None:
     row = next(r for r in rows if "webapp1" in r)
     assert row.split() == ["▌", "webapp1", "●", ".2", "●", ".2", "·", "·", "·"]
     # AND the head names the networks and what is special about them
-    assert rows[0].split()[:3] == ["SERVICE", "ingress", "myoverlayne…"]
+    assert rows[0].split()[:3] == ["SERVICE", "ingress", "myoverlaynetwork"]
     assert "mesh" in rows[1]
     # AND the legend explains the dots
     assert ".5 = VIP x.x.x.5" in rows[1]
