@@ -176,6 +176,13 @@ def test_an_untouched_feed_stays_at_its_start() -> None:
     assert text(listing)[1].split()[0] == "a-first"
 
 
+def test_a_row_that_moves_and_shrinks_leaves_no_gap() -> None:
+    world = World(Thing("x", "a", error="failed"), *names(3))
+    listing = listing_of(world, extra_lines=errors)
+    update(listing, world, world.change("x", name="z", error=""))
+    assert listing.row_lines.lines == 4
+
+
 def test_pinned_lines_never_scroll_away() -> None:
     foot: list[Line] = [(("✗", "err"), (" worker-4 unreachable, host key changed", ""))]
     world = World(*names(50))

@@ -165,7 +165,7 @@ def test_overview_to_copied_fix_in_few_keystrokes(shop: Lab) -> None:
         screen.wait("services")
         # WHEN a trace is started from web, with the first suggested target
         screen.keys("3")
-        screen.wait("lab/box")
+        screen.wait("1/1")
         screen.keys("j", "T")
         screen.wait("from env var DB_HOST")
         screen.keys("Enter")

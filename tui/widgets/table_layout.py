@@ -179,7 +179,7 @@ class TableLayout:
                 if block is not None:
                     self._before[key] = block
                 self._pace.pop(key, None)
-        if delta.everything or delta.moved or self._height_changed(delta):
+        if delta.everything or self._height_changed(delta) or delta.moved:
             self.relayout(anchor)
             if self.first and not self.scroll.top:
                 self.reveal()
@@ -193,7 +193,7 @@ class TableLayout:
         """
         model, spec = self.model, self.spec
         self._pin_foot()
-        spaced = self.width >= SPACED_HEADINGS_WIDTH and spec.extra_lines is not None
+        spaced = self.width >= SPACED_HEADINGS_WIDTH and spec.extra_lines is not None and not model.groups
         self._headings = {
             at: rows.heading_lines(text, spaced and at > 0, model.heading_of(model.order[at]) is not None)
             for at, text in model.sections.items()

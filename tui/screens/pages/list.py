@@ -216,7 +216,7 @@ class ListPage(Page):
         key = self.ui.keymap.key
         describe = [(key("describe"), "describe")] if self.targets else []
         if self.pane_layout.detail_width:
-            has_yaml = describe and self.ui.session.replay is None
+            has_yaml = describe and self.ui.session.replay is None and self.shown_key not in self.table.groups
             return hints.keys(*describe, *([(key("yaml"), "yaml")] if has_yaml else []))
         size = {"normal": "expand", "bigger": "hide", "off": "show"}[self.ui.detail_size]
         if self.pane_layout.only_detail:
