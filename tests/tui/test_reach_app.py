@@ -139,7 +139,7 @@ async def test_shell_continues_after_one_yes_that_covers_only_the_nodes_on_scree
     fake.set("n3", LinkState.CONNECTING, obstacle=None)
     async with fake.running() as pilot:
         # GIVEN nodes without SSH THEN only the header mentions them
-        await fake.shows(pilot, "2 without SSH A connect")
+        await fake.shows(pilot, "2 without SSH (A connect)")
         assert fake.app.workspace.dialog.content is None
         await pilot.press("x")
         text = await fake.shows(pilot, CONSENT)

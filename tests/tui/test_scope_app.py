@@ -42,7 +42,7 @@ async def test_an_unknown_start_scope_is_reported_and_cleared() -> None:
     app = make_app(replace(live(), listed=dict.fromkeys(Kind, NOW)))
     app.workspace.stack_scope = "shpo"
     async with app.run_test(size=(160, 48)) as pilot:
-        await until(pilot, shows(app, "Did you mean shop?"))
+        await until(pilot, lambda: "Did you mean shop?" in app.main.toast.text)
         assert not app.workspace.stack_scope
 
 

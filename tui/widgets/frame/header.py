@@ -298,7 +298,7 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
         out.append(_problem(f"{plural(count, 'node')} {state}", color, "nodes", gap))
     if blocked := len(blocked_nodes(ctx)):
         # The key opens waiting prompts first.
-        hint = () if ctx.pending_confirmations or logins_waiting(ctx) else line(" ", ctx.key_hint("A", "connect"))
+        hint = () if ctx.pending_confirmations or logins_waiting(ctx) else line(" (", ctx.key_hint("A", "connect"), ")")
         row = line((f"{blocked:,} without SSH", "warn bold"), hint, gap)
         out.append(BarItem(row, f"key:{ctx.hint('A')}" if hint else "nodes", 3))
     if (snapshot.services or Kind.SERVICE in snapshot.listed) and (wide or not counts.services):
@@ -307,13 +307,13 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
     for state, color, count in counts.services if wide else by_class(counts.services):
         outside = sum(other == state if wide else severity(other) == color for other in elsewhere)
         where = " elsewhere" if outside == count else f" ({outside:,} elsewhere)" if outside else ""
-        out.append(_problem(f"{count:,} {state}{where}", color, "services", gap))
+        out.append(_problem(f"{count:,} {state}{where}", color, "services", gap, elsewhere=outside == count))
     return out
 
 
-def _problem(text: str, color: str, view: str, gap: str) -> BarItem:
+def _problem(text: str, color: str, view: str, gap: str, *, elsewhere: bool = False) -> BarItem:
     """Returns a count of problems. When space runs out, the least severe one is hidden first."""
-    order = {"chg": 3, "warn": _PROBLEM}.get(color, _PROBLEM + 1 + (view == "services"))
+    order = {"chg": 3, "warn": 3 if elsewhere else _PROBLEM}.get(color, _PROBLEM + 1 + (view == "services"))
     return BarItem(line((f"{sym(_SYMBOLS[color])} {text}", color), gap), view, order)
 
 

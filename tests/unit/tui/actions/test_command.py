@@ -13,6 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from backends.model import STACK_LABEL, Key, Kind, Link, LinkState, PortBinding, Service
+from tests.tui.stage import live
 from tests.unit.tui.actions.support import DB, WEB, FakeUi, services_table, swarm
 from tui.actions.keys.keymap import Keymap
 from tui.actions.line import docker_lines
@@ -446,7 +447,7 @@ def with_stacks(scope: str = "") -> LineContext:
         name: Service(id=name, name=name, replicas=1, labels={STACK_LABEL: name.partition("_")[0]})
         for name in ("live_api", "test_api", "live_redis", "live_web")
     }
-    return replace(context, snapshot=replace(context.snapshot, services={**context.snapshot.services, **services}))
+    return replace(context, snapshot=replace(live(), services={**context.snapshot.services, **services}))
 
 
 @pytest.mark.parametrize(
