@@ -1,0 +1,134 @@
+"""Events are folded into one line for each thing that happened."""
+
+import random
+from collections import Counter
+from dataclasses import replace
+
+import pytest
+
+from backends.model import Event, EventSource, Healthcheck, Service, Snapshot, Task
+from backends.model.container import TASK_LABEL
+from backends.model.relay import HELPER
+from backends.model.snapshot import Caches
+from backends.state.activity.fold import LIMIT, STEPS, UNHEALTHY, Activity, activities
+from backends.state.activity.wording import sentence
+from backends.state.describe import describe
+from backends.state.store import EventRing, identity
+
+WEB = Service(id="web", name="web", healthcheck=Healthcheck(test=("CMD-SHELL", "check")))
+TASKS = {f"t{n}": Task(id=f"t{n}", service_id="web", slot=1, node_id=f"w{n + 1}", created=n + 1.0) for n in (0, 1)}
+WORLD = Snapshot(services={"web": WEB}, tasks=TASKS)
+
+
+def event(at: float, type: str, action: str, id: str, values: dict[str, str], name: str = "") -> Event:
+    scope = "swarm" if type in ("service", "node") else "local"
+    raw = Event(time=1000 + at, type=type, action=action, id=id, name=name or id, scope=scope, attributes=values)
+    return describe(raw, WORLD)
+
+
+def box(at: float, action: str, **values: str) -> Event:
+    return event(at, "container", action, "box", values)
+
+
+def replica(at: float, action: str, run: int, **values: str) -> Event:
+    labels = {TASK_LABEL: f"t{run}", "com.docker.swarm.service.id": "web"}
+    return event(at, "container", action, f"c{run}", labels | values, f"web.1.t{run}")
+
+
+def task(at: float, action: str, run: int, text: str = "") -> Event:
+    values, source = {"service": "web", "slot": "1"}, EventSource.DERIVED
+    return Event(time=1000 + at, type="task", action=action, id=f"t{run}", attributes=values, text=text, source=source)
+
+
+def update(at: float, name: str, old: str, new: str) -> Event:
+    return event(at, "service", "update", "web", {f"{name}.old": old, f"{name}.new": new})
+
+
+def folded(events: list[Event], batch: int = 1) -> list[Activity]:
+    log, snapshot = EventRing(), replace(WORLD, caches=Caches())
+    for at in range(0, len(events), batch):
+        log.add(events[at : at + batch])
+        activities(log, snapshot)
+    return list(reversed(activities(log, snapshot)))
+
+
+def lines(events: list[Event]) -> list[str]:
+    said = (sentence(one, WORLD) for one in folded(events))
+    return [f"{one.name} {one.what}: {one.detail}".removesuffix(": ") for one in said]
+
+
+@pytest.mark.parametrize("sources", ["task", "container", "task container"])
+@pytest.mark.parametrize("seed", range(10))
+def test_a_crash_loop_is_counted_once_from_any_sources(sources: str, seed: int) -> None:
+    dice, events = random.Random(seed), list[Event]()
+    for run in range(9):
+        at = 40 * run
+        events += [
+            replica(at, UNHEALTHY, run), replica(at + 2, "kill", run, signal="15"),
+            replica(at + 3, "die", run, exitCode="143"), replica(at + 3.1, "stop", run),
+            task(at + 3.2, "failed", run, "task: non-zero exit (143): dockerexec: unhealthy container"),
+            task(at + 3.3, "created", run + 1), replica(at + dice.uniform(2.5, 4), "create", run + 1),
+            replica(at + 9, "start", run + 1), task(at + 10, "running", run + 1),
+        ]  # fmt: skip
+    delays = {"task": dice.uniform(0, 30), "container": dice.choice((0, 5, 1000))}
+    arrived = sorted((e for e in events if e.type in sources), key=lambda e: e.time + delays[e.type])
+    assert lines(arrived) == ["web.1 failed its health check, restarted 9 times"]
+
+
+CASES = {
+    "web.1 exited with 0": [task(0, "complete", 0), task(1, "created", 1)],
+    "web.1 exited with 137": [
+        replica(0, "kill", 0, signal="9"), replica(1, "die", 0, exitCode="137"),
+        task(2, "failed", 0, "task: non-zero exit (137)"),
+    ],
+    "box exited with 1": [box(0, UNHEALTHY), box(1, "die", exitCode="1")],
+    "box ran out of memory and was restarted": [box(0, "oom"), box(1, "die", exitCode="137"), box(2, "start")],
+    "box ran, exited with 3 and was removed": [
+        box(0, "create"), box(1, "start"), box(2, "die", exitCode="3"), box(3, "destroy"),
+    ],
+    "web was scaled from 0 to 1": [replica(0, "create", 0), update(0.3, "replicas", "0", "1"), task(2, "running", 0)],
+    "web was updated: app:1 → 2": [
+        update(0, "image", "r.io/app:1", "r.io/app:2"),
+        event(0.1, "service", "update", "web", {"updatestate.new": "updating"}),
+        task(100, "created", 1), task(101, "shutdown", 0), task(102, "running", 1),
+        update(110, "updatestate", "updating", "completed"),
+    ],
+    "shop had 2 services created": [event(at, "service", "create", f"shop_{at}", {}) for at in (0, 1)],
+    "w1 went down: 1 task replaced": [
+        event(0, "node", "update", "w1", {"state.new": "down"}), task(1, "created", 1), task(6, "running", 1),
+    ],
+    "web.1 ran a command: ls (exit 2)": [
+        replica(0, "exec_start: /bin/sh -c check", 0, execID="a"), replica(1, "exec_start: ls", 0, execID="b"),
+        replica(2, "exec_die", 0, execID="b", exitCode="2"), replica(3, "exec_die", 0, execID="a", exitCode="0"),
+    ],
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("expected", CASES)
+def test_a_line_says_only_what_the_events_show(expected: str) -> None:
+    assert lines(CASES[expected]) == [expected]
+
+
+@pytest.mark.parametrize("seed", range(60))
+def test_every_event_but_the_hidden_ones_is_in_exactly_one_activity(seed: int) -> None:
+    dice, shown, hidden = random.Random(seed), list[Event](), list[Event]()
+    actions = [*STEPS, UNHEALTHY, "health_status: healthy", "kill", "oom", "stop", "destroy", "pause", "pending"]
+    for _ in range(150):
+        at, action, run = dice.uniform(0, 20 * (seed + 1)), dice.choice(actions), dice.randrange(20)
+        choices = [
+            box(at, action, exitCode=dice.choice("01"), signal="9"), replica(at, action, run), task(at, action, run),
+            update(at, "updatestate", *dice.sample(["updating", "completed", "paused"], 2)),
+            event(at, "network", dice.choice(["connect", "disconnect"]), "net", {"container": f"c{run}"}),
+            event(at, "node", "update", "w1", {"state.new": dice.choice(["down", "ready"])}),
+            event(at, "image", "pull", "app", {}), Event.marker(EventSource.GAP, 1000 + at, "", "gap"),
+        ]  # fmt: skip
+        shown.append(dice.choice(choices))
+        hidden += [event(at, "container", action, "h", {HELPER: "1"}), replica(at, "exec_start: check", run)]
+    result = folded(sorted(shown + hidden, key=lambda e: e.time + dice.uniform(0, 5)), dice.randint(1, 30))
+    assert Counter(identity(e) for one in result for e in one.events) == Counter(map(identity, shown))
+    assert all(sentence(one, WORLD).what for one in result)
+
+
+def test_memory_is_bounded() -> None:
+    result = folded([event(at, "container", "start", f"c{at}", {}) for at in range(5 * LIMIT)], 500)
+    assert LIMIT <= len(result) <= 2 * LIMIT
