@@ -6,7 +6,7 @@ import re
 from collections import Counter
 from collections.abc import Container, Iterable, Sequence
 from functools import lru_cache
-from itertools import count, groupby, pairwise
+from itertools import accumulate, count, groupby, pairwise
 from os.path import commonprefix
 
 from tui.text.clean import clean
@@ -19,6 +19,7 @@ _RANDOM = re.compile(r"(\.\w+)\.[a-z0-9]{25}\b|(\.\d+)\.(?!\d+\b)[a-z0-9]{4,12}(
 _IMAGE = re.compile(r"(.*/(?=.)|)([^:@]*)(.*)")
 _OBJECT = re.compile(r"([^_]+_(?=.)|)(.*?)((?:[.:]\d.*|[-_]\d+)?[,;]?)")
 _HOST = re.compile(r"[a-zA-Z][^._/:]*(\.[^._/:]+)*\.[a-z]{2,}")
+_LIST = re.compile(r"(\S+(?:, \S+)*)(?: and (?:(\d{1,9}) more|(\S+)))?")
 _WORD = re.compile(r"[^\W_]+")
 #: Cells in which a part of a name is still recognizable, as in ``…prod…_``.
 _LEGIBLE = 7
@@ -113,6 +114,7 @@ def _by_difference(texts: Sequence[str], cells: int) -> list[str]:
 
 
 def _by_parts(texts: Sequence[str], cells: int) -> list[str]:
+    texts = [_first_names(text, cells) if width(text) > cells else text for text in texts]
     parts = {word: _split(word) for text in texts for word in text.split(" ")}
     forks = [_forks(column) for column in zip(*parts.values(), strict=True)]
     namesakes = Counter(base for _, base in {split[:2] for split in parts.values()})
@@ -144,6 +146,16 @@ def _by_parts(texts: Sequence[str], cells: int) -> list[str]:
         legible = max(shares) >= (_LEGIBLE if len(words) > 1 else 2)
         out.append(cut_text(" ".join(map(shorten, words, shares)) if legible else text, cells, "m"))
     return out
+
+
+def _first_names(text: str, cells: int) -> str:
+    """Reduces a list such as ``a, b and c`` to the names that stay legible, and counts the rest: ``a +2``."""
+    if (match := _LIST.fullmatch(text)) is None:
+        return text
+    names = [*match[1].split(", "), *filter(None, [match[3]])]
+    shown = max(1, sum(end < cells for end in accumulate(min(width(name), 3 * _LEGIBLE) + 2 for name in names)))
+    rest = len(names) - shown + int(match[2] or 0)
+    return ", ".join(names[:shown]) + (f" +{rest}" if rest else "")
 
 
 def _split(name: str) -> tuple[str, ...]:

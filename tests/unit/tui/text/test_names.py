@@ -11,7 +11,7 @@ from tui.text.span import plain
 
 TASK = "xr5n0k2m9q7w3e1t8y6u4i0op"
 PIECES = ("storefront", "production", "api", "1", "example.com", TASK, "@sha256:ab12", "数据库", "e\u0301", "\x1b[31m")
-PIECE = st.sampled_from((*PIECES, *"-_./: …#\n\u202e\u200d", "…#1")) | st.text(max_size=3)
+PIECE = st.sampled_from((*PIECES, *"-_./: …#\n\u202e\u200d", "…#1", ", ", " and 2 more")) | st.text(max_size=3)
 NAME = st.lists(PIECE, max_size=8).map("".join)
 #: Names with a common start and end, which are the hardest to tell apart.
 NAMES = st.builds(lambda start, names, end: [start + name + end for name in names], NAME, st.lists(NAME), NAME)
@@ -49,6 +49,7 @@ def test_any_styled_line_fits(texts, cells):
         (14, {f"shop_web.1.{TASK}": "shop_web.1", "shop_web.2.eo20": "shop_web.2"}),
         (12, {"settlement-worker": "settl…worker", "settlement-scheduler": "…scheduler"}),
         (12, {"worker-1.eu.example.com": "worker-1…", "worker-2.eu.example.com": "worker-2…"}),
+        (20, {"keycloak-server, oauth2-proxy and 3 more": "keycloak-server +4"}),
         (14, {"db.frankfurt.example.com": "db.frankfurt.…", "db.paris.example.com": "db.paris.exam…"}),
         (20, {"localhost:5000/mirror/redis:7.4.0-alpine@sha256:ab12": "…/redis:7.4.0-alpine"}),
         (14, {"localhost:5000/mirror/elasticsearch:8.15.1": "elasti…:8.15.1"}),

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from msgspec import structs
 from textual.app import ComposeResult
 from textual.geometry import Region
 
@@ -17,7 +18,7 @@ from tui.text.ago import plural
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line
 from tui.views.bridge import Frame
-from tui.views.details.network.topology import TopologyModel
+from tui.views.details.network.topology import COLUMN, TopologyModel
 from tui.views.locations import Location
 from tui.views.render import Detail, RenderContext
 from tui.views.tables.interest import ALWAYS
@@ -43,6 +44,7 @@ class TopologyPage(Page):
         self.line = VLine(id="line")
         self.detail_rule = TitleRule(id="detail-rule")
         self.detail = LinesView(id="detail")
+        self._columns = 0
         self.lay_out(self._regions)
         self._ctx: RenderContext | None = None
         self._edit: LineEdit | None = None
@@ -56,7 +58,11 @@ class TopologyPage(Page):
         yield self.detail
 
     def _regions(self, width: int, height: int) -> dict[str, Region]:
-        regions = regions_of(list_areas(width, height, self.pane_layout, 0))
+        shape = self.pane_layout
+        if shape.detail_width and self._columns * COLUMN > (width - shape.detail_width) * 3 // 4:
+            # The details move below a matrix that needs their width.
+            shape = structs.replace(shape, detail_width=0, detail_height=height // 5)
+        regions = regions_of(list_areas(width, height, shape, 0))
         if "line" in regions:
             self.line.show({0: "┬"})
         return regions
@@ -148,6 +154,9 @@ class TopologyPage(Page):
         ctx = self._ctx
         if ctx is None:
             return
+        if len(self.model.networks) > self._columns:
+            self._columns = len(self.model.networks)
+            self.adapt(self.pane_layout)
         width, height = self.view.size
         snapshot = ctx.snapshot
         stale = states.state_of(snapshot) is LinkState.STALE or states.leaderless(snapshot, "topology")

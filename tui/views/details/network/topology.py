@@ -26,6 +26,8 @@ from tui.views.tables.services import SERVICES, ServiceRow
 COLUMN, _MIN_COLUMN = 13, 9
 #: Gap between columns, in cells.
 GAP = 2
+#: Width of the legend above the service names.
+_LEGEND = 18
 #: Maximum rows for a network's name.
 _NAME_ROWS = 3
 #: Maximum number of services named under "cannot reach"; the rest are counted.
@@ -162,7 +164,10 @@ class TopologyModel:
             return _empty_state(self.filter, self._outside, self.ctx, cells)
         labels = {s.id: f"  {s.name.removeprefix(f'{s.stack}_')}" if s.stack else s.name for s in self.services}
         texts = frozenset((*labels.values(), *(s.stack for s in self.services)))
-        names = max(11, min(max(map(width, texts)), max(cells * 2 // 5, cells - 4 - COLUMN * len(self.networks)))) + GAP
+        names = (
+            max(11, min(max(_LEGEND, *map(width, texts)), max(cells * 2 // 5, cells - 4 - COLUMN * len(self.networks))))
+            + GAP
+        )
         short = fit_names(texts, names - GAP)
         shown = self._columns(cells - 2 - names)
         out = self._head(shown, names)
