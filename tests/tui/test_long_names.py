@@ -13,7 +13,7 @@ from tui.text.fit import width
 from tui.text.rule import rule_line
 from tui.text.span import plain
 from tui.views.details.network.topology import TopologyModel
-from tui.views.details.sheet import Sheet, grid, one_row
+from tui.views.details.sheet import Sheet, excerpt, grid, one_row
 from tui.views.logs import render as logs
 from tui.views.tables.registry import table_of
 from tui.views.tables.spec import Column
@@ -111,6 +111,7 @@ def test_details_keep_the_tag_of_an_image(count):
     compact = Sheet(render_context(), 60).detail("", [one_row("image", image)] * count, "").compact
     assert plain(compact[-1]).endswith("/catalog-api:2026.12.18")
     assert ("…" in plain(compact[0])) == (count == 6)
+    assert "catalog-api:2026.12.18" in plain(excerpt(f"No such image: {image}", 60, limit=1)[0])
     table = grid(("Services", "state", "image"), [("recommendation-engine", "healthy", image)], 40, cuts="m l")
     assert [plain(row).split()[0] for row in table[1:]] == [
         "recommendation-engine",

@@ -14,10 +14,10 @@ from textual.widget import Widget
 
 from tui.actions.keys.input_guard import InputGuard
 from tui.text.bar import BarItem
-from tui.text.fit import cut_line, cut_text, fit, line_width, wrapped
+from tui.text.fit import cut_line, fit, line_width, wrapped
 from tui.text.fit import width as width_of
 from tui.text.hints import keys as key_line
-from tui.text.names import shorten_line
+from tui.text.names import shorten_line, shorten_name
 from tui.text.span import BLANK, Line, Span, line, plain
 from tui.views.render import RenderContext
 from tui.widgets.bar import Bar
@@ -239,7 +239,7 @@ def titled(ui: OverlayUi, dialog: Dialog, cells: int, border: Span) -> Line:
     cluster: Line = ()
     if dialog.names_cluster:
         style = {"production": "strong on_prodbg bold", "staging": "strong on_stagebg bold"}.get(ui.session.mark)
-        name = cut_text(ui.session.context, max(8, cells // 2 - 10), "m")
+        name = shorten_name(ui.session.context, max(8, cells // 2 - 10))
         cluster = (border, (" cluster ", "muted"), (name, style or "strong"), (" ", ""))
     return line(" ", shorten_line(((dialog.title(), "strong bold"),), cells - line_width(cluster) - 2), " ", cluster)
 

@@ -12,6 +12,7 @@ from msgspec import Struct
 from backends.model import Key, Kind
 from tui.text.clean import clean
 from tui.text.fit import cut_line, fit, line_width, wrap_line
+from tui.text.names import shorten_name
 from tui.text.span import Line, Span, plain, restyle
 from tui.views.details.objects import name_of
 from tui.views.locations import Location
@@ -363,15 +364,20 @@ class TableLayout:
     def _heading_cells(self, key: Key, ctx: RenderContext) -> tuple[Line, ...]:
         """Renders a stack's heading. If it is folded, its summary lines up with the columns where there is room."""
         model, by, room = self.model, self.spec.by_stack, self.width - rows.LEFT - rows.RIGHT
-        label: Line = (("▸ " if key in model.folded else "▾ ", "muted"), (key.id, "strong bold"))
+        name = shorten_name(
+            key.id,
+            (room * 2 // 3 if key in model.folded else room) - 2,
+            (other.id for other in model.order if other not in model.rows),
+        )
+        label: Line = (("▸ " if key in model.folded else "▾ ", "muted"), (name, "strong bold"))
         if by is None or key not in model.folded:
-            return (fit(label, room, "l", "m"),)
+            return (fit(label, room),)
         members = [model.rows[member] for member in model.members(key)]
         ready = by.ready(members, ctx)
         before = ready + " " * rows.GAP if ready else ""
         state = next((slot.x for slot in self.slots if slot.column.id == "state"), room // 2)
-        size = max(min(line_width(label), room * 2 // 3), state - rows.LEFT - rows.GAP - len(before))
-        return fit(label, size, "l", "m"), cut_line(((before, ""), *summary(by, members, ctx)), room - size - rows.GAP)
+        size = max(line_width(label), state - rows.LEFT - rows.GAP - len(before))
+        return fit(label, size), cut_line(((before, ""), *summary(by, members, ctx)), room - size - rows.GAP)
 
     def _fit_columns(self, clock: float) -> bool:
         """Resizes the columns to fit their content, and returns whether the column layout changed.

@@ -13,7 +13,8 @@ from tui.screens.change.active import ActiveChanges, SentChange
 from tui.screens.dialog import OverlayUi
 from tui.screens.prompt import Prompt, PromptPane
 from tui.screens.protocol import PageUi
-from tui.text.fit import cut_line, cut_text, width
+from tui.text.fit import cut_line, width
+from tui.text.names import shorten_name
 from tui.text.span import Line, line
 from tui.views.render import RenderContext
 
@@ -80,7 +81,7 @@ class WaitingForPlan(Prompt):
                 pane.redraw()
             elif pane.is_open or ui.dialog.has_keys:
                 # Do not displace an open prompt or command line.
-                ui.hint(f"querying the engine for {cut_text(self._names, 30, 'm')} … {self._seconds} s")
+                ui.hint(f"querying the engine for {shorten_name(self._names, 30)} … {self._seconds} s")
             else:
                 pane.open(self)
             await asyncio.sleep(1.0)
@@ -94,7 +95,7 @@ class WaitingForPlan(Prompt):
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         room = max(10, cells - len("querying the engine for  … 9999 s"))
-        names = cut_text(self._names, room, "m")
+        names = shorten_name(self._names, room)
         row = line(("querying the engine for ", "muted"), (names, "strong"), (f" … {self._seconds} s", ""))
         return (row, cut_line(line(("Nothing has been sent.", "muted")), cells))
 

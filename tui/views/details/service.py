@@ -18,14 +18,14 @@ from backends.util.quoting import command_line, join
 from backends.util.redaction import redacted
 from backends.util.wording import count_of, image_change, listing, short_image
 from tui.text.ago import age, ago, duration, plural
-from tui.text.fit import image_line, width, wrap, wrapped
+from tui.text.fit import image_line, width, wrap
 from tui.text.span import Line, line, muted
 from tui.text.symbols import health_state, histogram, sym
 from tui.views.details import spec_text
 from tui.views.details.container import container_name
 from tui.views.details.errors import error_block, last_log_block
 from tui.views.details.load import cpu_line, load_row, memory_line, metric_line, percent, rate_line, traffic_block
-from tui.views.details.sheet import NONE, Sheet, host, labelled, one_row, pairs, spaced
+from tui.views.details.sheet import NONE, Sheet, excerpt, host, labelled, one_row, pairs, spaced
 from tui.views.details.task import task_state
 from tui.views.render import Detail, RenderContext
 
@@ -293,11 +293,11 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
     related = relations(ctx.snapshot)
     rows: list[Line] = []
     if h.severity != "ok" and (cause := service_cause(ctx.snapshot, service.id, ctx.now)):
-        rows += (*wrapped(cause, cells, "strong bold", limit=2), *wrapped(h.reason, cells, limit=2))
+        rows += (*excerpt(cause, cells, "strong bold", limit=2), *excerpt(h.reason, cells, limit=2))
     elif h.severity in ("err", "warn", "chg") and (h.error or h.reason):
-        rows += wrapped(h.reason, cells, limit=2)
+        rows += excerpt(h.reason, cells, limit=2)
         if h.error and h.error not in h.reason:
-            rows += wrapped(h.error, cells, "err" if h.severity == "err" else "", limit=3)
+            rows += excerpt(h.error, cells, "err" if h.severity == "err" else "", limit=3)
     slots: list[Line] = []
     for slot in _in_order(h.slots, ctx.snapshot):
         address = _addresses(slot.current, False) if slot.current else ""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TypeVar
 
@@ -9,10 +10,10 @@ from backends.model import Key
 from backends.state.severity import rank
 from backends.util.redaction import redacted_map
 from backends.util.wording import listing
-from tui.text.fit import cut_line, fit, line_width, wrap, wrap_line
+from tui.text.fit import cut_line, fit, line_width, wrap, wrap_line, wrapped
 from tui.text.fit import width as text_width
 from tui.text.line_edit import LineEdit
-from tui.text.names import shorten_line, shorten_names, styled_like
+from tui.text.names import shorten_line, shorten_name, shorten_names, styled_like
 from tui.text.span import BLANK, Line, Span, line, plain
 from tui.text.symbols import health_state, sym
 from tui.views.details.command import command_lines
@@ -270,6 +271,13 @@ def one_row(label: str, *value: str | Span | Line, cells: int = 0, width: int = 
     """Formats a label and a value for the compact detail pane. Without ``cells``, ``Sheet.detail`` fits the row."""
     row = (*fit(((label, "muted"),), max(width, len(label) + 1)), *line(*value))
     return _squeezed(row, cells) if cells else row
+
+
+def excerpt(text: str, cells: int, style: str = "", *, limit: int) -> list[Line]:
+    """Wraps a message into ``limit`` rows. If it needs more, its images and paths are shortened before its end."""
+    if len(wrap(text, cells)) > limit:
+        text = re.sub(r"\S+", lambda word: shorten_name(word[0], cells // 2) if "/" in word[0] else word[0], text)
+    return wrapped(text, cells, style, limit=limit)
 
 
 def _squeezed(row: Line, cells: int) -> Line:

@@ -11,7 +11,7 @@ from backends.state.slots import task_word
 from backends.util.quoting import command_line
 from backends.util.wording import EXIT_MEANINGS, listing, short_image
 from tui.text.ago import age, ago, clock, duration
-from tui.text.fit import image_line, wrapped
+from tui.text.fit import image_line
 from tui.text.span import Line, line
 from tui.text.symbols import health_state
 from tui.views.details.errors import (
@@ -23,7 +23,7 @@ from tui.views.details.errors import (
     state_time,
 )
 from tui.views.details.load import load_block, load_row, traffic_block
-from tui.views.details.sheet import Sheet, host, labelled, one_row, spaced
+from tui.views.details.sheet import Sheet, excerpt, host, labelled, one_row, spaced
 from tui.views.details.spec_text import format_restart_policy
 from tui.views.render import Detail, RenderContext
 
@@ -206,7 +206,7 @@ def _addresses(sheet: Sheet, task: Task) -> None:
         with_ = f"{others} other service{'s' if others != 1 else ''} attached" if others > 0 else ""
         rows.append((line(name), line(", ".join(attached.addresses)), ((with_, "muted"),)))
     if rows:
-        sheet.grid(("Addresses", "", ""), rows)
+        sheet.grid(("Addresses", "", ""), rows, cuts="m")
 
 
 def _slot(sheet: Sheet, task: Task) -> None:
@@ -239,11 +239,11 @@ def _compact(task: Task, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     rows: list[Line] = []
     text = error_text(task)
     if text:
-        rows += wrapped(text, cells, "err" if task.failed else "warn", limit=3)
+        rows += excerpt(text, cells, "err" if task.failed else "warn", limit=3)
         explanation = explain_failure(task, ctx.snapshot)
-        rows += wrapped(explanation, cells, limit=2) or last_log_rows(task, ctx, cells)
+        rows += excerpt(explanation, cells, limit=2) or last_log_rows(task, ctx, cells)
     else:
-        rows += wrapped(note(task, ctx), cells, limit=2)
+        rows += excerpt(note(task, ctx), cells, limit=2)
     where = task_node(task, ctx)
     rows.append(one_row("state", task_state_line(task, ctx), f", desired {task.desired_state}"))
     rows.append(one_row("node", spaced(where, labelled("container", task.container_id[:12] or "none"))))

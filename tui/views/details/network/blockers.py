@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from backends.change.network.users import NetworkUser, UsageKind
 from backends.util.wording import listing
 from tui.text.fit import cut_line, fit, wrapped
+from tui.text.names import shorten_names
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
 from tui.views.details.sheet import hanging_rows
@@ -37,8 +38,9 @@ def blocker_rows(
     head = [("USED BY", sizes[0]), ("KIND", sizes[1])]
     head += [("NODE", sizes[2]), ("ADDRESS", sizes[3])] if wide else []
     rows.append(line(" ", *((title.ljust(size), "muted") for title, size in head), ("ACTION", "muted")))
+    short = shorten_names((h.node for h in holders), sizes[2] - 1) | shorten_names(map(_name, holders), sizes[0] - 1)
     for holder in _shown(holders):
-        rows.append(_row(holder, numbers.get(id(holder), 0), holder is selected, sizes, wide, cells))
+        rows.append(_row(holder, short, numbers.get(id(holder), 0), holder is selected, sizes, wide, cells))
     hidden = len(holders) - len(_shown(holders))
     if hidden:
         rows.append(((f" and {hidden} more tasks", "muted"),))
@@ -73,14 +75,25 @@ def _shown(holders: Sequence[NetworkUser]) -> list[NetworkUser]:
     return [h for h in holders if h.kind is not UsageKind.TASK][:MAX_HOLDERS]
 
 
-def _row(holder: NetworkUser, number: int, selected: bool, sizes: Sequence[int], wide: bool, cells: int) -> Line:
+def _name(holder: NetworkUser) -> str:
+    return f"  {holder.name}" if holder.kind is UsageKind.TASK else holder.name
+
+
+def _row(
+    holder: NetworkUser,
+    short: dict[str, str],
+    number: int,
+    selected: bool,
+    sizes: Sequence[int],
+    wide: bool,
+    cells: int,
+) -> Line:
     task = holder.kind is UsageKind.TASK
-    name = f"  {holder.name}" if task else holder.name
     style = "muted" if task or holder.kind is UsageKind.BALANCER else "strong"
-    parts: list[Line] = [fit(((name, style),), sizes[0] - 1, truncate="m"), ((" ", ""),)]
+    parts: list[Line] = [fit(((short[_name(holder)], style),), sizes[0])]
     parts.append(fit(((_KINDS.get(holder.kind, holder.kind.value), "muted"),), sizes[1]))
     if wide:
-        parts.append(fit(((holder.node, ""),), sizes[2]))
+        parts.append(fit(((short[holder.node], ""),), sizes[2]))
         parts.append(fit(((holder.address, "muted"),), sizes[3]))
     key: Line = ((f"{number} ", "strong bold"), (_release_action(holder, wide), "")) if number else ()
     if holder.kind is UsageKind.BALANCER:

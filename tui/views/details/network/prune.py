@@ -9,6 +9,7 @@ from backends.util.quoting import command_line
 from backends.util.wording import plural
 from tui.text.ago import ago
 from tui.text.fit import fit, wrap, wrapped
+from tui.text.names import shorten_names
 from tui.text.span import Line, line
 from tui.text.symbols import bullet, sym
 from tui.views.details.plan import section
@@ -28,6 +29,9 @@ def prune_rows(
     at = len(rows)
     wide = cells >= 90
     sizes = (24, 10, 13, 17, 11) if wide else (max(12, min(22, cells - 48)), 8, 11, 0, 0)
+    names = [*(one.network.name for one in pruning.unused), *(one.name for one in pruning.kept)]
+    nodes = [*(one.node for one in pruning.unused), *(one.node for one in pruning.kept)]
+    short = shorten_names(nodes, sizes[2]) | shorten_names(names, sizes[0] - 1)
     if pruning.unused:
         heads = ("NAME", "DRIVER", "NODE", "SUBNET", "CREATED")
         shown = [(title, size) for title, size in zip(heads, sizes, strict=True) if size]
@@ -38,28 +42,34 @@ def prune_rows(
         cursor = candidate.network.id == cursor_id
         if cursor:
             at = len(rows)
-        rows += _removed_rows(candidate, candidate.network.id in marked, cursor, sizes, now, cells)
+        rows += _removed_rows(candidate, candidate.network.id in marked, cursor, short, sizes, now, cells)
     rows += section("Kept", "", cells)
     for retained in pruning.kept:
-        rows += _retained_rows(retained, sizes, cells)
+        rows += _retained_rows(retained, short, sizes, cells)
     return rows, at
 
 
 def _removed_rows(
-    candidate: UnusedNetwork, marked: bool, selected: bool, sizes: Sequence[int], now: float, cells: int
+    candidate: UnusedNetwork,
+    marked: bool,
+    selected: bool,
+    short: dict[str, str],
+    sizes: Sequence[int],
+    now: float,
+    cells: int,
 ) -> list[Line]:
     network = candidate.network
     texts = (
-        network.name,
+        short[network.name],
         network.driver,
-        candidate.node,
+        short[candidate.node],
         ", ".join(network.subnets) or "none",
         ago(network.created, now),
     )
     mark = (f"{sym('marked' if marked else 'unmarked')} ", "accent" if marked else "muted")
     style = "strong" if marked else "muted"
     parts = [
-        fit(((text, style if n == 0 else "muted"),), size, truncate="m" if n == 0 else "r")
+        fit(((text, style if n == 0 else "muted"),), size)
         for n, (text, size) in enumerate(zip(texts, sizes, strict=True))
         if size
     ]
@@ -72,12 +82,9 @@ def _removed_rows(
     return [tuple((t, f"{s} on_sel" if selected else s) for t, s in row) for row in rows]
 
 
-def _retained_rows(retained: KeptNetwork, sizes: Sequence[int], cells: int) -> list[Line]:
-    texts = (retained.name, retained.driver, retained.node)
-    parts = [
-        fit(((text, "muted"),), size, truncate="m" if n == 0 else "r")
-        for n, (text, size) in enumerate(zip(texts, sizes[:3], strict=True))
-    ]
+def _retained_rows(retained: KeptNetwork, short: dict[str, str], sizes: Sequence[int], cells: int) -> list[Line]:
+    texts = (short[retained.name], retained.driver, short[retained.node])
+    parts = [fit(((text, "muted"),), size) for text, size in zip(texts, sizes[:3], strict=True)]
     used = 3 + sum(sizes[:3])
     room = max(16, cells - used)
     mark: Line = (bullet("look"),) if retained.at_risk else ()
