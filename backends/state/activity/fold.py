@@ -44,7 +44,7 @@ class Activity(Struct, eq=False):
     lead: Event
     """The latest event that was news. It gives the activity its time and its object."""
     events: list[Event] = []
-    cause: str | int = ""
+    result: str | int = ""
     """How a container ended: an exit code, ``unhealthy``, ``oom``, ``stopped`` or a task state."""
     ends: int = 0
     is_up: bool = False
@@ -76,7 +76,7 @@ def event_stack(event: Event, snapshot: Snapshot) -> str:
     return next((prefix for prefix in prefixes if prefix in snapshot.stacks), name.partition("_")[0])
 
 
-def _task_cause(event: Event) -> str | int:
+def _task_result(event: Event) -> str | int:
     error = event.text if event.action == "failed" else ""
     if "unhealthy container" in error:
         return "unhealthy"
@@ -101,7 +101,7 @@ class _Fold:
         self.activities: dict[int, Activity] = {}
         self.index: dict[Hashable, Activity] = {}
         self.is_stale = False
-        self._verdicts = {e.id: _task_cause(e) for e in events if e.type == "task" and STEPS.get(e.action) == "end"}
+        self._results = {e.id: _task_result(e) for e in events if e.type == "task" and STEPS.get(e.action) == "end"}
         for event in events:
             self.add(event, snapshot)
         self.is_stale = False
@@ -169,8 +169,8 @@ class _Fold:
         if is_cleanup and (known := ended or self.index.get(("any", service_id_of(event)))):
             return known
         if action in _AFTERMATH and ended and event.at - ended.events[-1].at < _AT_ONCE:
-            if action == "oom" and ended.ends == 1 and ended.cause == 137:  # Docker may report the exit first
-                ended.cause = "oom"
+            if action == "oom" and ended.ends == 1 and ended.result == 137:  # Docker may report the exit first
+                ended.result = "oom"
             return ended
         if action == "health_status: healthy":
             signs = self.index.pop((id, "signs"), None)
@@ -188,48 +188,49 @@ class _Fold:
             return []
         return self.activities.pop(signs.id).events
 
-    def _cause(self, event: Event, signs: Sequence[Event]) -> str | int:
+    def _result(self, event: Event, signs: Sequence[Event]) -> str | int:
         if event.type == "task":
-            return _task_cause(event)
-        verdict, code = self._verdicts.get(run_of(event)), exit_code(event)
+            return _task_result(event)
+        task_result, code = self._results.get(run_of(event)), exit_code(event)
         if code and any(sign.action == "oom" and event.at - sign.at < _AT_ONCE for sign in signs):
             return "oom"
         is_stopped = any(sign.attributes.get("signal") in ("2", "3", "9", "15") for sign in signs)
         is_sick = TASK_LABEL in event.attributes and any(sign.action == UNHEALTHY for sign in signs)
-        if is_stopped and is_sick and verdict != "stopped":
+        if is_stopped and is_sick and task_result != "stopped":
             return "unhealthy"
-        return verdict if verdict is not None else "stopped" if is_stopped else "ended" if code is None else code
+        return task_result if task_result is not None else "stopped" if is_stopped else "ended" if code is None else code
 
     def _step(self, event: Event, snapshot: Snapshot) -> Activity:
         index, step, run, service = self.index, STEPS[event.action], run_of(event), service_id_of(event)
         signs = self._take_signs(event)
-        cause = self._cause(event, signs) if step == "end" else ""
+        result = self._result(event, signs) if step == "end" else ""
         if activity := index.get((run, step)) if service else None:  # the second report of this step
-            is_explained = event.type == "task" and activity.cause in ("oom", "unhealthy") and cause != "stopped"
-            self.is_stale |= step == "end" and cause != (activity.cause or "stopped") and not is_explained
+            is_explained = event.type == "task" and activity.result in ("oom", "unhealthy") and result != "stopped"
+            assumed = activity.result if activity.ends else "stopped"
+            self.is_stale |= step == "end" and result != assumed and not is_explained
         else:
-            activity = index[run, step] = index["any", service] = self._first_report(event, cause, snapshot)
+            activity = index[run, step] = index["any", service] = self._first_report(event, result, snapshot)
         if step != "new":
             index[event.id, "ended" if step == "end" else "started"] = activity
         activity.events += signs
         return activity
 
-    def _first_report(self, event: Event, cause: str | int, snapshot: Snapshot) -> Activity:
+    def _first_report(self, event: Event, result: str | int, snapshot: Snapshot) -> Activity:
         index, step, run, service = self.index, STEPS[event.action], run_of(event), service_id_of(event)
         replica = (service, slot_of(event) or event.node_id) if service else run
         last = _within(index.pop(("life", replica), None), event, _REPEAT)
         self.is_stale |= last is not None and event.at < last.lead.at
         down = last if last and not last.is_up else None
-        if cause == "stopped":
+        if result == "stopped":
             activity = self._occasion(event, None, snapshot) if service else None
         elif step == "end":
             fresh = _within(last, event, _EFFECT) if last and not last.ends else None
-            activity = _within(index.get((replica, cause)), event, _REPEAT) or fresh
+            activity = _within(index.get((replica, result)), event, _REPEAT) or fresh
             if activity and fresh and fresh is not activity:  # the replacement was reported before the exit
                 activity.events += self.activities.pop(fresh.id).events
                 index |= dict.fromkeys([key for key, one in index.items() if one is fresh], activity)
         elif not service:
-            activity = _within(down, event, _AT_ONCE) if down and down.cause == "stopped" else down
+            activity = _within(down, event, _AT_ONCE) if down and down.result == "stopped" else down
         else:
             activity = index.get((run, "new")) or self._occasion(event, down, snapshot)
         activity = activity or self._new("life", event, snapshot)
@@ -237,7 +238,7 @@ class _Fold:
             index["life", replica], activity.is_up = activity, step == "up"
             activity.lead = activity.lead if step == "new" else event
             if step == "end":
-                index[replica, cause], activity.cause = activity, cause
+                index[replica, result], activity.result = activity, result
                 activity.ends += 1
         return activity
 

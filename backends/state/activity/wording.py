@@ -13,7 +13,7 @@ from backends.state.exits import keeps_running
 from backends.state.secrets import service_id_of, service_secrets
 from backends.util.wording import image_change, listing, plural
 
-_CAUSES = {
+_RESULTS = {
     "unhealthy": "failed its health check",
     "oom": "ran out of memory",
     "stopped": "was stopped",
@@ -72,18 +72,18 @@ def _tasks(events: Sequence[Event], started: str = "started") -> list[str]:
 
 
 def _life(activity: Activity) -> tuple[str, str]:
-    cause, ends, is_task = activity.cause, activity.ends, bool(service_id_of(activity.lead))
+    result, ends, is_task = activity.result, activity.ends, bool(service_id_of(activity.lead))
     removed = " and was removed" if not is_task and activity.events[-1].action == "destroy" else ""
     if not ends:
         return ("started", "ok") if activity.is_up else ("was created", "chg")
-    what = f"exited with {cause}" if isinstance(cause, int) else _CAUSES.get(cause, cause)
-    severity = "" if cause in (0, "stopped") else "err"
+    what = f"exited with code {result}" if isinstance(result, int) else _RESULTS.get(result, result)
+    severity = "" if result in (0, "stopped") else "err"
     if not activity.is_up:
         ran = "ran, " if not is_task and ends == 1 and activity.events[0].action == "create" else ""
         return f"{ran}{what}{_times(ends)}{removed}", severity
-    if cause == "stopped":
+    if result == "stopped":
         return "was restarted", "chg"
-    if cause == "rejected":
+    if result == "rejected":
         return f"started after {plural(ends, 'failed attempt')}", "ok"
     return f"{what}, restarted {ends} times" if ends > 1 else f"{what} and was restarted", severity or "warn"
 
@@ -134,9 +134,9 @@ def sentence(activity: Activity, snapshot: Snapshot) -> Sentence:
         return Sentence(name, what, severity, ", ".join(_tasks(events, "replaced")))
     if activity.topic == "life":
         what, severity = _life(activity)
-        if activity.cause == 0 and (service := snapshot.services.get(service_id_of(lead))):
+        if activity.result == 0 and (service := snapshot.services.get(service_id_of(lead))):
             severity = "warn" if keeps_running(service) else ""
-        detail = detail if activity.cause in ("failed", "rejected") and not activity.is_up else ""
+        detail = detail if activity.result in ("failed", "rejected") and not activity.is_up else ""
         # A replacement may run on another node.
         nodes = {event.node_id for event in events if STEPS.get(event.action) == "end"} - {""}
         node = plural(len(nodes), "node") if len(nodes) > 1 else snapshot.node_name(*nodes) if nodes else node

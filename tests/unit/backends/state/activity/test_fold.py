@@ -76,14 +76,14 @@ def test_a_crash_loop_is_counted_once_from_any_sources(sources: str, seed: int) 
 
 
 CASES = {
-    "web.1 exited with 0": [task(0, "complete", 0), task(1, "created", 1)],
-    "web.1 exited with 137": [
+    "web.1 exited with code 0": [task(0, "complete", 0), task(1, "created", 1)],
+    "web.1 exited with code 137": [
         replica(0, "kill", 0, signal="9"), replica(1, "die", 0, exitCode="137"),
         task(2, "failed", 0, "task: non-zero exit (137)"),
     ],
-    "box exited with 1": [box(0, UNHEALTHY), box(1, "die", exitCode="1")],
+    "box exited with code 1": [box(0, UNHEALTHY), box(1, "die", exitCode="1")],
     "box ran out of memory and was restarted": [box(0, "oom"), box(1, "die", exitCode="137"), box(2, "start")],
-    "box ran, exited with 3 and was removed": [
+    "box ran, exited with code 3 and was removed": [
         box(0, "create"), box(1, "start"), box(2, "die", exitCode="3"), box(3, "destroy"),
     ],
     "web was scaled from 0 to 1": [replica(0, "create", 0), update(0.3, "replicas", "0", "1"), task(2, "running", 0)],
