@@ -46,8 +46,8 @@ class Outline:
     """Worst first."""
     sentences: Sequence[str] = ()
     """What the rows do not say."""
-    removes: bool = False
-    """Whether the sentences describe a loss."""
+    leads: bool = False
+    """Whether the sentences describe a loss or an opened port, and so come before the rows."""
     downtime: str = ""
     facts: Sequence[tuple[str, str]] = ()
 
@@ -64,13 +64,14 @@ def outline(plan: Plan, snapshot: Snapshot, *, full: bool = False) -> Outline:
         losses += plan.drain.losses()
         omitted |= {plan.drain.message, *plan.drain.warnings()} - {*plan.drain.warnings(losses=False)}
     omitted |= {*losses}
-    rows = [*_quorum(plan), *_settings(plan, snapshot), *_moves(plan), *_objects(plan, snapshot)]
+    rows = [*_quorum(plan), *_settings(plan, snapshot), *_moves(plan, full), *_objects(plan, snapshot)]
+    removes = plan.compiled is not None and any(step.method == "DELETE" for step in plan.compiled.writes)
     return Outline(
         losses,
         [text for text in warnings if text not in omitted],
         sorted(rows, key=lambda row: -row.risk),
         [text for text in (*plan.main, *plan.notes) if text not in omitted],
-        not plan.services and any(step.method == "DELETE" for step in (plan.compiled.writes if plan.compiled else ())),
+        any(effect.action is Action.EXPOSE for effect in plan.effects) if plan.services else removes,
         _downtime(plan.effects, snapshot),
         [(label, text) for label, text in plan.facts if text not in omitted],
     )
@@ -136,13 +137,14 @@ def _settings(plan: Plan, snapshot: Snapshot) -> Iterator[Row]:
         yield from [Row(target.name, children=tuple(rows))] if targets[1:] and rows else rows
 
 
-def _moves(plan: Plan) -> Iterator[Row]:
+def _moves(plan: Plan, full: bool) -> Iterator[Row]:
     if plan.drain is None:
         return
     names = {node.id: node.name for node in plan.drain.nodes}
     for moved in plan.drain.moved:
         now = f"{len(moved.tasks)} on {listing(sorted({names[task.node_id] for task in moved.tasks}), 2)}"
-        after = "stopped" if moved.stop_only else "no node" if moved.stranded else f"likely {moved.destinations[0]}"
+        places = " or ".join(moved.destinations[: 3 if full else 1])
+        after = "stopped" if moved.stop_only else "no node" if moved.stranded else f"likely {places}"
         if moved.leaves_data and not moved.stop_only:
             note, risk = "data stays behind", RiskLevel.LOSES
         elif moved.stranded:
@@ -151,6 +153,8 @@ def _moves(plan: Plan) -> Iterator[Row]:
             note, risk = f"{moved.other_tasks} of {moved.other_tasks + len(moved.tasks)} stay up", RiskLevel.NONE
         else:
             note, risk = "down" if moved.stop_only else f"down: {moved.downtime}", RiskLevel.STOPS
+        if risk is RiskLevel.LOSES and full and not moved.other_tasks:
+            note += f"; down: {moved.downtime}"
         yield Row(moved.service.name, now, after, note, risk)
 
 

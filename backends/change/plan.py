@@ -113,7 +113,7 @@ class Plan(PlanSummary):
     def confirm_label(self) -> str:
         """What confirming does, such as ``roll back``."""
         if self.action or isinstance(self.request, RequestSequence):
-            return self.action.removesuffix(" to").removesuffix(" of") or "apply"
+            return self.action or "apply"
         return verb_of(self.request).words[-1].replace("rollback", "roll back")
 
     @property

@@ -166,6 +166,7 @@ async def test_scale_down_prompts_and_esc_declines() -> None:
         await s.line("scale webapp1=1")
         await s.see("Scale webapp1?")
         await s.see("Stops 2 of 3 tasks of webapp1, 3 → 1.")
+        await s.pilot.press("d")
         await s.see("docker service scale webapp1=3")
         # THEN esc cancels it, which is journaled
         await s.pilot.press("escape")
@@ -185,7 +186,7 @@ async def test_unresolved_image_and_restart_share_one_prompt() -> None:
         # WHEN the image is changed
         await s.line("docker service update --image hshar/webapp:9 webapp1")
         # THEN one prompt lists the restarts and everything that is unknown about the image
-        await s.see("─ Update webapp1 ─")
+        await s.see("─ Update webapp1? ─")
         text = " ".join(screen_text(s.app).split())
         assert "Restarts the 3 tasks of webapp1" in text
         assert "could not be accessed on a registry" in text
@@ -577,7 +578,7 @@ async def test_conflict_without_a_form_prompts_for_the_merged_change() -> None:
         # THEN that is reported, and both are asked about together
         await s.see("was changed by someone else in the meantime")
         await s.pilot.press("down")
-        await s.see("Update webapp1?")
+        await s.see("Merge both changes to webapp1?")
         await s.pilot.press("y")
         await s.until(lambda: "MINE=1" in str(s.spec("webapp1")["TaskTemplate"]), "both")
         assert s.spec("webapp1")["Labels"]["theirs"] == "2"

@@ -199,7 +199,7 @@ async def test_remaining_commands_never_reach_the_cluster_on_screen() -> None:
         dev = s.app.workspace
         dev.change("docker service scale webapp1=1\ndocker service scale mysql=2", targets=())
         await s.asks_on("dev")
-        dev.prompt_pane.prompt.on_button("go")
+        dev.dialog.content.on_button("go")
         s.app.clusters.show_next()
         # THEN both belong to the cluster where they were entered
         await s.until(lambda: s.on("dev").replicas("mysql") == 2 or bool(dev.prompts.deferred), "the second command")

@@ -67,10 +67,11 @@ async def test_a_project_is_fixed_deployed_repeated_and_undone(project, monkeypa
         await s.pilot.press("e")
         await s.see("in details  1 Compose key without effect, 1 key translated for Swarm, 2 variables")
         assert edited == [("compose.yaml", 6)]
-        await s.pilot.press("end")
+        await s.pilot.press("d", "end")
         await s.see(".env, line 2")
         assert "5  web: container_name" in screen_text(s.app)
         assert "hunter2xyz" not in screen_text(s.app)
+        await s.pilot.press("d")
         await confirm(s)
         await s.see("neu deployed in ")
         assert s.app.workspace.location.view == "stacks"
@@ -94,7 +95,7 @@ async def test_a_project_is_fixed_deployed_repeated_and_undone(project, monkeypa
 async def test_what_docker_refuses_is_planned_with_one_key(project):
     async with stage("stacks", readonly=True) as s:
         await s.line("plan docker stack deploy -c compose.yaml neu")
-        await s.see("Use dnet-tui deploy")
+        await s.see("d use dnet-tui deploy")
         await s.pilot.press("d")
         await s.see("Dry run: Deploy neu")
 

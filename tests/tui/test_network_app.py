@@ -151,6 +151,7 @@ async def test_container_is_connected_with_alias_and_ip_then_disconnected() -> N
         await s.see(
             "Disconnect registry-cache from myoverlaynetwork?", "loses its address 10.0.9.200 and the name cache"
         )
+        await s.press("d")
         await s.see("gateway     stays bridge", "docker network connect --alias cache myoverlaynetwork registry-cache")
         await s.press("y")
         await s.see("registry-cache disconnected from myoverlaynetwork")
@@ -228,7 +229,9 @@ async def test_network_in_use_lists_its_users_and_detaches_by_number() -> None:
         assert s.journal() == []
         # WHEN a number is pressed THEN that one needs confirmation
         await s.press("2")
-        await s.see("Update webapp1?", "docker service update --network-rm myoverlaynetwork webapp1")
+        await s.see("Update webapp1?")
+        await s.press("d")
+        await s.see("docker service update --network-rm myoverlaynetwork webapp1")
         await s.press("escape")
         await s.gone("Update webapp1?")
         assert s.network("myoverlaynetwork") is not None
@@ -241,7 +244,9 @@ async def test_unused_network_is_removed_after_its_plan_with_an_undo() -> None:
         s.cursor("lonely")
         # WHEN it is removed THEN its plan comes first, with Cancel under the cursor
         await s.press("ctrl+d")
-        await s.see("details and command", "Nothing uses lonely", "--label team=shop lonely")
+        await s.see("details and command", "Nothing uses lonely")
+        await s.press("d")
+        await s.see("--label team=shop lonely")
         await s.press("enter")
         await s.see("cancelled, nothing was sent")
         assert s.network("lonely", "manager-1") is not None
@@ -268,7 +273,7 @@ async def test_prune_removes_marked_networks_and_spares_stopped_containers() -> 
         assert s.network("build_default", "worker-1") is not None
         # WHEN it is confirmed THEN it goes on its node, and what is needed stays
         await s.line("prune")
-        await s.see("Prune networks", "Remove 1 network")
+        await s.see("Prune networks", "y remove 1 network")
         await s.press("tab", "enter")
         await s.see("1 network removed: build_default.")
         assert s.network("build_default", "worker-1") is None
@@ -371,6 +376,8 @@ async def test_stale_endpoint_is_disconnected_by_force() -> None:
             "and 1 stale endpoint. Nothing was removed.", "ghost", "stale", "safe to remove: its container is gone"
         )
         await s.press("3")
+        await s.see("y disconnect")
+        await s.press("d")
         await s.see("docker network disconnect --force myoverlaynetwork")
         await s.press("y")
         await s.until(lambda: not stale_endpoints(host, network), "the end of what was left")

@@ -16,7 +16,7 @@ from tests.tui.stage import ManualClock, screen_text
 from tests.tui.test_changing_app import Stage, stage
 from tui.actions.keys import input_guard
 from tui.app.dock import shell
-from tui.screens.change.prompts import ConfirmPrompt
+from tui.screens.change.plan_dialog import PlanDialog
 
 RESTART = "Restart webapp1?"
 
@@ -53,7 +53,7 @@ def restarted(s: Stage) -> bool:
 
 
 def is_prompting(s: Stage) -> bool:
-    return isinstance(s.app.workspace.prompt_pane.prompt, ConfirmPrompt)
+    return isinstance(s.app.workspace.dialog.content, PlanDialog)
 
 
 async def test_restart_is_confirmed_by_y_not_by_its_own_key(clock: ManualClock) -> None:
@@ -272,7 +272,7 @@ async def test_keys_typed_for_a_refused_shell_are_dropped(clock: ManualClock) ->
         # WHEN the user keeps typing THEN no key of it is an action here
         await s.pilot.press(*"redis-cli", "enter")
         assert "[Services] Tree  F3/F4  /webapp1" in screen_text(s.app)
-        assert not s.app.workspace.prompt_pane.is_open
+        assert not s.app.workspace.prompts.any_unanswered
 
 
 async def test_esc_on_an_error_dismisses_only_the_error() -> None:
@@ -351,4 +351,4 @@ async def test_message_covers_neither_prompt_nor_command_line() -> None:
         await s.see("Something came meanwhile.")
         rows = screen_text(s.app).splitlines()
         at = {text: next(y for y, row in enumerate(rows) if text in row) for text in ("came meanwhile", "Restart web")}
-        assert at["came meanwhile"] < at["Restart web"]
+        assert at["came meanwhile"] not in workspace.dialog.region.line_range

@@ -22,7 +22,7 @@ async def test_pasted_file_is_deployed_fixed_and_redeployed() -> None:
         path = Path(line.split()[-1])
         await s.line(f"{line}neu")
         # and the plan shows the service before anything is sent
-        await s.see("+ neu_web")
+        await s.see("neu_web  created")
         await s.pilot.press("tab", "enter")
         await s.see("neu deployed in ")
         # GIVEN an error in the file
@@ -36,7 +36,7 @@ async def test_pasted_file_is_deployed_fixed_and_redeployed() -> None:
         # WHEN it is fixed and read again, THEN the plan has what changes
         path.write_text("version: '3.8'\nservices:\n  web:\n    image: nginx:2\n")
         await s.pilot.press("r")
-        await s.see("nginx:1 → 2")
+        await s.see("image tag  1    2")
         await s.pilot.press("escape")
         assert s.spec("neu_web")["TaskTemplate"]["ContainerSpec"]["Image"].startswith("nginx:1@")
 
@@ -49,7 +49,7 @@ async def test_a_repeated_deploy_of_a_failing_stack_fails_again(tmp_path: Path) 
     async with stage("stacks") as s:
         # GIVEN a stack whose image does not start
         await s.line(f"docker stack deploy -d -c {path} neu")
-        await s.see("+ neu_web")
+        await s.see("neu_web  created")
         await s.pilot.press("tab", "enter")
         await s.see("neu deployed")
         # WHEN it is deployed again without changes, THEN its tasks are still checked

@@ -41,6 +41,8 @@ async def test_a_node_is_measured_and_cleaned_up() -> None:
         # WHEN the node is cleaned up THEN the plan names it and the node, and it is gone
         await s.pilot.press("X")
         await s.see("Clean up manager-1")
+        await s.see("[x] 1 unused image")
+        await s.pilot.press("d")
         await s.see(f"Removes {unused[7:19]}")
         await s.pilot.pause(0.6)
         await s.pilot.press("tab", "enter")

@@ -81,7 +81,7 @@ async def test_one_prompt_scales_all_marked_services() -> None:
         await s.see("Scale shop_")
         await s.pilot.press("7", "enter")
         # THEN one question names both, and says what a refusal does
-        await s.see("─ Scale shop_api and shop_web ─")
+        await s.see("─ Scale shop_api and shop_web? ─")
         await s.see("if one is rejected, the others are still applied")
         await s.pilot.press("y")
         await s.until(lambda: (s.replicas("shop_web"), s.replicas("shop_api")) == (7, 7), "both scaled")

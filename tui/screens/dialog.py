@@ -29,6 +29,8 @@ from tui.widgets.paint import painter_of
 WIDTH = 104
 #: Below this screen width, a dialog fills the screen.
 FULL_SCREEN_BELOW = 120
+#: Free rows above a confirmation that are enough for a message.
+_MESSAGE_ROWS = 5
 #: This key hint is shown only if the dialog does not fit.
 SCROLL = ("↑↓", "scroll")
 
@@ -271,7 +273,7 @@ class DialogWidget(Widget):
         self._rows: list[Line] = []
         self._tail: list[Line] = []
         self.control_rows = range(0)
-        """The screen rows from the dialog's input and buttons to its lower edge."""
+        """The screen rows that messages must leave free: at least those of the dialog's input and buttons."""
         self._keys: list[tuple[str, str]] = []
         self._spilled: list[tuple[str, str]] = []
         """The key hints for which the bottom border has no room."""
@@ -398,7 +400,7 @@ class DialogWidget(Widget):
             self._spilled = spilled
             ui.redraw_footer()
         room = rows - 2 - len(self._tail)
-        self.control_rows = range(y + 1 + room, y + rows)
+        self.control_rows = range(y + 1 + room if content.fills_screen or y < _MESSAGE_ROWS else y, y + rows)
         if content.cursor >= 0:
             content.top = max(min(content.top, content.cursor), content.cursor - room + 1)
         content.top = max(0, min(content.top, len(self._rows) - room))

@@ -85,11 +85,12 @@ def summary(
         (
             *_exposure(compiled),
             f"{plural(stops, 'task')} {verbs}.{outage}" if stops else otherwise,
-            f"Services: {totals}." if totals else "No service changes.",
+            tally := f"Services: {totals}." if totals else "No service changes.",
         ),
         cautions=tuple(cautions),
         facts=tuple(facts),
         services=outcomes,
+        details=() if counts[DeployAction.UNCHANGED] else (tally,),
         footnotes=compiled.digest_warnings,
         file_notes=stack.notes,
         variables=stack.variables,

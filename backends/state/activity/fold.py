@@ -198,7 +198,9 @@ class _Fold:
         is_sick = TASK_LABEL in event.attributes and any(sign.action == UNHEALTHY for sign in signs)
         if is_stopped and is_sick and task_result != "stopped":
             return "unhealthy"
-        return task_result if task_result is not None else "stopped" if is_stopped else "ended" if code is None else code
+        return (
+            task_result if task_result is not None else "stopped" if is_stopped else "ended" if code is None else code
+        )
 
     def _step(self, event: Event, snapshot: Snapshot) -> Activity:
         index, step, run, service = self.index, STEPS[event.action], run_of(event), service_id_of(event)

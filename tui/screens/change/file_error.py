@@ -75,19 +75,14 @@ class FileErrorDialog(Dialog):
     def buttons(self) -> Sequence[Button]:
         return (
             Button("Close", "cancel"),
-            *((Button("Edit file", "edit"),) if self._editable else ()),
+            *((Button("Edit file", "edit", "e"),) if self._editable else ()),
             Button("Reload", "again"),
-            *((Button("Use dnet-tui deploy", "deploy"),) if self._offer else ()),
+            *((Button("Use dnet-tui deploy", "deploy", "d"),) if self._offer else ()),
         )
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        edit = (f"e 1-{min(9, len(self._errors))}" if len(self._editable) > 1 else "e", "edit file")
-        return (
-            ("esc", "close"),
-            *((edit,) if self._editable else ()),
-            *((("d", "dnet-tui deploy"),) if self._offer else ()),
-            ("↑↓", "scroll"),
-        )
+        edit = (f"1-{min(9, len(self._errors))}", "edit at that error")
+        return (*((edit,) if len(self._editable) > 1 else ()), ("↑↓", "scroll"))
 
     def press(self, key: str, character: str | None) -> bool:
         act = {"e": "edit", "r": "again", "d": "deploy"}.get(key, key)

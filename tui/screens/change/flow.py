@@ -561,7 +561,14 @@ class ChangeFlow:
         else:
             self._ui.show_message(outcome.message, bad=True)
             both, on = outcome.retry, ChangeCallbacks(done=change.on.done)
-            self._start(_Change(request=both.request, merged=both, title="Merge both changes", on=on))
+            self._start(
+                _Change(
+                    request=both.request,
+                    merged=both,
+                    title=f"Merge both changes to {listing(both.request.subjects) or 'the swarm'}",
+                    on=on,
+                )
+            )
 
 
 def _choices(batch: Batch, page: Page) -> list[Row]:

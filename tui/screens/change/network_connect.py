@@ -351,4 +351,4 @@ def disconnect(ui: ChangeDialogUi, network_key: Key, holder: Key) -> None:
         request = NetworkDisconnect(network=network_name, container=holder_id)
         node_id = task.node_id if task is not None else ""
     targets = (network.key, *((container.key,) if container is not None else ()))
-    ui.parts.change_flow.request(request, targets, node=node_id, title=f"Disconnect from {network.name}")
+    ui.parts.change_flow.request(request, targets, node=node_id)

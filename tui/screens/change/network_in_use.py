@@ -189,7 +189,7 @@ class NetworkInUseDialog(Dialog):
             ui.hint(more)
 
         targets = (network.key, *((holder.key,) if holder.key is not None else ()))
-        ui.parts.change_flow.request(request, targets, node=holder.node_id, title=title, on=ChangeCallbacks(done=done))
+        ui.parts.change_flow.request(request, targets, node=holder.node_id, on=ChangeCallbacks(done=done))
 
 
 def _verb(holder: NetworkUser) -> str:

@@ -84,7 +84,11 @@ class PlanDialog(ConfirmDialog):
     def press(self, key: str, character: str | None) -> bool:
         plan = self._plan
         if key == "ctrl+y":
-            self._ui.copy(plan.command, "the command" + " with its secrets" * (plan.redacted_command != plan.command))
+            self._ui.copy(
+                plan.command,
+                "the command" + " with its secrets" * (plan.redacted_command != plan.command),
+                command=True,
+            )
         elif self._is_choosing and key in ("up", "down", *(() if self.typing else "kj")):
             self._row = (self._row + (1 if key in ("down", "j") else -1)) % len(self._choices)
         elif self._is_choosing and key == "space":
@@ -92,7 +96,7 @@ class PlanDialog(ConfirmDialog):
         elif self.typing:
             return super().press(key, character)
         elif key == "c":
-            self._ui.copy(plan.redacted_command, "the command")
+            self._ui.copy(plan.redacted_command, "the command", command=True)
         elif key == "p" and self._safer is not None:
             self.on_button("cancel")
             self._ui.change(render(self._safer[1]), targets=self._prepared.keys)

@@ -51,7 +51,7 @@ def outline_rows(outline: Outline, cells: int, room: int | None = None, cursor: 
     text = _leading(sentences, left - min(height, max(_MIN_TABLE, left // 2)), "note")
     left -= len(text)
     gap = [BLANK] if left >= min(height, _MIN_TABLE) + 2 else []
-    top, text = (top + text, []) if outline.removes else (top, text)
+    top, text = (top + text, []) if outline.leads else (top, text)
     left -= len(gap) * (bool(top) + bool(items)) + len(heading)
     first = max(0, cursor - max(0, left - 2)) if _height(items) > left else 0
     table = [*heading, *_leading(items[first:], left, "", first)]

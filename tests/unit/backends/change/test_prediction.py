@@ -12,6 +12,7 @@ from msgspec.structs import replace as changed
 
 from backends.change.effects import Action, RiskLevel, danger_of
 from backends.change.network.mesh import replace_ingress
+from backends.change.outline import outline
 from backends.change.plan import ConfirmationLevel, preview
 from backends.change.predict import containers, tasks
 from backends.change.predict.capacity import with_capacity
@@ -27,7 +28,7 @@ from backends.util.errors import NotFound, Unreachable
 from backends.util.wording import truncate_at_difference
 from tests.unit.backends.change.planned import planned, request_of
 from tests.unit.backends.change.world import by_id, task, world
-from tests.unit.tui.views.details.test_plan_dialog import plan_rows
+from tui.views.details.plan import outline_rows
 
 
 class Manager:
@@ -154,7 +155,11 @@ def test_the_plan_shows_the_part_of_a_long_value_that_differs() -> None:
 
     spec = {"Name": "web", "TaskTemplate": {"ContainerSpec": {"Image": "a", "Env": [f"OPTS={value('old')}"]}}}
     plan = planned(f"service update --env-add OPTS={value('new')} web", service=spec)
-    row = next(text for line in plan_rows(plan, 72) if "xx-" in (text := "".join(span[0] for span in line)))
+    row = next(
+        text
+        for line in outline_rows(outline(plan, world()), 72, 18)
+        if "xx-" in (text := "".join(span[0] for span in line))
+    )
     for shown in (row, plan.values[0].message):
         assert "-old-" in shown
         assert "-new-" in shown

@@ -38,7 +38,7 @@ class Screen:
     def hint(self, text: str) -> None:
         self.hints.append(text)
 
-    def copy(self, text: str, what: str) -> None:
+    def copy(self, text: str, what: str, *, command: bool) -> None:
         self.copied.append(text)
 
     def change(self, line: str, *, targets: tuple[Key, ...]) -> None:
