@@ -29,7 +29,7 @@ async def test_a_right_click_selects_the_row_and_a_click_runs_an_entry() -> None
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, shows(app, "shop/web:1"))
         for image, name in ("shop/web:1", "web"), ("mysql:5.5", "db"):
-            await pilot.click(offset=(0, 46))
+            app.main.focus_pane_at(0, 46)  # a click beside the menu
             await until(pilot, lambda: "Actions for" not in screen_text(app))
             y = next(y for y, row in enumerate(screen_text(app).splitlines()) if image in row[:100])
             await pilot.click(offset=(5, y), button=3)

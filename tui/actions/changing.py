@@ -332,7 +332,7 @@ CHANGING: tuple[ActionSpec, ...] = (
         arguments="SERVICE=REPLICAS",
         footer=3,
         when=_can_scale,
-        value=lambda context: str(getattr(selected(context), "replicas", "")),
+        value=lambda context: str(getattr(selected(context), "replicas", 0) or 0),
     ),
     _service(
         "image",

@@ -192,7 +192,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
         needs_page=True,
         keys=("ctrl+y",),
         kinds=frozenset({Kind.SERVICE, Kind.CONTAINER, Kind.NETWORK, Kind.VOLUME}),
-        views=LIST_IDS | {"describe"},
+        views=LIST_IDS - {"topology"} | {"describe"},
         low_priority=True,
         run=CallHandler("copy-with-secrets"),
     ),

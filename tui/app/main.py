@@ -127,7 +127,7 @@ class MainScreen(SteadyScreen):
 
     def on_click(self, event: events.Click) -> None:
         """Opens the action menu on a right click, once the page has selected the clicked row."""
-        if event.button == 3 and event.widget is not None and self.workspace.page in event.widget.ancestors_with_self:
+        if event.button == 3 and self.workspace.page.region.contains(event.screen_x, event.screen_y):
             self.call_after_refresh(self._open_menu)
 
     def _open_menu(self) -> None:

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 #: Screen rows that entries cannot use: header, footer, borders, input and help.
 _OTHER_ROWS = 7
-_MAX_ROWS = 22
+_MAX_ROWS = 18
 #: Number of typed characters from which form fields and unlisted objects are searched too.
 _DEEP_SEARCH = 3
 _STEPS = {"down": 1, "tab": 1, "up": -1, "shift+tab": -1, "pagedown": 10, "pageup": -10}
@@ -70,11 +70,11 @@ class ActionMenu(Dialog):
         return ("enter", "run"), ("↑↓" if self._edit.text else "↑↓←→", "move"), ("esc", "close")
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        state = (self._edit.text, cells, len(ctx.snapshot.listed), len(ctx.snapshot.listed_on))
+        room = self._room = max(1, min(_MAX_ROWS, self._workspace.size.height - _OTHER_ROWS))
+        state = (self._edit.text, cells, room, len(ctx.snapshot.listed), len(ctx.snapshot.listed_on))
         if state != self._arranged_for:
             self._arranged_for = state
             self._arrange(ctx, cells)
-        room = self._room = max(1, min(_MAX_ROWS, self._workspace.size.height - _OTHER_ROWS))
         columns = [[line(" ", row) for row, _ in column] for column in self._columns]
         if self._places:
             x, y, _ = self._places[self._index]
@@ -104,7 +104,8 @@ class ActionMenu(Dialog):
             found = search(self._entries, self._settings if is_deep else (), context, text, ctx.stack_scope)
             self._columns, self._widths = ([as_results(found, cells)], [cells]) if found else ([], [])
         else:
-            self._columns = in_sections(first_page(self._entries), cells)
+            self._columns = in_sections(first_page(self._entries), cells, self._room)
+            before = before or next((entry for entry in self._entries if "enter" in entry.action.keys), None)
             widths = [column_width(column) for column in self._columns]
             self._widths = [width + max(0, cells - sum(widths)) // len(widths) for width in widths]
             self._widths[-1:] = [cells - sum(self._widths[:-1])] if widths else []

@@ -14,6 +14,7 @@ from tui.text.span import BLANK, Line
 
 #: Minimum column width.
 _COLUMN = 19
+_MAX_COLUMNS = 5
 #: Minimum and maximum width of a group's key column; longer keys push their text to the right.
 _KEY, _WIDEST_KEY = 9, 14
 #: Width of the key column for status symbols.
@@ -44,7 +45,7 @@ def help_page(
 
 def _columns(rows: Sequence[HelpRow], width: int) -> list[Line]:
     """Flows a group into as many columns as fit. Only a single column wraps."""
-    for count in range(min(len(rows), width // _COLUMN), 1, -1):
+    for count in range(min(len(rows), width // _COLUMN, _MAX_COLUMNS), 1, -1):
         height = -(-len(rows) // count)
         columns = [_column(rows[at : at + height]) for at in range(0, len(rows), height)]
         widths = [max(map(line_width, column)) + GAP for column in columns]

@@ -20,8 +20,11 @@ from tui.views.locations import Location
 from tui.views.tabs import title
 
 _SECTIONS = ("Page", "Look", "Change", "Edit", "Its service", "Network", "Shell", "Copy", "View")
-#: Footer position from which an action of the view is only found by typing.
-_MINOR = 14
+#: Only found by typing, so that the first page fits a small screen.
+_MINOR = (
+    *("save", "sort.load", "tab.previous", "page.previous", "events.follow", "groups.fold-all"),
+    *("json", "container.start", "container.unpause", "container.wait"),
+)
 
 
 class Distance(IntEnum):
@@ -96,7 +99,7 @@ def first_page(entries: Sequence[Entry]) -> list[list[Entry]]:
     sections: dict[str, list[Entry]] = {name: [] for name in _SECTIONS}
     for entry in sorted(entries, key=lambda entry: (entry.key != "enter", entry.action.rank)):
         is_idle = entry.action.searching and not entry.context.location.filter
-        if entry.section and not is_idle and entry.applies is True:
+        if entry.section and not is_idle and entry.action.id not in _MINOR and entry.applies is True:
             sections.setdefault(entry.section, []).append(entry)
     return [section for section in sections.values() if section]
 
@@ -104,9 +107,7 @@ def first_page(entries: Sequence[Entry]) -> list[list[Entry]]:
 def _entries_of(action: ActionSpec, context: ActionContext) -> Iterator[Entry]:
     if action.id == "palette" or action.id.startswith("move."):
         return
-    is_near = (
-        action.kinds or action.section or action.heading == "Page" or (action.views and 0 < action.footer < _MINOR)
-    )
+    is_near = action.kinds or action.section or action.heading == "Page" or (action.views and action.footer)
     distance = Distance.SELECTION if is_near else Distance.PROGRAM
     note = f":{action.verb}" if action.verb else ""
     if action.kinds and context.target:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from tui.actions.menu.entries import Distance, Entry
 from tui.text.clean import clean
@@ -20,20 +20,25 @@ def column_width(column: Column) -> int:
     return max((line_width(row) for row, _ in column), default=0) + GAP
 
 
-def in_sections(sections: Sequence[Sequence[Entry]], cells: int) -> list[Column]:
-    """Returns the lowest arrangement that fits in ``cells``. Each section goes to the first column with room."""
+def in_sections(sections: Sequence[Sequence[Entry]], cells: int, height: int) -> list[Column]:
+    """Packs the sections into columns, which exceed ``height`` only if there is no other way to fit in ``cells``."""
     blocks = [_block(section) for section in sections]
-    height = max(map(len, blocks), default=0)
-    while True:
-        columns: list[Column] = []
-        for block in blocks:
-            if column := next((one for one in columns if len(one) + len(block) < height), None):
-                column.extend([(BLANK, None), *block])
-            else:
-                columns.append([*block])
-        if len(columns) < 2 or sum(map(column_width, columns)) - 1 <= cells:
-            return columns
-        height += 1
+    widths = [min(cells, column_width(block)) for block in blocks]
+
+    def pack(columns: list[list[int]], at: int) -> Iterator[list[list[int]]]:
+        too_wide = sum(max(widths[block] for block in column) for column in columns) - 1 > cells
+        if too_wide or any(sum(len(blocks[block]) + 1 for block in column) - 1 > height for column in columns):
+            return
+        if at == len(blocks):
+            yield columns
+            return
+        yield from pack([*columns, [at]], at + 1)
+        for target in columns:
+            yield from pack([[*column, at] if column is target else column for column in columns], at + 1)
+
+    while (packed := next(pack([], 0), None)) is None:
+        height += 2
+    return [[row for block in column for row in ((BLANK, None), *blocks[block])][1:] for column in packed]
 
 
 def _block(entries: Sequence[Entry]) -> Column:

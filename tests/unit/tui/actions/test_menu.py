@@ -13,6 +13,7 @@ from tui.actions.keys.keymap import Keymap
 from tui.actions.line.command import parse
 from tui.actions.line.context import LineContext
 from tui.actions.menu.entries import all_entries, first_page
+from tui.actions.menu.layout import in_sections
 from tui.actions.menu.search import find_objects, search
 from tui.actions.registry import actions_for
 from tui.actions.views import ROW_KINDS, list_of
@@ -51,6 +52,14 @@ def test_an_object_has_its_actions_in_every_view(view: str) -> None:
                 assert (key in here[action.id].keys) == (resolved is not None and resolved.id == action.id)
                 assert resolved or key == "enter" or KEYMAP.resolve(key, view=view)
             assert action.id in here
+
+
+@pytest.mark.parametrize("key", [WEB, NODE, TASK, STACK, CONTAINER])
+@pytest.mark.parametrize("view", ["", "overview", "describe", "events"])
+def test_the_first_page_fits_80x24_and_loses_nothing_when_narrower(key: Key, view: str) -> None:
+    sections = first_page(all_entries(KEYMAP, on(key, view=view or list_of(key.kind))))
+    assert max(map(len, in_sections(sections, 74, 17))) <= 17
+    assert sum(bool(entry) for column in in_sections(sections, 10, 1) for _, entry in column) == sum(map(len, sections))
 
 
 def test_keys_of_the_page_and_of_the_user_win() -> None:
