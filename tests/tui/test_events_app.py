@@ -41,5 +41,5 @@ async def test_the_pane_follows_the_selection_and_the_scope() -> None:
 
 
 def test_panes_shrink_only_for_a_list_that_needs_the_rows() -> None:
-    assert [yield_to_list(layout(160, 48), 45, rows, 4).events for rows in (3, 25, 500)] == [15, 9, 4]
+    assert [yield_to_list(layout(160, 48), 45, rows, 4).events for rows in (3, 31, 500)] == [15, 9, 4]
     assert [yield_to_list(layout(80, 24), 21, rows, 4).detail_height for rows in (3, 25)] == [6, 4]

@@ -45,12 +45,18 @@ def happened(log: EventLog, snapshot: Snapshot, key: Key | None = None, stack: s
         if key is None:
             if stack in ("", one.stack) or is_for_all_stacks(one.lead):
                 yield one
-        elif any(concerns(event, key, snapshot) for event in one.events):
+        elif not is_mark(one.lead) and any(concerns(event, key, snapshot) for event in one.events):
             if key.kind is Kind.SERVICE and one.topic == "change":  # only its part of a deploy
                 events = [event for event in one.events if concerns(event, key, snapshot)]
                 yield replace(one, events=events, lead=one.lead if one.lead.id == key.id else events[0])
             else:
                 yield one
+
+
+def namesakes(name: str, stack: str, snapshot: Snapshot) -> Iterator[str]:
+    """Yields the name in each stack that has such a service, since the others may have no line to be compared with."""
+    bare, names = name.removeprefix(stack), {service.name for service in snapshot.services.values()}
+    yield from (other + bare for other in snapshot.stacks if not bare or other + bare.partition(".")[0] in names)
 
 
 def symbol_of(said: Sentence) -> str:
@@ -73,7 +79,7 @@ def _line(activity: Activity, ctx: RenderContext, cells: int) -> Line:
     room -= width(node)
     if said.detail:
         room = min(room, max(width(bare) + 12, room - width(said.detail) - 2))
-    name = shorten_name(name, room, (stack + bare for stack in ctx.snapshot.stacks))
+    name = shorten_name(name, room, namesakes(said.name, activity.stack, ctx.snapshot))
     row = (
         (f"{time} ", "muted"),
         (symbol_of(said), said.severity or "muted"),

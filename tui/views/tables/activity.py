@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from backends.model import Changes, Event, Key, Kind, Snapshot
 from backends.model.api import EventLog
+from backends.state.activity.fold import activities
 from backends.state.activity.wording import Sentence, sentence
 from backends.state.secrets import service_id_of
 from backends.state.store import identity
@@ -146,7 +147,7 @@ class EventTables:
         return [key for key in old | self._rows if old.get(key) != self._rows.get(key)]
 
     def _footer(self, ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]:
-        self._raw_rows.note_gaps([row.event for row in self._heads.values()])
+        self._raw_rows.note_gaps([one.lead for one in activities(self._log, ctx.snapshot)])
         return self._raw_rows.footer(ctx, location, cells)[:-1]
 
     def _detail(self, row: ActivityRow, ctx: RenderContext, cells: int) -> Detail:

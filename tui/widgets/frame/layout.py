@@ -77,9 +77,9 @@ def layout(width: int, height: int, detail: str = "normal") -> Layout:
 
 
 def yield_to_list(shape: Layout, height: int, rows: int, detail_rows: int) -> Layout:
-    """Shrinks the panes below a list of ``rows`` objects that would not fit. The cursor and filter play no part."""
-    # Allow for the titles, and for group headings, errors and notes.
-    needed = rows + rows // 4 + 5 + (shape.detail_height and shape.detail_height + 1)
+    """Shrinks the panes below a list of ``rows`` rows that would not fit. The cursor and filter play no part."""
+    # Allow for the titles, and for two lines of notes.
+    needed = rows + 5 + (shape.detail_height and shape.detail_height + 1)
     events = min(shape.events, max(height // 10, height - needed))
     is_compact = shape.detail_height == _COMPACT and needed + events > height
     return replace(shape, events=events, detail_height=detail_rows if is_compact else shape.detail_height)

@@ -252,10 +252,10 @@ def newest(*events: Event) -> list[Event]:
 
 def test_event_line_gives_up_the_node_and_the_name_before_what_happened() -> None:
     event = msgspec.structs.replace(EVENTS[2], name="a-container-with-a-long-name")
-    assert plain(event_lines(event, 156)[0]).endswith(f"✗ {event.name} on manager-1 exited with 126")
-    narrow = plain(event_lines(event, 44)[0])
+    assert plain(event_lines(event, 156)[0]).endswith(f"✗ {event.name} on manager-1 exited with code 126")
+    narrow = plain(event_lines(event, 48)[0])
     assert "manager-1" not in narrow
-    assert narrow.endswith(" exited with 126")
+    assert narrow.endswith(" exited with code 126")
 
 
 def test_event_strip_skips_health_checks() -> None:
