@@ -265,7 +265,7 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
     if active and not findings and field.input_type is InputType.LIST and any(map(_TWO_IN_ONE, values)):
         rows += _text(size, "this counts as one value; separate values with a comma and a space", "muted", 2)
     if active and form.one_section and form.by_rows(field) and not form.edit.text and field.flag is not None:
-        rows += _text(size, f"type to add: {field.flag.type.hint or field.help}", "muted", 2)
+        rows += _text(size, f"type to add ({field.flag.type.hint or field.help})", "muted", 2)
     if form.by_rows(field):
         for gone in (value for value in form.saved.get(field.name, ()) if value not in values):
             rows += _text(size, f"was {redacted_text(form_secrets(form).text(gone))}", "muted", 1)
@@ -338,7 +338,7 @@ def help_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Lin
             ('Separate values with a comma and a space; if a value contains them, put it in "quotes".', "muted")
         )
     elif field.input_type is InputType.LIST:
-        texts.append(("One value per row; enter starts a new row.", "muted"))
+        texts.append(("One value per row; the last row adds one.", "muted"))
     return [row for text, style in texts for row in wrapped(text, cells, style, indent=indent)]
 
 
