@@ -436,6 +436,8 @@ async def test_a_change_finds_its_container_on_a_node_that_is_reached_later() ->
         app.workspace.change(f"docker kill {task.container_id}", targets=())
         await until(pilot, app, CONSENT)
         await pilot.press("y")
+        await until(pilot, app, "y kill")
+        await pilot.press("d")
         await until(pilot, app, "-H ssh://worker-3 kill")
 
 

@@ -173,8 +173,6 @@ class NetworkInUseDialog(Dialog):
         if isinstance(request, tuple):
             ui.show_message(request[0].message, bad=True)
             return
-        where = self._snapshot.node_name(holder.node_id) if holder.node_id else ""
-        title = f"{_verb(holder)}{f' on {where}' if where else ''}"
 
         def done(_: object) -> None:
             left = (
