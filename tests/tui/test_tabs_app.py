@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from tests.tui.stage import make_app, screen_text, shows, until
+from tests.tui.stage import make_app, screen_text
+from tests.tui.test_app_start import shows, until
 from tui.actions.navigate import tabs_at
 from tui.text.fit import line_width
 from tui.text.span import line, plain
