@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from tui.actions.keys.keymap import Keymap
     from tui.screens.dialog import Dialog
     from tui.views.locations import Location
+    from tui.views.render import RenderContext
     from tui.widgets.frame.history import History
     from tui.widgets.frame.session import Session
 
@@ -136,6 +137,9 @@ class PageUi(Protocol):
 
     @property
     def detail_size(self) -> str: ...
+
+    @property
+    def ctx(self) -> RenderContext: ...
 
     def go(self, location: Location, *, replace: bool = False) -> None: ...
 

@@ -354,8 +354,9 @@ class TableLayout:
 
         def batch() -> list[str]:
             start = max(0, min(self.visible().start - BATCH // 3, len(model.order) - BATCH))
-            keys = (key for key in model.order[start : start + BATCH] if key in model.rows)
-            return [clean(plain(rows.cell_line(slot.column, model.rows[key], ctx))) for key in keys]
+            keys = [key for key in model.order[start : start + BATCH] if key in model.rows]
+            others = [other for key in keys for other in slot.column.among(model.rows[key], ctx)]
+            return [clean(plain(rows.cell_line(slot.column, model.rows[key], ctx))) for key in keys] + others
 
         if (place := (slot.column.id, slot.width)) not in self._names:
             self._names[place] = ColumnNames(slot.width)

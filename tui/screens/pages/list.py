@@ -141,7 +141,7 @@ class ListPage(Page):
         return regions_of(areas)
 
     def _make_room(self) -> None:
-        if (rows := min(self.table.total + len(self.table.groups), self.app.size.height)) > self._most_rows:
+        if (rows := min(self.table.shown + len(self.table.groups), self.app.size.height)) > self._most_rows:
             self._most_rows = rows
             self.relayout()
 
@@ -284,9 +284,10 @@ class ListPage(Page):
         width = max(10, self.strip.text_width)
         subject, reported = self.event_subject, {key.id for key in self.reported}
         latest = (
-            one
-            for one in happened(self.ui.cluster.events, ctx.snapshot, subject, ctx.stack_scope)
-            if (service_id_of(one.lead) or one.lead.id) not in reported or not (one.ends or one.lead.severity == "err")
+            activity
+            for activity in happened(self.ui.cluster.events, ctx.snapshot, subject, ctx.stack_scope)
+            if (service_id_of(activity.lead) or activity.lead.id) not in reported
+            or not (activity.ends or activity.lead.severity == "err")
         )
         self.strip.show(activity_lines(islice(latest, rows), ctx, width), stale=self.disconnected)
         key = self.ui.keymap.key
@@ -356,7 +357,7 @@ class ListPage(Page):
             self.spec = spec
             self.shown = self.shown_key = None
             self.table.show(spec, location, ctx)
-            self._most_rows = self.table.total + len(self.table.groups)
+            self._most_rows = self.table.shown + len(self.table.groups)
             self.relayout()
         else:
             self.table.update(ctx)

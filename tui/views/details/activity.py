@@ -11,6 +11,7 @@ from backends.model.api import EventLog
 from backends.model.container import TASK_LABEL
 from backends.state.activity.fold import Activity, activities, event_stack
 from backends.state.activity.wording import Sentence, sentence
+from backends.state.grouping import Memo
 from backends.state.secrets import service_id_of
 from tui.text.ago import clock
 from tui.text.clean import clean
@@ -20,6 +21,8 @@ from tui.text.span import Line
 from tui.text.symbols import sym
 from tui.views.details.events import SYMBOLS, is_mark, mark_line
 from tui.views.render import RenderContext
+
+_NAMES: Memo[set[str]] = Memo()
 
 
 def concerns(event: Event, key: Key, snapshot: Snapshot) -> bool:
@@ -41,21 +44,22 @@ def is_for_all_stacks(event: Event) -> bool:
 
 def happened(log: EventLog, snapshot: Snapshot, key: Key | None = None, stack: str = "") -> Iterator[Activity]:
     """Yields the activities of one object, or else of a stack, newest first."""
-    for one in activities(log, snapshot):
+    for activity in activities(log, snapshot):
         if key is None:
-            if stack in ("", one.stack) or is_for_all_stacks(one.lead):
-                yield one
-        elif not is_mark(one.lead) and any(concerns(event, key, snapshot) for event in one.events):
-            if key.kind is Kind.SERVICE and one.topic == "change":  # only its part of a deploy
-                events = [event for event in one.events if concerns(event, key, snapshot)]
-                yield replace(one, events=events, lead=one.lead if one.lead.id == key.id else events[0])
+            if stack in ("", activity.stack) or is_for_all_stacks(activity.lead):
+                yield activity
+        elif not is_mark(activity.lead) and any(concerns(event, key, snapshot) for event in activity.events):
+            if key.kind is Kind.SERVICE and activity.topic == "change":  # only its part of a deploy
+                events = [event for event in activity.events if concerns(event, key, snapshot)]
+                yield replace(activity, events=events, lead=activity.lead if activity.lead.id == key.id else events[0])
             else:
-                yield one
+                yield activity
 
 
 def namesakes(name: str, stack: str, snapshot: Snapshot) -> Iterator[str]:
     """Yields the name in each stack that has such a service, since the others may have no line to be compared with."""
-    bare, names = name.removeprefix(stack), {service.name for service in snapshot.services.values()}
+    bare = name.removeprefix(stack)
+    names = _NAMES.get(snapshot, (snapshot.services,), lambda: {one.name for one in snapshot.services.values()})
     yield from (other + bare for other in snapshot.stacks if not bare or other + bare.partition(".")[0] in names)
 
 

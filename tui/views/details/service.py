@@ -319,15 +319,15 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
         network_texts = [n.name + (f" {vips[n.id]}" if n.id in vips else "") for n in networks]
     rows.append(one_row("networks", "; ".join(network_texts) or NONE, cells=cells))
     others = [r.service.name for r in related.reaches(service)]
-    below = len(rows)
-    if service.ports:
-        rows.append(one_row("ports", spaced(*(spec_text.port_line(p) for p in service.ports)), cells=cells))
     if service.update is not None:
         change = image_change(service.previous_image, service.image) if service.previous_image else ""
         when = f"{service.update.state} {ago(service.update.completed or service.update.started, ctx.now)}".strip()
         rows.append(one_row("update", spaced(when, change)))
     else:
         rows.append(one_row("image", image_line(short_image(service.image))))
+    below = len(rows)
+    if service.ports:
+        rows.append(one_row("ports", spaced(*(spec_text.port_line(p) for p in service.ports)), cells=cells))
     if others:
         # Use the remaining rows to list the services that share a network with this one.
         named = wrap(listing(others, max_items=6), cells - 10, limit=max(1, 6 - len(rows)))

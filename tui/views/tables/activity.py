@@ -19,7 +19,7 @@ from tui.text.ago import clock, plural
 from tui.text.fit import cut_line
 from tui.text.names import shorten_name
 from tui.text.span import Line, line, muted
-from tui.views.details.activity import happened, symbol_of
+from tui.views.details.activity import happened, namesakes, symbol_of
 from tui.views.details.events import event_action, event_key, event_object, mark_text, short_event_text
 from tui.views.details.sheet import Sheet
 from tui.views.locations import Location
@@ -95,6 +95,7 @@ class EventTables:
             "object": {
                 "cell": lambda r, ctx: muted(event_object(r.part)) if r.part else r.said.name,
                 "sort": lambda r, ctx: r.said.name,
+                "among": lambda r, ctx: namesakes(r.said.name, r.stack, ctx.snapshot),
             },
             "what": {"title": "WHAT HAPPENED", "cell": _what, "narrow": 36, "truncate": "w", "wraps": True},
         }
@@ -136,13 +137,15 @@ class EventTables:
         old, known = self._rows, {} if Kind.NODE in changes.kinds else self._heads
         self._rows, self._heads = {}, {}
         key = location.scope[-1] if location.scope else None
-        for one in islice(happened(self._log, snapshot, key, self.stack), _LIMIT):
-            head, events = known.get(one.id), tuple(one.events)
+        for activity in islice(happened(self._log, snapshot, key, self.stack), _LIMIT):
+            head, events = known.get(activity.id), tuple(activity.events)
             if head is None or head.events != events:
-                said = sentence(one, snapshot)
-                head = ActivityRow(number=one.id, event=one.lead, said=said, events=events, stack=one.stack)
-            self._heads[one.id] = self._rows[head.key] = head
-            if one.id in self._expanded:
+                said = sentence(activity, snapshot)
+                head = ActivityRow(
+                    number=activity.id, event=activity.lead, said=said, events=events, stack=activity.stack
+                )
+            self._heads[activity.id] = self._rows[head.key] = head
+            if activity.id in self._expanded:
                 self._rows |= {row.key: row for row in (replace(head, part=event) for event in events)}
         return [key for key in old | self._rows if old.get(key) != self._rows.get(key)]
 

@@ -68,6 +68,8 @@ class Column(Struct, Generic[R], frozen=True):
     """Returns the cell's plain text, if that is faster than rendering it."""
     unredacted: Callable[[R], str] | None = None
     """Lets a filter skip the slow redaction of cells that cannot match. Never shown."""
+    among: Callable[[R, RenderContext], Iterable[str]] = lambda _, __: ()
+    """Returns names that may have no row, but that the shortened name must not be mistaken for."""
     wraps: bool = False
     """Whether text that does not fit continues below the row. Requires ``truncate="w"`` and ``TableSpec.extra_lines``.
     """
