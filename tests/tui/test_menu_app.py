@@ -34,6 +34,8 @@ async def test_a_right_click_selects_the_row_and_a_click_runs_an_entry() -> None
             y = next(y for y, row in enumerate(screen_text(app).splitlines()) if image in row[:100])
             await pilot.click(offset=(5, y), button=3)
             await until(pilot, shows(app, f"Actions for service {name}"))
+        app.workspace.dialog.on_mouse_scroll_down()
+        await until(pilot, shows(app, "▌w  why"))
         await pilot.click(offset=position(app, "b  tree"))
         await until(pilot, lambda: (app.workspace.location.view, app.workspace.location.scope) == ("tree", (DB,)))
 

@@ -352,18 +352,18 @@ def test_a_page_is_sent_once() -> None:
     )
     with TerminalProgram([sys.executable, "-c", code]) as program:
         assert program.when(lambda data: "? help" in screen(data) and shown(data))
-        for key, words in (
-            (b"?", "━ Keys"),
-            (b"\x1b", "━ [Services]"),
-            (b"\x10", "type a key"),
-            (b"\x1b", "━ [Services]"),
+        for key, words, erased in (
+            (b"?", "━ Keys", 1),
+            (b"\x1b", "━ [Services]", 1),
+            (b"\x10", "type a key", 0),  # the menu covers only a part of the screen
+            (b"\x1b", "? help", 0),
         ):
             offset = program.written
             program.send(key)
             assert program.when(lambda data, words=words: words in screen(data), offset=offset)
             program.rest()
             # THEN the screen is erased and painted once for a page that Textual paints several times
-            assert program.since(offset).count(b"\x1b[J") == 1
+            assert program.since(offset).count(b"\x1b[J") == erased
 
 
 @pytest.mark.parametrize(

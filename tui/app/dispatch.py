@@ -157,7 +157,7 @@ def _open_menu(workspace: Workspace) -> None:
     from tui.app.menu import ActionMenu
 
     workspace.filter_input.end()
-    workspace.dialog.open(ActionMenu(workspace))
+    workspace.dialog.open(ActionMenu(workspace, workspace.dialog.content))
 
 
 def _scope(workspace: Workspace, name: str = "") -> None:

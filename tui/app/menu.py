@@ -41,10 +41,10 @@ class ActionMenu(Dialog):
     is_menu = True
     fields, width = 1, 116
 
-    def __init__(self, workspace: Workspace) -> None:
+    def __init__(self, workspace: Workspace, covered: Dialog | None) -> None:
         self._workspace, page = workspace, workspace.page
         self._context = workspace.context()
-        self._covered = workspace.dialog.content
+        self._covered = covered
         """A dialog that was open beside the list."""
         entries = all_entries(workspace.keymap, self._context, page.pane, page.modes)
         self._entries = [entry for entry in entries if entry.action.id not in page.idle_actions]

@@ -447,9 +447,7 @@ class DialogWidget(Widget):
 
     def _wheel(self, key: str) -> None:
         if self.content is not None and self.content.is_menu:
-            self.content.intercept_key(key, None)
-        self._scroll(key)
-        self.redraw()
+            self.key(events.Key(key, None))
 
     def on_click(self, event: events.Click) -> None:
         """Presses the clicked button, or else focuses the dialog."""

@@ -73,7 +73,8 @@ def search(
 ) -> list[Entry]:
     """Returns actions, objects, ``settings``, and last the actions that only their help text matches."""
     actions = find_actions(entries, text)
-    objects = [_go_to(*found, context, scope) for found in find_objects(context.snapshot, text)]
+    found = find_objects(context.snapshot, text) if len(text) > 1 else ()  # one character is a key
+    objects = [_go_to(*one, context, scope) for one in found]
     listed, typed = set(map(id, actions)), _words(text)
     described = [entry for entry in entries if id(entry) not in listed and _begin(typed, _words(entry.action.help))]
     # An object's full name outranks a synonym of an action that has nothing to do with the selection.
