@@ -126,6 +126,14 @@ def test_a_log_has_a_short_prefix_and_wraps_between_words():
     assert " ".join(map(plain, shown)).split() == ["settl…worker.1", *["connection"] * 9]
 
 
+@pytest.mark.parametrize(("name", "titles"), [("web", "NAME TASKS"), ("storefront-production_web", "NAME")])
+def test_a_narrow_column_takes_the_place_of_a_wide_one_unless_names_need_it(name, titles):
+    things = World(Thing("1", name))
+    tasks = Column("tasks", "TASKS", 5, lambda *_: "3", drop_order=1)
+    access = Column("access", "ACCESS", 24, lambda *_: "ssh", drop_order=2)
+    assert text(listing_of(things, 30, columns=(things.spec().columns[0], tasks, access)))[0].split() == titles.split()
+
+
 def test_an_empty_column_returns_with_its_first_text():
     things = World(Thing("1", "storefront-production_recommendation-engine"))
     error = Column("error", "ERROR", 0, lambda thing, _: thing.error, keep=True)

@@ -118,6 +118,13 @@ def place_columns(
             break
         if candidate in shown:
             shown.remove(candidate)
+    # Dropping a wide column may leave room for a narrower one, which stays for as long as no text is cut.
+    extras: list[Column[Any]] = []
+    if all(column.width for column in shown) and not spec.fixed_columns:
+        for extra in reversed(droppable):
+            if extra.width and not extra.wide and extra not in shown and needed() + GAP + size(extra) <= room:
+                shown = [column for column in spec.columns if column in shown or column is extra]
+                extras.insert(0, extra)
     while True:
         declared = [size(column) for column in shown]
         sizes = _stretch(shown, list(declared), room - needed())
@@ -127,6 +134,7 @@ def place_columns(
         # An empty column gives way to any text, and a mostly empty one to names.
         sparse = [column for column in shown[1:] if column.id in content.widths.keys() - content.filled]
         idle = [column for column in sparse if not content.widths[column.id]]
+        idle += [column for column in extras if column in shown]
         if any(column.keep and holds_names(column) for column in cut) and not wide:
             idle += [column for column in droppable if column in sparse]
         if not cut or not idle:

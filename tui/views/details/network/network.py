@@ -11,6 +11,7 @@ from backends.util.redaction import redacted
 from backends.util.wording import listing
 from tui.text.ago import ago, number, plural
 from tui.text.fit import width
+from tui.text.names import shorten_name
 from tui.text.span import Line, line
 from tui.text.symbols import gauge, health_state, state, sym
 from tui.views.details.network.driver_facts import driver_fact
@@ -221,7 +222,7 @@ def _compact(network: Network, ctx: RenderContext, cells: int) -> tuple[Line, ..
         one_row("state", network_state_line(network, ctx)),
         one_row("scope", _scope(network, ctx.snapshot)),
         one_row("addresses", ", ".join(network.subnets) or NONE, bar),
-        one_row("services", listing(services, max_items=6) or NONE),
+        one_row("services", shorten_name(listing(services, max_items=6), cells - 10) or NONE),
         one_row("endpoints", listing(ends, max_items=6) or NONE),
         one_row("driver", spaced(network.driver, (flags(network), "muted"))),
     )
