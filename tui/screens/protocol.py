@@ -138,8 +138,7 @@ class PageUi(Protocol):
     @property
     def detail_size(self) -> str: ...
 
-    @property
-    def ctx(self) -> RenderContext: ...
+    ctx: RenderContext
 
     def go(self, location: Location, *, replace: bool = False) -> None: ...
 

@@ -67,6 +67,12 @@ def _service(row: ActivityRow, ctx: RenderContext) -> str:
     return service.name if service else row.event.attributes.get("com.docker.swarm.service.name", "")
 
 
+def _search_text(row: ActivityRow, ctx: RenderContext) -> str:
+    # The action of an exec repeats its command, but with the service's secrets.
+    events = (replace(event, action=event.action.partition(":")[0]) for event in row.events)
+    return "\n".join((row.said.name, row.said.what, row.said.detail, *(event_search_text(e, ctx) for e in events)))
+
+
 def _subject(row: ActivityRow) -> Key | None:
     is_stack = not row.part and row.said.name == row.stack and row.event.scope == "swarm"
     return Key(Kind.STACK, row.stack) if is_stack else event_key(row.part or row.event)
@@ -114,9 +120,7 @@ class EventTables:
                 "service": _service,
                 **dict.fromkeys(("name", "object"), lambda r, ctx: r.said.name),
             },
-            haystack=lambda r, ctx: "\n".join(
-                (r.said.name, r.said.what, r.said.detail, *(event_search_text(event, ctx) for event in r.events))
-            ),
+            haystack=_search_text,
             fault=lambda r, ctx: r.said.severity in ("err", "warn") or r.is_mark,
             detail=self._detail,
             footer=self._footer,
