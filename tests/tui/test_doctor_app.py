@@ -30,7 +30,7 @@ async def test_findings_have_a_fix_and_appear_on_the_overview(tmp_path: Path, mo
         await pilot.press("1")
         await until(pilot, shows(app, "does not reach"))
         await pilot.press("enter")
-        await until(pilot, shows(app, "Doctor"))
+        await until(pilot, shows(app, "[Doctor]"))
 
         # WHEN it runs again THEN nothing is new
         await pilot.press("escape", "r")

@@ -117,8 +117,8 @@ def test_the_selected_finding_continues_without_an_ellipsis(width: int) -> None:
         assert all(word in words for word in row.finding.message.split())
 
 
-def test_a_collapsed_finding_keeps_its_ellipsis() -> None:
-    assert any(one.rstrip().endswith("…") for one in text_of(table_of(FINDINGS, 80)).splitlines())
+def test_no_finding_is_cut() -> None:
+    assert "…" not in text_of(table_of(FINDINGS, 80))
 
 
 @pytest.mark.parametrize("days", [0, 3, 400])
@@ -131,7 +131,7 @@ def test_the_start_of_an_old_finding_is_not_truncated(days: int) -> None:
 
 def test_a_scroll_bar_does_not_truncate_the_rows_of_blocks() -> None:
     # WHEN blocks lose their last cell to a scroll bar
-    rows = side_by_side((Block("A", (line("a"),)), Block("B", (line("b"),))), (20, 19), 4)[1:]
+    rows = side_by_side((Block("A", (line("a"),)), Block("B", (line("b"),))), (20, 19))[1:]
     # THEN no row ends in an ellipsis
     assert all("…" not in plain(tuple(exact_line(row, 40, "", ("▕", ""), False))) for row in rows)
 

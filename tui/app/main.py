@@ -192,7 +192,10 @@ class MainScreen(SteadyScreen):
         elif key == "ctrl+c" and not workspace.overlay_has_keys:
             workspace.hint(keymap.quit_hint(typing=workspace.page.typing or workspace.filter_input.active))
         elif not (any(target.key(event) for target in workspace.inputs) or workspace.page.consume_key(event)):
+            view, message = workspace.nav.location.view, self.chrome.status.line
             workspace.press(key)
+            if message and message is self.chrome.status.line and view != workspace.nav.location.view:
+                self.chrome.status.announce()  # it was about the previous page
 
     def _to_shell(self, event: events.Key | events.Paste) -> bool:
         """Sends a key press or paste to the shell that has the focus, if any. Returns whether it was consumed."""

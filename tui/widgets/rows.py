@@ -21,8 +21,6 @@ LEFT = 2
 #: Cells right of the last column: a space and the scroll bar.
 RIGHT = 2
 GAP = 2
-#: Maximum indentation of the lines below a row.
-INDENT = 8
 _GAP: Span = (" " * GAP, "")
 #: Indentation of the lines below a row, in tables that show such lines only for the selected row.
 OPENED = 4
@@ -247,9 +245,7 @@ def expands_on_cursor(spec: TableSpec[Any], cells: int) -> bool:
 
 def under_room(spec: TableSpec[Any], slots: Sequence[PlacedColumn], cells: int) -> tuple[int, int]:
     """Returns the x offset and width of the extra lines, such as errors, shown below a table row."""
-    x = OPENED if expands_on_cursor(spec, cells) else min(slots[1].x, INDENT) if len(slots) > 1 else LEFT + GAP
-    if len(slots) > 1 and slots[1].column.wraps and not expands_on_cursor(spec, cells):
-        x = slots[1].x
+    x = OPENED if expands_on_cursor(spec, cells) else min(slots[1].x, spec.indent) if len(slots) > 1 else LEFT + GAP
     return x, max(1, cells - x - RIGHT)
 
 

@@ -66,7 +66,8 @@ def swarm_block(ctx: RenderContext, cells: int) -> Block:
     s = ctx.snapshot
     q = quorum(s)
     sheet = Sheet(ctx, cells)
-    sheet.fact("quorum", quorum_line(ctx), "  ", muted(fault_tolerance(ctx)))
+    sheet.fact("quorum", quorum_line(ctx))
+    sheet.fact("", muted(fault_tolerance(ctx)))
     if q.leader is not None:
         local_note = ", this node" if q.leader.id == s.node_id else ""
         address = q.leader.manager.address if q.leader.manager else ""

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from backends.model import Changes, Key, Kind, Snapshot, Value
 from backends.state.findings import Finding, findings
 from tui.text.ago import clock, plural
-from tui.text.fit import wrap_line, wrapped
+from tui.text.fit import wrapped
 from tui.text.span import Line
 from tui.text.symbols import health_state
 from tui.views.details.container import container_detail
@@ -24,9 +24,7 @@ from tui.views.scope import in_scope
 from tui.views.tables.interest import MAX_SERVICES, services_without_tasks_read
 from tui.views.tables.spec import Column, TableSpec
 
-#: Minimum width of the description in a narrow pane. The ``since`` column is hidden to make room.
-_WHAT = 62
-#: Minimum width at which the replica count is added to a known cause.
+#: Minimum width at which a problem gets a second sentence.
 _ROOMY = 100
 
 
@@ -63,20 +61,15 @@ def _since(row: FindingRow, ctx: RenderContext) -> Line:
     return ((f"since {when}" if when else "", "muted"),)
 
 
-def _what(row: FindingRow, ctx: RenderContext) -> Line:
-    """Returns the name and the cause as one text, which wraps instead of being cut."""
-    f = row.finding
-    kind = f"{f.kind.value} " if f.kind in (Kind.NODE, Kind.NETWORK, Kind.CONTAINER) else ""
-    return ((kind, "muted"), (f.name, "strong bold"), (f"  {f.cause or f.message}", ""))
-
-
 def _under(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Returns the engine's error until the cause is known, and the suggested keys if the footer lacks one."""
-    f = row.finding
-    rows = wrapped(f.message * (cells >= _ROOMY) if f.cause else f.error, max(cells, 20), "muted")
-    if {"rollback", "nodes"}.intersection(f.suggestions):
-        rows += wrap_line(suggestion_line(f, ctx), max(cells, 20))
-    return rows
+    """Returns the best explanation of a problem, and the suggested keys if the footer lacks one."""
+    f, cells = row.finding, max(cells, 20)
+    is_failure = f.kind is Kind.SERVICE and f.severity == "err"
+    reason = f.cause or (f.error if is_failure else "")
+    rows = wrapped(reason or f.message, cells)
+    if cells >= _ROOMY:
+        rows += wrapped(f.message if reason else f.error, cells, "muted")
+    return [*rows, suggestion_line(f, ctx)] if {"rollback", "nodes"}.intersection(f.suggestions) else rows
 
 
 def problem_counts(ctx: RenderContext, shown: int, total: int) -> Line:
@@ -151,11 +144,13 @@ FINDINGS: TableSpec[FindingRow] = TableSpec(
     affected=_affected,
     columns=(
         Column("state", "", 11, lambda r, ctx: health_state(r.finding.state), lambda r, ctx: r.position, keep=True),
-        Column("what", "", 0, _what, truncate="w", keep=True, narrow=_WHAT, wraps=True),
+        Column("name", "", 0, lambda r, ctx: ((r.finding.name, "strong bold"),), truncate="m", keep=True),
+        Column("kind", "", 9, lambda r, ctx: ((r.finding.kind.value, "muted"),), drop_order=1),
         Column("since", "", 12, _since, align="r", drop_order=2),
     ),
     order=("state",),
     extra_lines=_under,
+    indent=4,
     cursor_stays_on_top=True,
     gone="no longer needs attention",
     filters={

@@ -134,6 +134,8 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
     by_stack: ByStack[R] | None = None
     extra_lines: Callable[[R, RenderContext, int], Sequence[Line]] | None = None
     """Returns extra lines below a row, such as full errors, given the width in cells."""
+    indent: int = 8
+    """Maximum indentation of the lines below a row."""
     expanded: Callable[[R, RenderContext, int], Sequence[Line]] | None = None
     """Returns the extra lines below the selected row in panes narrower than 100 cells.
 

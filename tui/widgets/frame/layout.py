@@ -154,9 +154,9 @@ def overview_areas(
     if height < 3:
         return {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, height)}
     # At least as high as the all-clear message. The list has no column titles, so the rule covers its first row.
-    y = 1 + min(max(findings, 3) + (height >= 30), max(2, height - 5))
+    y = 1 + min(max(findings, 3) + (height >= 30), max(height // 2, height - 7))
     areas = {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, y)}
-    if body := _fit(summary or height, height - y - _fit(height // 6, height - y - 2)):
+    if body := _fit(summary or height, height - y - _fit(height // 6, height - y - 4)):
         areas["body"] = Area(0, y, width, body)
     y += body
     for name, wanted in (("recap", min(recap, height // 5)), ("events", height if shape.events else 0)):

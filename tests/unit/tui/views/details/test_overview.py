@@ -14,7 +14,7 @@ from tui.text.span import joined, plain
 from tui.views.locations import Location
 from tui.views.overview.overview import overview
 from tui.views.tables.findings import FINDINGS, problem_counts
-from tui.widgets.rows import lines_needed, place_columns, render, under_lines
+from tui.widgets.rows import lines_needed, place_columns, under_lines
 
 LOCATION = Location("overview")
 
@@ -67,13 +67,11 @@ def test_findings_are_sorted_by_severity_with_suggestions() -> None:
 def test_long_finding_continues_below_its_row(cells: int) -> None:
     # GIVEN the findings as the list widget lays them out
     slots = place_columns(FINDINGS, cells, False)
-    at = next(index for index, slot in enumerate(slots) if slot.column.id == "what")
     for row in FINDINGS.rows(world(), LOCATION):
         below = [plain(line).strip() for line in under_lines(FINDINGS, row, render_context(), slots, cells)]
-        # THEN the column ends with a whole word, and the next one is the first below it
-        shown = plain(render(FINDINGS, row, render_context(), slots, cells).cells[at]).strip()
-        shown = " ".join([shown.removesuffix("…"), *below])
-        assert f"{row.finding.name} {row.finding.message}" in " ".join(shown.split())
+        # THEN its message or its error is whole, and a wide list has both
+        shown = [text in " ".join(below) for text in (row.finding.message, row.finding.error) if text]
+        assert all(shown) if cells >= 120 else any(shown)
 
 
 def test_lines_needed_for_findings() -> None:
