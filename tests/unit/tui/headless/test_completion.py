@@ -50,7 +50,7 @@ def test_every_option_of_a_command_is_offered(command: str) -> None:
     ("line", "expected"),
     [
         ("--rea", ["--readonly"]),
-        ("--sc", []),
+        ("--sc", ["--scope"]),
         ("--theme d", ["dark"]),
         ("--theme=d", ["--theme=dark"]),
         ("-v serv", ["services"]),
