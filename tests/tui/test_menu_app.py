@@ -62,6 +62,7 @@ async def test_the_first_screen_of_help_has_the_common_keys() -> None:
         text = " ".join(screen_text(app).split())
         for hint in (
             "l logs",
+            "0 Volumes",
             "s scale",
             " edit",
             "/ filter",

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 from backends.model import Kind, Snapshot
 from backends.state.projects import is_standalone
 from tui.actions.keys.keymap import Keymap, availability
 from tui.actions.keys.modes import is_typed
 from tui.actions.keys.names import display
-from tui.actions.spec import ActionContext, ActionSpec
+from tui.actions.spec import ActionContext, ActionSpec, always
 from tui.actions.views import ROW_KINDS
 from tui.text import hints
 from tui.text.fit import cut_line, line_width
@@ -146,12 +147,16 @@ def _usable_key(keymap: Keymap, action_id: str, typed: bool) -> str:
     return display(keys[0]) if keys else ""
 
 
+def keeps_place(action: ActionSpec, context: ActionContext) -> bool:
+    """Returns whether a common action is dimmed if the row's state rules it out, so that the others stay put."""
+    return bool(action.kinds and action.footer) and availability(replace(action, when=always), context) is True
+
+
 def _hint(action: ActionSpec, context: ActionContext) -> list[Span]:
-    """An action that only this row's state rules out is dimmed, so that the hints stay put as the cursor moves."""
     key = display(action.keys[0])
     if availability(action, context) is True:
         return [(key, "strong bold"), (f" {action.title}", "muted")]
-    if action.kinds and len(context.targets) == 1 and not (action.changes and context.ui.readonly):
+    if keeps_place(action, context):
         return [(key, "faint"), (f" {action.title}", "faint")]
     return []
 

@@ -141,7 +141,7 @@ def help_groups(
 def _heading(action: ActionSpec, view: str) -> str:
     if action.sorts_by:
         return "Sort by"
-    if action.id in _ESSENTIAL or (action.id.startswith("view.") and action.keys and action.id != "view.more"):
+    if action.id in _ESSENTIAL or (action.id.startswith("view.") and action.keys):
         return "Everywhere"
     if action.heading == "Everywhere" and view not in INPUT_ONLY_VIEWS:
         return title(view) if action.changes and action.footer else "Program"

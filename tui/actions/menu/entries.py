@@ -10,6 +10,7 @@ from functools import partial
 from backends.model import Key, Kind
 from backends.util.wording import plural
 from tui.actions.handlers import selected
+from tui.actions.keys.footer import keeps_place
 from tui.actions.keys.help_rows import unshadowed
 from tui.actions.keys.keymap import Keymap, availability, is_object_action, shown_in
 from tui.actions.keys.names import display
@@ -98,8 +99,10 @@ def first_page(entries: Sequence[Entry]) -> list[list[Entry]]:
     """Returns the sections of the entries that apply, each with its most common actions first."""
     sections: dict[str, list[Entry]] = {name: [] for name in _SECTIONS}
     for entry in sorted(entries, key=lambda entry: (entry.key != "enter", entry.action.rank)):
-        is_idle = entry.action.searching and not entry.context.location.filter
-        if entry.section and not is_idle and entry.action.id not in _MINOR and entry.applies is True:
+        action = entry.action
+        if not entry.section or action.id in _MINOR or (action.searching and not entry.context.location.filter):
+            continue
+        if entry.applies is True or keeps_place(action, entry.context):
             sections.setdefault(entry.section, []).append(entry)
     return [section for section in sections.values() if section]
 

@@ -45,8 +45,9 @@ def _block(entries: Sequence[Entry]) -> Column:
     key_width = min(2, max(len(entry.key) for entry in entries))
     rows: Column = [(((entries[0].section.upper(), "accent bold"),), None)]
     for entry in entries:
-        row = (f"{entry.key:{key_width}} " if key_width else "", "strong bold"), (entry.action.title, "")
-        rows.append(((*row, (_value(entry), "muted")), entry))
+        dim = "" if entry.applies is True else "faint"
+        row = (f"{entry.key:{key_width}} " if key_width else "", dim or "strong bold"), (entry.action.title, dim)
+        rows.append(((*row, ("" if dim else _value(entry), "muted")), entry))
     return rows
 
 

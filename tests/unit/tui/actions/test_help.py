@@ -130,7 +130,7 @@ def test_every_row_of_help_is_on_the_page_at_any_width() -> None:
 
 def test_help_can_be_searched() -> None:
     text = joined(help_page(KEYMAP, on(WEB), 200, kind=Kind.SERVICE, search="logs follow"))
-    assert "Follows the log; for a service, the logs of all its tasks.  :logs :log [NAME]" in text
+    assert "Follows the log; for a service, the logs of all its tasks.  :logs :log [FLAGS] [NAME]" in text
     assert "Symbols" not in text
 
 

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from backends.model import Attachment, Container, Key, Kind, PublishedPort, Snapshot
-from tests.unit.tui.actions.support import MANAGER, WEB, FakeUi, by_id, on, swarm
+from tests.unit.tui.actions.support import DB, MANAGER, WEB, FakeUi, by_id, on, swarm
 from tui.actions.keys.keymap import Keymap
 from tui.actions.line.command import parse
 from tui.actions.line.context import LineContext
@@ -120,6 +120,11 @@ def test_a_replica_offers_the_actions_of_its_service(key: Key) -> None:
 @pytest.mark.parametrize("ui", [FakeUi(readonly=True), FakeUi(is_replay=True)])
 def test_refused_changes_are_not_offered(ui: FakeUi) -> None:
     assert {entry.action.changes for entry in shown(on(WEB, ui=ui))} == {False}
+
+
+def test_a_common_action_that_the_row_rules_out_keeps_its_place() -> None:
+    (shell,) = (entry for entry in shown(on(DB)) if entry.key == "x")
+    assert isinstance(shell.applies, str)
 
 
 def test_rollback_of_a_stack_lists_its_revisions() -> None:
