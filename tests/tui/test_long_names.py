@@ -12,11 +12,11 @@ from tui.text.clean import clean
 from tui.text.fit import width
 from tui.text.rule import rule_line
 from tui.text.span import plain
-from tui.views.details.network.topology import TopologyModel
 from tui.views.details.sheet import Sheet, excerpt, grid, one_row
 from tui.views.logs import render as logs
 from tui.views.tables.registry import table_of
 from tui.views.tables.spec import Column
+from tui.views.topology import TopologyModel
 from tui.widgets import column_names, rows
 from tui.widgets.table_layout import TableLayout, TableLook
 

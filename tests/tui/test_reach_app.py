@@ -139,7 +139,10 @@ async def test_shell_continues_after_one_yes_that_covers_only_the_nodes_on_scree
     fake.set("n3", LinkState.CONNECTING, obstacle=None)
     async with fake.running() as pilot:
         # GIVEN nodes without SSH THEN only the header mentions them
+        await pilot.resize_terminal(160, 48)
         await fake.shows(pilot, "2 without SSH (A connect)")
+        await pilot.resize_terminal(80, 24)
+        await fake.shows(pilot, "2 without SSH")
         assert fake.app.workspace.dialog.content is None
         await pilot.press("x")
         text = await fake.shows(pilot, CONSENT)
@@ -536,7 +539,7 @@ async def test_shell_waits_for_the_replicas_and_asks_only_if_there_are_several(s
 
     cluster.exec = exec_  # type: ignore[method-assign]
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, app, "on 6 of 8 nodes", "svc")
+        await until(pilot, app, "on 6 of 8 nodes", "failing")
         (key,) = (one.key for one in cluster.snapshot.services.values() if one.name == service)
         assert tasks_unlisted(cluster.snapshot, key)
         # WHEN a shell is opened in it

@@ -293,14 +293,15 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
         return out
     out += _quorum(ctx, wide, gap)
     if snapshot.nodes and (wide or not counts.nodes):
-        out.append(BarItem(line(("nodes ", "muted"), f"{len(snapshot.nodes):,}", gap), "nodes", 3))
+        out.append(BarItem(line(("nodes ", "muted"), f"{len(snapshot.nodes):,}", gap), "nodes", 2))
     for state, color, count in counts.nodes if wide else by_class(counts.nodes):
         out.append(_problem(f"{plural(count, 'node')} {state}", color, "nodes", gap))
     if blocked := len(blocked_nodes(ctx)):
         # The key opens waiting prompts first.
-        hint = () if ctx.pending_confirmations or logins_waiting(ctx) else line(" (", ctx.key_hint("A", "connect"), ")")
-        row = line((f"{blocked:,} without SSH", "warn bold"), hint, gap)
-        out.append(BarItem(row, f"key:{ctx.hint('A')}" if hint else "nodes", 3))
+        act = "nodes" if ctx.pending_confirmations or logins_waiting(ctx) else f"key:{ctx.hint('A')}"
+        out.append(BarItem(line((f"{blocked:,} without SSH", "warn bold"), " "), act, 3))
+        hint = () if act == "nodes" else line("(", ctx.key_hint("A", "connect"), ") ")
+        out += [BarItem(hint, act, 2), BarItem(line(gap[1:]), act, 3)]
     if (snapshot.services or Kind.SERVICE in snapshot.listed) and (wide or not counts.services):
         out.append(BarItem(line(("services ", "muted"), f"{len(snapshot.services):,}", gap), "services", 2))
     elsewhere = [state for state, stack in counts.stacks if ctx.stack_scope not in ("", stack)]
@@ -313,7 +314,7 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
 
 def _problem(text: str, color: str, view: str, gap: str, *, elsewhere: bool = False) -> BarItem:
     """Returns a count of problems. When space runs out, the least severe one is hidden first."""
-    order = {"chg": 3, "warn": 3 if elsewhere else _PROBLEM}.get(color, _PROBLEM + 1 + (view == "services"))
+    order = {"chg": 2, "warn": 3 if elsewhere else _PROBLEM}.get(color, _PROBLEM + 1 + (view == "services"))
     return BarItem(line((f"{sym(_SYMBOLS[color])} {text}", color), gap), view, order)
 
 

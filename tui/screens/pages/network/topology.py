@@ -18,10 +18,10 @@ from tui.text.ago import plural
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line
 from tui.views.bridge import Frame
-from tui.views.details.network.topology import COLUMN, TopologyModel
 from tui.views.locations import Location
 from tui.views.render import Detail, RenderContext
 from tui.views.tables.interest import ALWAYS
+from tui.views.topology import COLUMN, TopologyModel
 from tui.widgets.frame import states, titles
 from tui.widgets.frame.layout import Layout, list_areas
 from tui.widgets.lines import LinesView

@@ -11,7 +11,7 @@ from backends.model import Key, Kind, Network, Service, ServiceNetwork, Snapshot
 from tests.unit.tui.views.tables.tables_world import bare, hostile, render_context, world
 from tui.text.fit import line_width
 from tui.text.span import joined, plain
-from tui.views.details.network.topology import TopologyModel
+from tui.views.topology import TopologyModel
 
 
 def model(snapshot: Snapshot | None = None, service: str = "svc-webapp1") -> TopologyModel:
