@@ -112,9 +112,8 @@ def test_the_selected_finding_continues_without_an_ellipsis(width: int) -> None:
         table.model.move_to(key)
         table.reveal()
         selected = " ".join(one[1:] for one in text_of(table).splitlines() if one.startswith("▌"))
-        # THEN all words of its message are there, in order
-        words = iter(selected.split())
-        assert all(word in words for word in row.finding.message.split())
+        # THEN all of its message or its error is there
+        assert any(text and text in " ".join(selected.split()) for text in (row.finding.message, row.finding.error))
 
 
 def test_no_finding_is_cut() -> None:

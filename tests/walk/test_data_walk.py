@@ -86,7 +86,7 @@ def test_edit_config_and_add_secret_without_leaking_it(app: Tmux, lab: Lab, tmp_
     app.wait("enter run")
     app.type("secrets")
     app.keys("Enter")
-    app.wait("Secrets")
+    app.wait("[Secrets]")
     app.keys("n")
     app.wait("new secret")
     app.type("pw")

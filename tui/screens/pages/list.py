@@ -39,7 +39,7 @@ from tui.widgets.frame.layout import Layout, junctions, list_areas, yield_to_lis
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule, VLine
 from tui.widgets.scrolling import MOVES
-from tui.widgets.table import ResourceTable
+from tui.widgets.table import JUMP_GUARD, ResourceTable
 
 if TYPE_CHECKING:
     from tui.views.tables.activity import EventTables
@@ -616,6 +616,8 @@ class ListPage(Page):
         if self._events_follow:
             self.show_events()
         self.ui.cursor_moved()
+        if self.table.cursor_key and not self.table.targets:  # the cursor has jumped, so its keys are disabled briefly
+            self.set_timer(JUMP_GUARD, self.ui.redraw_footer)
 
     def on_resource_table_sorted(self, message: ResourceTable.Sorted) -> None:
         message.stop()

@@ -58,7 +58,7 @@ class Recap(Struct, frozen=True):
             if not each.lanes
             or (
                 (each.end is not None or each.lanes[0] not in problems)
-                and (each.stack == scope or any(in_scope(ctx.snapshot, key, scope) for key in each.lanes))
+                and (each.stack == scope or in_scope(ctx.snapshot, each.lanes[0], scope))
             )
         )
         return Recap(

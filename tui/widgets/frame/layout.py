@@ -159,7 +159,9 @@ def overview_areas(
     if body := _fit(summary or height, height - y - _fit(height // 6, height - y - 4)):
         areas["body"] = Area(0, y, width, body)
     y += body
-    for name, wanted in (("recap", min(recap, height // 5)), ("events", height if shape.events else 0)):
+    if shape.events and height - y >= height // 5 + 3:
+        recap = min(recap, height // 5)
+    for name, wanted in (("recap", recap), ("events", height if shape.events else 0)):
         if rows := _fit(wanted, height - y - 1):
             areas |= {f"{name}-rule": Area(0, y, width, 1), name: Area(0, y + 1, width, rows)}
             y += rows + 1

@@ -320,7 +320,8 @@ class TimelinePage(ListPage):
         on_lanes, has_lanes = self._on_lanes, "lanes" in self.regions(*self.size)
         filtered = titles.filter_part(self.location.filter, self.edit)
         self.rule.show(
-            (("Incidents", ""), *(() if has_lanes else filtered)), active=not on_lanes and not self.on_detail
+            spaced("Incidents", self._title_keys()) if has_lanes else (("Incidents", ""), *filtered),
+            active=not on_lanes and not self.on_detail,
         )
         self.rule.show(tabs=PageTabs() if has_lanes else self.tabs)
         self.lanes_rule.show(tabs=self.tabs)
@@ -341,10 +342,10 @@ class TimelinePage(ListPage):
         span = duration(round(self._window.span / 60) * 60)
         is_current = self._window.end >= self._latest - 1 and self.ui.session.replay is None
         progress: Line = (bullet("changing"), (activity, "chg")) if activity else ()
-        return spaced(f"last {span}" if is_current else span, progress or self._title_keys(), lanes if timeline else "")
+        return spaced(progress, lanes if timeline else "", f"last {span}" if is_current else span)
 
     def _title_keys(self) -> Line:
-        """Returns the key hints for the chart's title bar: the keys that move the time cursor, and the keys that pan.
+        """Returns the key hints for the rule below the chart: the keys that move the time cursor, and the keys that pan.
 
         While a recording is replayed, the footer has no room for the zoom keys. They then replace the pan keys here.
         """

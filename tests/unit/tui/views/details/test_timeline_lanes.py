@@ -141,7 +141,7 @@ def test_the_recap_names_the_worst_and_never_calls_a_gap_quiet() -> None:
 
 
 def test_the_recap_omits_current_problems_and_other_stacks() -> None:
-    recap = Recap(replace(NIGHT, incidents=(REBOOT, replace(LOOP, end=None))), True)
+    recap = Recap(replace(NIGHT, incidents=(REBOOT, replace(LOOP, end=None, lanes=(*LOOP.lanes, WORKER)))), True)
     assert recap.beside((), RenderContext(EMPTY, NOW)) == recap
     assert recap.beside({*LOOP.lanes, *REBOOT.lanes}, RenderContext(EMPTY, NOW)).incidents == [REBOOT]
     assert recap.beside((), RenderContext(EMPTY, NOW, stack_scope="other")).incidents == [REBOOT]
