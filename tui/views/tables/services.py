@@ -178,7 +178,7 @@ def _record(row: ServiceRow, ctx: RenderContext) -> Record:
     }
 
 
-_TAG = text_column("image", "TAG", 18, _tag, drop_order=6)
+_TAG = text_column("image", "TAG", 13, _tag, drop_order=6)
 _COLUMNS: tuple[Column[ServiceRow], ...] = (
     name_column("name", "NAME", 22, lambda r, ctx: r.service.name, narrow=17),
     text_column("mode", "MODE", 10, lambda r, ctx: MODES[r.service.mode], "muted", drop_order=2, sort_key="O"),
