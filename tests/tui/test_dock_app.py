@@ -290,6 +290,7 @@ async def test_returning_to_a_shell_that_has_ended_meanwhile_is_harmless() -> No
 async def test_escape_in_the_same_batch_as_x_frees_the_keyboard() -> None:
     async with docked() as s:
         workspace = s.app.workspace
+        await s.pilot.press("G")
         workspace.run_shell(workspace.page.targets[0], ExecRequest())
         workspace.shells.cancel()
         await s.pilot.press("2")

@@ -38,7 +38,7 @@ def app_with(view: str, known: bool = True) -> DnetApp:
 async def test_m_shows_a_rows_traffic_and_enter_opens_the_peer() -> None:
     app = app_with("services")
     async with app.run_test(size=(160, 48)) as pilot:
-        await pilot.press("j", "m")
+        await pilot.press("m")
         await pilot.pause(0.3)
         # THEN inbound, outbound and listening ports are listed below each other
         text = screen_text(app)
@@ -114,7 +114,7 @@ async def test_unread_nodes_are_reported_until_their_data_arrives() -> None:
 async def test_small_screen_does_not_truncate_service_traffic() -> None:
     app = app_with("services")
     async with app.run_test(size=(80, 24)) as pilot:
-        await pilot.press("v", "v", "j", "m")
+        await pilot.press("v", "v", "m")
         await pilot.pause(0.3)
         text = screen_text(app)
         assert [word in text for word in ("virtual IP", "from shop_web", "unreachable")] == [True] * 3
@@ -124,7 +124,7 @@ async def test_small_screen_does_not_truncate_service_traffic() -> None:
 async def test_service_traffic_does_not_leak_into_the_overall_view() -> None:
     app = app_with("services")
     async with app.run_test(size=(80, 24)) as pilot:
-        await pilot.press("j", "m")
+        await pilot.press("m")
         await until(pilot, shows(app, "clients "))
         await pilot.press("escape", "8", "m")
         await pilot.pause(0.4)
