@@ -64,7 +64,7 @@ def outline(plan: Plan, snapshot: Snapshot, *, full: bool = False) -> Outline:
         losses += plan.drain.losses()
         omitted |= {plan.drain.message, *plan.drain.warnings()} - {*plan.drain.warnings(losses=False)}
     omitted |= {*losses}
-    rows = [*_quorum(plan), *_settings(plan, snapshot), *_moves(plan, full), *_objects(plan, snapshot)]
+    rows = [*_quorum(plan), *_moves(plan, full), *_settings(plan, snapshot), *_objects(plan, snapshot)]
     removes = plan.compiled is not None and any(step.method == "DELETE" for step in plan.compiled.writes)
     return Outline(
         losses,
@@ -152,7 +152,7 @@ def _moves(plan: Plan, full: bool) -> Iterator[Row]:
         elif moved.other_tasks:
             note, risk = f"{moved.other_tasks} of {moved.other_tasks + len(moved.tasks)} stay up", RiskLevel.NONE
         else:
-            note, risk = "down" if moved.stop_only else f"down: {moved.downtime}", RiskLevel.STOPS
+            note, risk = "not rescheduled" if moved.stop_only else f"down: {moved.downtime}", RiskLevel.STOPS
         if risk is RiskLevel.LOSES and full and not moved.other_tasks:
             note += f"; down: {moved.downtime}"
         yield Row(moved.service.name, now, after, note, risk)

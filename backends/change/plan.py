@@ -242,7 +242,7 @@ def preview(
     ]
     findings = [
         finding
-        for before, after in pairs or [(None, None)]
+        for before, after in pairs or ((None, None),)
         for finding in check(request, snapshot, before=before, after=after, env=env)
     ]
     named = (service for service in snapshot.services.values() if service.name in request.subjects)

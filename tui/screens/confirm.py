@@ -58,7 +58,7 @@ class ConfirmDialog(Dialog):
         return [request + typed] if fits else [*wrap_line(request, cells), typed]
 
     def buttons(self) -> Sequence[Button]:
-        label, act = (self.button_label(), "go") if self.can_confirm else (f"({self.button_label()})", "closed")
+        label, act = (self.button_label(), "go") if self.can_confirm else (f"({self.button_label().lower()})", "closed")
         return (Button("Cancel", "cancel"), Button(label, act, "enter" if self.at < self.fields else ""))
 
     def other_keys(self) -> list[tuple[str, str]]:

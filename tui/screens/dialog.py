@@ -393,7 +393,8 @@ class DialogWidget(Widget):
         needed = len(self._rows) + len(self._tail) + 2
         rows = max_rows if self._full_screen and content.fills_screen else min(max_rows, needed)
         y = top + max_rows - rows if self._full_screen else top if content.docked else max(top, (height - rows) // 2)
-        self._keys, spilled = [pair for pair in content.other_keys() if pair != SCROLL or needed > rows], []
+        self._keys = [pair for pair in content.other_keys() if pair != SCROLL or needed > rows]
+        spilled: list[tuple[str, str]] = []
         while self._keys and line_width(key_line(*self._keys)) > cells - 6:
             spilled.insert(0, self._keys.pop())
         if spilled != self._spilled:

@@ -287,6 +287,7 @@ def rollback(
     details = lines[:]
     if service is not None and service.previous_image and "@" not in service.previous_image:
         facts.append(("image", f"{service.previous_image} has no digest, so a rebuild is not rolled back"))
+        details += [facts[-1][1]] if image else []
     if compiled is None:
         lines.append("Tasks that do not match that spec restart.")
     else:

@@ -48,6 +48,7 @@ def leave(request: SwarmLeave, snapshot: Snapshot, compiled: Compiled | None = N
     return PlanSummary(
         "Leave the swarm as a manager",
         tuple(lines),
+        details=(effects.message,) if effects else (),
         refusal=refusal,
         quorum=change,
         cautions=cautions,
