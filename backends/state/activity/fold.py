@@ -24,6 +24,8 @@ LIMIT = 2500
 #: Seconds between the events of one command, between a change and its effects, and between repetitions.
 _AT_ONCE, _EFFECT, _REPEAT = 3.0, 60.0, 3600.0
 _SKEW = 1.0
+#: This many new events within ``_AT_ONCE`` are a storm.
+_STORM = 500
 #: The steps in the life of a task. Its container's events and the polled task list can both report each step.
 STEPS = {"create": "new", "created": "new", "start": "up", "running": "up"}
 STEPS |= dict.fromkeys(("die", "complete", "shutdown", "failed", "rejected", "orphaned"), "end")
@@ -267,7 +269,7 @@ class _Activities:
         self._log: EventLog | None = None
         self._total = self._services = 0
 
-    def read(self, log: EventLog, snapshot: Snapshot) -> Sequence[Activity]:
+    def read(self, log: EventLog, snapshot: Snapshot, glance: bool = False) -> Sequence[Activity]:
         if log is not self._log or log.total < self._total:
             self._log, self._total, self._noise = log, 0, Noise()
             self._events: list[Event] = []
@@ -279,24 +281,32 @@ class _Activities:
         noise.trim(8 * LIMIT)
         has_other_services = self._services != len(snapshot.services)
         self._total, self._services = log.total, len(snapshot.services)
-        if not new and not has_other_services:
+        if not new and not has_other_services and (glance or not fold.is_stale):
             return self._sorted
         is_backlog = bool(new and events) and new[0].at < events[-1].at - _EFFECT
         events += new
-        if has_other_services or noise.learned:
-            events[:] = [event for event in events if not noise.hides(event, snapshot)]
-        is_stale = is_backlog or has_other_services or bool(noise.learned)
-        noise.learned.clear()
-        for event in () if is_stale else new:
-            fold.add(event, snapshot)
-        if is_stale or fold.is_stale or len(events) > 2 * LIMIT:
-            self._events = sorted(events, key=_causal_order)[-LIMIT:]
-            self._fold = _Fold(self._events, snapshot)
+        fold.is_stale |= is_backlog or has_other_services or noise.learned or len(events) > 2 * LIMIT
+        if glance and len(new) > _STORM and new[-1].at - new[-_STORM].at < _AT_ONCE:
+            del events[:-LIMIT]
+            self._fold = _Fold(new[-_STORM // 5 :], snapshot)
+            self._fold.is_stale = True
+        else:
+            if has_other_services or noise.learned:
+                events[:] = [event for event in events if not noise.hides(event, snapshot)]
+            noise.learned = False
+            for event in () if fold.is_stale else new:
+                fold.add(event, snapshot)
+            if fold.is_stale:
+                self._events = sorted(events, key=_causal_order)[-LIMIT:]
+                self._fold = _Fold(self._events, snapshot)
         self._sorted = sorted(self._fold.activities.values(), key=lambda one: one.lead.ahead - one.lead.time)
         return self._sorted
 
 
-def activities(log: EventLog, snapshot: Snapshot) -> Sequence[Activity]:
-    """Returns what happened, newest first. Folds only the events that have arrived since the last call."""
+def activities(log: EventLog, snapshot: Snapshot, glance: bool = False) -> Sequence[Activity]:
+    """Returns what happened, newest first. Folds only the events that have arrived since the last call.
+
+    With ``glance``, only the newest events of a storm are folded. The others wait for a later call.
+    """
     cache: _Activities = snapshot.caches[_Activities]
-    return cache.read(log, snapshot)
+    return cache.read(log, snapshot, glance)

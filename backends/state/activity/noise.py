@@ -13,8 +13,8 @@ class Noise:
     """Docker reports a probe like any other exec. Unless a service's spec has its command, its timing reveals it."""
 
     def __init__(self) -> None:
-        self.learned: set[str] = set()
-        """The containers whose probe was recognized only after some of its runs had been let through."""
+        self.learned = False
+        """Whether a probe was recognized only after some of its runs had been let through."""
         self._probes: dict[str, str] = {}
         self._starts: dict[tuple[str, str], tuple[float, float]] = {}
         self._shown: dict[str, str] = {}
@@ -56,7 +56,7 @@ class Noise:
 
     def _learn(self, event: Event, command: str) -> None:
         self._probes[event.id] = command
-        self.learned.add(event.id)
+        self.learned = True
 
     def _is_probe(self, event: Event, command: str, snapshot: Snapshot) -> bool:
         if event.id in self._probes:

@@ -285,7 +285,7 @@ class ListPage(Page):
         subject, reported = self.event_subject, {key.id for key in self.reported}
         latest = (
             activity
-            for activity in happened(self.ui.cluster.events, ctx.snapshot, subject, ctx.stack_scope)
+            for activity in happened(self.ui.cluster.events, ctx.snapshot, subject, ctx.stack_scope, glance=True)
             if (service_id_of(activity.lead) or activity.lead.id) not in reported
             or not (activity.ends or activity.lead.severity == "err")
         )

@@ -42,9 +42,11 @@ def is_for_all_stacks(event: Event) -> bool:
     return event.type == "node" or is_mark(event)
 
 
-def happened(log: EventLog, snapshot: Snapshot, key: Key | None = None, stack: str = "") -> Iterator[Activity]:
+def happened(
+    log: EventLog, snapshot: Snapshot, key: Key | None = None, stack: str = "", glance: bool = False
+) -> Iterator[Activity]:
     """Yields the activities of one object, or else of a stack, newest first."""
-    for activity in activities(log, snapshot):
+    for activity in activities(log, snapshot, glance and not (key or stack)):
         if key is None:
             if stack in ("", activity.stack) or is_for_all_stacks(activity.lead):
                 yield activity

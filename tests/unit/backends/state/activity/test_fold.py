@@ -132,3 +132,10 @@ def test_every_event_but_the_hidden_ones_is_in_exactly_one_activity(seed: int) -
 def test_memory_is_bounded() -> None:
     result = folded([event(at, "container", "start", f"c{at}", {}) for at in range(5 * LIMIT)], 500)
     assert LIMIT <= len(result) <= 2 * LIMIT
+
+
+def test_a_glance_at_a_storm_only_postpones_the_older_events() -> None:
+    log, snapshot = EventRing(), replace(WORLD, caches=Caches())
+    log.add(event(n / 1000, "container", "start", f"c{n}", {}) for n in range(2000))
+    assert len(activities(log, snapshot, glance=True)) == 100
+    assert len(activities(log, snapshot)) == 2000
