@@ -14,15 +14,17 @@ from tui.text.span import BLANK, Line
 #: The rows of a column. A heading or gap has no entry.
 Column = list[tuple[Line, Entry | None]]
 _VALUE_WIDTH = 8
+#: If space is short, a longer entry loses its value.
+_TERSE_WIDTH = 18
 
 
 def column_width(column: Column) -> int:
     return max((line_width(row) for row, _ in column), default=0) + GAP
 
 
-def in_sections(sections: Sequence[Sequence[Entry]], cells: int, height: int) -> list[Column]:
+def in_sections(sections: Sequence[Sequence[Entry]], cells: int, height: int, *, terse: bool = False) -> list[Column]:
     """Packs the sections into columns, which exceed ``height`` only if there is no other way to fit in ``cells``."""
-    blocks = [_block(section) for section in sections]
+    blocks = [_block(section, terse) for section in sections]
     widths = [min(cells, column_width(block)) for block in blocks]
 
     def pack(columns: list[list[int]], at: int) -> Iterator[list[list[int]]]:
@@ -37,17 +39,20 @@ def in_sections(sections: Sequence[Sequence[Entry]], cells: int, height: int) ->
             yield from pack([[*column, at] if column is target else column for column in columns], at + 1)
 
     while (packed := next(pack([], 0), None)) is None:
+        if not terse:
+            return in_sections(sections, cells, height, terse=True)
         height += 2
     return [[row for block in column for row in ((BLANK, None), *blocks[block])][1:] for column in packed]
 
 
-def _block(entries: Sequence[Entry]) -> Column:
+def _block(entries: Sequence[Entry], terse: bool) -> Column:
     key_width = min(2, max(len(entry.key) for entry in entries))
     rows: Column = [(((entries[0].section.upper(), "accent bold"),), None)]
     for entry in entries:
         dim = "" if entry.applies is True else "faint"
         row = (f"{entry.key:{key_width}} " if key_width else "", dim or "strong bold"), (entry.action.title, dim)
-        rows.append(((*row, ("" if dim else _value(entry), "muted")), entry))
+        valued = (*row, (_value(entry), "muted"))
+        rows.append((row if dim or (terse and line_width(valued) > _TERSE_WIDTH) else valued, entry))
     return rows
 
 
