@@ -84,7 +84,8 @@ async def two_swarms(size=(120, 36), others=(), keys=None, **settings):
         app = DnetApp(contexts.context("dev"), contexts, keymap, start=Location("services"), other_contexts=others)
         async with app.run_test(size=size) as pilot:
             s = TwoSwarms(app, pilot, dev)
-            await s.see("mysql")
+            await s.see("✗ failing")
+            await s.until(lambda: bool(app.workspace.page.targets), "a row to act on")
             yield s
 
 

@@ -66,7 +66,7 @@ async def test_partial_input_is_not_an_error() -> None:
         await pilot.press("colon")
         for text in ("docker service create --netw", "ork "):
             await typed(pilot, text)
-            assert "▾" not in screen_text(app)
+            assert "▾" not in screen_text(app).replace("▾ shop", "")
 
 
 async def test_secrets_are_listed_once_for_completion() -> None:

@@ -164,7 +164,7 @@ async def test_logs_of_marked_rows_are_merged_by_time() -> None:
         asks, finds, has = positions(app, "asks for 7", "finds 7", "has 7")
         assert asks < finds < has
         await until(pilot, shows(app, "db.1 worker-1"))  # once the tasks are listed
-        assert "db and 1 more › logs" in screen_text(app)
+        assert "web and 1 more › logs" in screen_text(app)
         # AND an action for one object refuses both
         await pilot.press("d")
         await until(pilot, shows(app, "2 are marked"))

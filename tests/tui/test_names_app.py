@@ -20,7 +20,7 @@ async def test_e_shows_failing_names_and_their_fix() -> None:
         session, FakeSessionFactory(), Keymap(actions_for(TABLES)), start=Location("services", filter="shop_web")
     )
     async with app.run_test(size=(160, 48)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "shop/web:"))
         # WHEN the names of a service are requested
         await pilot.press(*":names", "enter")
         await until(pilot, shows(app, "1 fault"))

@@ -12,7 +12,7 @@ from tui.views.locations import Location
 async def test_broken_route_is_listed_and_traced() -> None:
     app = app_at(Location("services"))
     async with app.run_test(size=(100, 30)) as pilot:
-        await until(pilot, shows(app, "edge_traefik"))
+        await until(pilot, shows(app, "traefik"))
         # WHEN the routes are listed THEN one is broken
         await pilot.press(":", *"routes", "enter")
         await until(pilot, shows(app, "no shared network"))
