@@ -86,7 +86,7 @@ async def test_service_is_created_with_few_keys(size: tuple[int, int]) -> None:
     # GIVEN the list of services
     app, changes = staged()
     async with app.run_test(size=size) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         # WHEN n, an image, tab, a name and ^s are pressed
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
@@ -107,7 +107,7 @@ async def test_escape_goes_from_the_checks_to_the_fields() -> None:
     # GIVEN a form on a narrow screen, with its checks in place of the fields
     app, _ = staged()
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         await pilot.press("n")
         await until(pilot, shows(app, "Replicas"))
         await pilot.press("f2")
@@ -122,7 +122,7 @@ async def test_refusal_returns_to_the_filled_form() -> None:
     # GIVEN a form that was sent
     app, changes = staged()
     async with app.run_test(size=(100, 30)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
         await pilot.press(*"nginx", "tab", *"shop", "ctrl+s")
@@ -144,7 +144,7 @@ async def test_images_that_arrive_while_a_form_is_open_are_suggested() -> None:
     # GIVEN a new service, and the first letters of an image that is not listed yet
     app, _ = staged()
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
         await pilot.press(*"hs")
@@ -165,7 +165,7 @@ async def test_submit_with_an_error_focuses_the_invalid_field() -> None:
     # GIVEN a port that web has
     app, changes = staged()
     async with app.run_test(size=(160, 48)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
         paste(app, "sudo docker service create --name b -p 8080:80 nginx")
@@ -188,7 +188,7 @@ async def test_pasted_command_is_parsed_like_a_shell_would() -> None:
     # GIVEN a new service
     app, changes = staged()
     async with app.run_test(size=(160, 48)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
         # WHEN a command over several lines is pasted, as terminals send it
@@ -204,7 +204,7 @@ async def test_several_pasted_commands_leave_the_form_unchanged() -> None:
     # GIVEN a form with an image
     app, _ = staged()
     async with app.run_test(size=(160, 48)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
         await pilot.press(*"redis")
@@ -222,7 +222,7 @@ async def test_leaving_keeps_a_draft() -> None:
     # GIVEN a form with an image
     app, _ = staged()
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
         await pilot.press(*"nginx", "tab", "tab")
@@ -248,7 +248,7 @@ async def test_edit_starts_from_the_stored_spec_and_sends_the_diff() -> None:
     # GIVEN the cursor on web
     app, changes = staged()
     async with app.run_test(size=(160, 48)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         await _select_service(pilot, app, "s-web")
         # WHEN it is edited
         await pilot.press("E")
@@ -272,7 +272,7 @@ async def test_an_edit_keeps_the_name_of_a_service_that_is_removed() -> None:
     # GIVEN the edit of web
     app, _ = staged()
     async with app.run_test(size=(160, 48)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         key = Key(Kind.SERVICE, "s-web")
         app.workspace.go(form_location("service-edit", key))
         await until(pilot, shows(app, "web › edit"))
@@ -292,7 +292,7 @@ async def test_conflicting_edits_are_merged() -> None:
     # GIVEN an edit of web that was sent
     app, changes = staged()
     async with app.run_test(size=(160, 48)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         await _select_service(pilot, app, "s-web")
         await pilot.press("E")
         await until(pilot, shows(app, "Only your changes are applied"))
@@ -321,7 +321,7 @@ async def test_conflict_page_is_not_truncated_in_a_narrow_terminal() -> None:
     # GIVEN an edit of web that was sent from 80x24
     app, changes = staged()
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         await _select_service(pilot, app, "s-web")
         await pilot.press("E")
         await until(pilot, shows(app, "1 variable"))
@@ -346,7 +346,7 @@ async def test_conflict_outside_the_form_fields_is_merged_silently() -> None:
     # GIVEN an edit of web that was sent
     app, changes = staged()
     async with app.run_test(size=(160, 48)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         await _select_service(pilot, app, "s-web")
         await pilot.press("E")
         await until(pilot, shows(app, "Only your changes are applied"))
@@ -367,7 +367,7 @@ async def test_duplicate_copies_everything_but_the_name() -> None:
     # GIVEN the cursor on web
     app, _ = staged()
     async with app.run_test(size=(160, 48)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         await _select_service(pilot, app, "s-web")
         # WHEN it is duplicated
         await pilot.press("D")
@@ -383,7 +383,7 @@ async def test_a_read_only_session_opens_no_form() -> None:
     # GIVEN a session that changes nothing
     app, _ = staged(readonly=True)
     async with app.run_test(size=(100, 30)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         # WHEN a new service is requested THEN it is refused, with the reason
         await pilot.press("n")
         await until(pilot, shows(app, "read-only"))
@@ -411,7 +411,7 @@ async def test_missing_network_is_created_from_the_service_form() -> None:
     # GIVEN a service form
     app, changes = staged()
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
         await pilot.press(*"nginx", "tab", *"cache", "tab", "tab", *"back")
@@ -451,7 +451,7 @@ async def test_network_draft_survives_creating_another_network() -> None:
     # GIVEN the draft of a network, and a service that wants another one
     app, changes = staged()
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         app.workspace.go(form_location("network-create"))
         await until(pilot, shows(app, "new network"))
         await pilot.press(*"older", "escape")
@@ -474,7 +474,7 @@ async def test_missing_network_is_created_from_the_command_line() -> None:
     # GIVEN a line whose network is not there
     app, changes = staged()
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         app.workspace.edit_command("service create --network back")
         await until(pilot, shows(app, "+ create “back”"))
         # WHEN its entry is taken and the form is left THEN the line is there as it was
@@ -496,7 +496,7 @@ async def test_missing_network_is_created_from_the_command_line() -> None:
 
 
 async def half_fill(app: DnetApp, pilot: Any) -> None:
-    await until(pilot, shows(app, "2/3"))
+    await until(pilot, shows(app, " web "))
     await pilot.press("n")
     await until(pilot, shows(app, "new service"))
     paste(app, "docker service create --name shop -e DB_PASSWORD=hunter2 -e TZ=UTC --replicas 3 nginx")
@@ -516,7 +516,7 @@ async def test_a_draft_outlives_the_program_without_its_secrets(tmp_path: Path) 
     # WHEN the program is started again, and the form opened
     app, changes = staged(journal=tmp_path / "journal.jsonl")
     async with app.run_test(size=(120, 40)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         await pilot.press("n")
         # THEN all is there but the secret, and that is reported at its field
         await until(pilot, shows(app, "Sensitive values are not"))
@@ -542,7 +542,7 @@ async def test_edit_draft_is_applied_on_top_of_the_current_spec(tmp_path: Path) 
     # GIVEN an edit of web with another image, left by a lost terminal
     app, _ = staged(journal=tmp_path / "journal.jsonl")
     async with app.run_test(size=(120, 40)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         app.workspace.go(form_location("service-edit", Key(Kind.SERVICE, "s-web")))
         await until(pilot, lambda: page(app).form is not None and page(app).form.fetched.original is not None)
         page(app).form.set("IMAGE", ("shop/web:2",))
@@ -551,7 +551,7 @@ async def test_edit_draft_is_applied_on_top_of_the_current_spec(tmp_path: Path) 
     app, _ = staged(journal=tmp_path / "journal.jsonl")
     cluster_of(app).engine = cast(Any, Engine({**STORED, "Mode": {"Replicated": {"Replicas": 7}}}))
     async with app.run_test(size=(120, 40)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         app.workspace.go(form_location("service-edit", Key(Kind.SERVICE, "s-web")))
         await until(pilot, lambda: page(app).form is not None and page(app).form.touched)
         # THEN the form has the draft's image and the current replica count

@@ -33,7 +33,7 @@ async def test_every_declared_form_action_is_implemented() -> None:
     # GIVEN a form
     app, _ = staged()
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
         # THEN the declared and the implemented actions are the same
@@ -79,7 +79,7 @@ async def test_help_lists_form_keys_and_returns_to_the_form(width: int) -> None:
     # GIVEN a form in which something is typed
     app, _ = staged()
     async with app.run_test(size=(width, 48)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
         await pilot.press(*"nginx")
@@ -106,7 +106,7 @@ async def test_form_key_can_be_rebound() -> None:
     app, changes = _rebound(form_send="f8", form_offer="f6")
     assert app.main.keymap.clashes == []
     async with app.run_test(size=(100, 30)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
         # THEN the footer says so
@@ -127,7 +127,7 @@ async def test_esc_leaves_a_form_when_back_is_bound_to_a_letter() -> None:
     # GIVEN back bound to a letter
     app, _ = staged(keys={"back": ["Q"]})
     async with app.run_test(size=(100, 30)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
         # WHEN the letter is pressed THEN it is typed
@@ -145,7 +145,7 @@ async def test_opening_help_keeps_the_forms_caller() -> None:
     # GIVEN a network form opened from the command line
     app, changes = staged()
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         app.workspace.edit_command("service create --network back")
         await until(pilot, shows(app, "+ create “back”"))
         await pilot.press("tab")
@@ -166,7 +166,7 @@ async def test_palette_lists_form_actions() -> None:
     # GIVEN a form
     app, _ = staged()
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, " web "))
         await pilot.press("n")
         await until(pilot, shows(app, "new service"))
         # WHEN the palette is requested the next section THEN it is there, and goes to it
