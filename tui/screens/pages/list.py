@@ -225,7 +225,7 @@ class ListPage(Page):
 
     def _cursor_detail(self, ctx: RenderContext, cells: int) -> Detail:
         key, row = self.table.cursor_key, self.table.cursor_row
-        if key in self.table.groups:
+        if key is not None and key in self.table.groups:
             return heading_detail(key, ctx, cells)
         return self.spec.detail(row, ctx, cells) if self.spec.detail and row is not None else Detail("", ())
 
@@ -473,7 +473,7 @@ class ListPage(Page):
     @property
     def _on_unknown_heading(self) -> bool:
         key = self.table.cursor_key
-        return key in self.table.groups and not self.marked and get(self.ui.ctx.snapshot, key) is None
+        return bool(key and key in self.table.groups and not self.marked and get(self.ui.ctx.snapshot, key) is None)
 
     @property
     def candidates(self) -> Sequence[Key]:
