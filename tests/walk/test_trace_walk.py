@@ -162,7 +162,7 @@ def test_overview_to_copied_fix_in_few_keystrokes(shop: Lab) -> None:
     # GIVEN a firewall rule between web and its database
     command = shop.manager.enter([sys.executable, "-m", "tui.app.cli"], cwd=ROOT)
     with _vxlan_blocked(shop), Tmux(command) as screen:
-        screen.wait("services")
+        screen.wait("quorum")
         # WHEN a trace is started from web, with the first suggested target
         screen.keys("3")
         screen.wait("1/1")

@@ -345,7 +345,7 @@ class TimelinePage(ListPage):
         return spaced(progress, lanes if timeline else "", f"last {span}" if is_current else span)
 
     def _title_keys(self) -> Line:
-        """Returns the key hints for the rule below the chart: the keys that move the time cursor, and the keys that pan.
+        """Returns the key hints for the rule below the chart: moving the time cursor, and panning.
 
         While a recording is replayed, the footer has no room for the zoom keys. They then replace the pan keys here.
         """
