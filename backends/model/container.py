@@ -8,6 +8,7 @@ _KIND = Kind.CONTAINER
 
 #: The label with the ID of a container's task.
 TASK_LABEL = "com.docker.swarm.task.id"
+PROJECT_LABEL = "com.docker.compose.project"
 
 
 class PortBinding(Value, frozen=True, kw_only=True):
@@ -108,7 +109,7 @@ class Container(Value, frozen=True, kw_only=True):
 
     @property
     def project(self) -> str:
-        return self.labels.get("com.docker.compose.project", "")
+        return self.labels.get(PROJECT_LABEL, "")
 
 
 class HealthProbe(Value, frozen=True, kw_only=True):

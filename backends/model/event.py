@@ -60,6 +60,10 @@ class Event(Value, frozen=True, kw_only=True):
         return cls(time=at, time_nano=int(at * 1e9), source=source, node_id=node_id, text=text, **fields)
 
     @property
+    def is_marker(self) -> bool:
+        return self.source in (EventSource.GAP, EventSource.STREAM)
+
+    @property
     def at(self) -> float:
         """The event's time, converted from the engine's clock to this machine's clock. Use it for display and ages."""
         return self.time - self.ahead

@@ -122,7 +122,7 @@ async def test_changes_made_in_the_background_are_shown_on_return() -> None:
         await dev.cluster.engine.call("DELETE", "/services/webapp1")
         await s.until(lambda: all(one.name != "webapp1" for one in dev.cluster.snapshot.services.values()), "the event")
         await s.pilot.press("f6")
-        assert all(dev.page.table.row_of(key).service.name != "webapp1" for key in dev.page.table.keys)
+        assert all(dev.page.table.row_of(key).name != "webapp1" for key in dev.page.table.keys)
 
 
 async def test_guards_follow_the_cluster_on_screen() -> None:

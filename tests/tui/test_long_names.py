@@ -14,6 +14,7 @@ from tui.text.rule import rule_line
 from tui.text.span import plain
 from tui.views.details.sheet import Sheet, excerpt, grid, one_row
 from tui.views.logs import render as logs
+from tui.views.tables.events import events_table
 from tui.views.tables.registry import table_of
 from tui.views.tables.spec import Column
 from tui.views.topology import TopologyModel
@@ -44,7 +45,7 @@ def long_world():
 @pytest.mark.parametrize(("cells", "wide"), [(80, False), (160, False), (160, True)])
 @pytest.mark.parametrize("location", PLACES, ids=lambda location: location.view)
 def test_every_list_uses_its_room_and_keeps_names_apart(location, cells, wide):
-    table = TableLayout(table_of(location, Log(*EVENTS)), location)
+    table = TableLayout(events_table(Log(*EVENTS)) if location.view == "events" else table_of(location), location)
     table.resize(cells, 500, wide)
     table.changed(table.model.set(render_context(long_world())), (None, 0))
     table.screen(TableLook(), 0)

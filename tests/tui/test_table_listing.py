@@ -69,7 +69,7 @@ def test_only_visible_rows_are_rendered() -> None:
 def test_narrow_list_expands_the_row_under_the_cursor() -> None:
     # GIVEN rows of which each has an error, in a list that opens one at a time
     world = World(Thing("1", "api", error="first"), Thing("2", "db", error="second"), Thing("3", "web", error="third"))
-    listing = listing_of(world, 60, 8, extra_lines=errors, expanded=errors)
+    listing = listing_of(world, 60, 8, extra_lines=errors, expands_on_cursor=True)
     assert [row[:10].split() for row in text(listing)[1:5]] == [["▌", "api"], ["▌", "first"], ["db"], ["web"]]
     # WHEN the cursor goes on
     go(listing, "2")

@@ -98,7 +98,6 @@ def sort_actions(tables: Tables) -> tuple[ActionSpec, ...]:
             views=frozenset(table.id for table in tables.values() if _metric_columns(table)),
             group="List",
             footer=13,
-            short="load",
             low_priority=True,
             run=partial(_next_load, tables),
         ),

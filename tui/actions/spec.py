@@ -211,7 +211,7 @@ class ActionSpec:
     searching: bool = False
     """Whether the action is in the footer only while a search is active, and then first."""
     short: str = ""
-    """Shorter footer title for narrow screens."""
+    """Shorter footer title for narrow screens, if the action has a ``mode``."""
     mode: str = ""
     """ID of the input mode, such as ``form``, in which the action's keys are active; empty for ordinary actions.
 

@@ -108,16 +108,9 @@ class DnetApp(TerminalApp, inherit_bindings=False):
         if typed and self._takeover is not None:
             self._takeover.keys.append(event)
         elif typed:
-            self.deliver(event)
+            self.forward(event, self.main)  # going through the focused widget would only add latency
         else:
             await super().on_event(event)
-
-    def deliver(self, event: Event) -> None:
-        """Passes a key press or paste straight to the main screen.
-
-        Textual would route it through the focused widget first, which only adds latency.
-        """
-        self.forward(event, self.main)
 
     def copy_to_clipboard(self, text: str) -> None:
         """Copies text to the clipboard with the OSC 52 escape sequence, which also works over SSH and through tmux."""

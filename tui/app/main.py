@@ -177,7 +177,7 @@ class MainScreen(SteadyScreen):
             return
         self.toast.dismiss_on_input(event)
         workspace.prompts.set_origin()
-        if self.works_above_dialogs(key):
+        if keymap.is_global(key) and any(keymap.is_bound_to(key, action) for action in _ABOVE_DIALOGS):
             workspace.press(key)
         elif workspace.typed_ahead.active and not (accepted and workspace.input_has_focus):
             if key not in ("escape", "ctrl+c") or not workspace.shells.cancel():
@@ -209,9 +209,6 @@ class MainScreen(SteadyScreen):
         else:
             terminal.type(event)
         return True
-
-    def works_above_dialogs(self, key: str) -> bool:
-        return self.keymap.is_global(key) and any(self.keymap.is_bound_to(key, action) for action in _ABOVE_DIALOGS)
 
     def _escape_discards_input(self) -> bool:
         """Returns whether ``esc`` would discard text that the user has typed.

@@ -73,12 +73,12 @@ class Takeover:
             await _until(lambda: self._caught_up(cluster), _FEED_POLLS)
         screen.typed_blind = startup.typed_blind or self.snapshot is None
         for _ in range(len(self.keys)):
-            app.deliver(self.keys.popleft())
+            app.forward(self.keys.popleft(), app.main)
             await _until(lambda: not is_busy(app.screen))
         screen.typed_blind = False
         # These keys were typed after the app appeared. Waiting after each one would never finish if a key is held down.
         while self.keys:
-            app.deliver(self.keys.popleft())
+            app.forward(self.keys.popleft(), app.main)
 
 
 async def _until(done: Callable[[], bool], polls: int = _POLLS) -> None:

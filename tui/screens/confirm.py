@@ -37,9 +37,6 @@ class ConfirmDialog(Dialog):
         self._typed = LineEdit()
         self.fields = 0 if word is None else 1
 
-    def button_label(self) -> str:
-        return self.confirm_label
-
     @property
     def can_confirm(self) -> bool:
         return self._word in (None, self._typed.text)
@@ -58,7 +55,7 @@ class ConfirmDialog(Dialog):
         return [request + typed] if fits else [*wrap_line(request, cells), typed]
 
     def buttons(self) -> Sequence[Button]:
-        label, act = (self.button_label(), "go") if self.can_confirm else (f"({self.button_label().lower()})", "closed")
+        label, act = (self.confirm_label, "go") if self.can_confirm else (f"({self.confirm_label.lower()})", "closed")
         return (Button("Cancel", "cancel"), Button(label, act, "enter" if self.at < self.fields else ""))
 
     def other_keys(self) -> list[tuple[str, str]]:

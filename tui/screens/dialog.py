@@ -250,11 +250,8 @@ def button_row(dialog: Dialog, *, active: bool) -> Line:
     """Renders a dialog's buttons, each followed by a gap."""
     out: list[Span] = []
     for number, pair in enumerate(dialog.button_keys(), dialog.fields):
-        focused = active and dialog.at == number
-        out += [
-            (f" {' '.join(pair).strip()} ", "onaccent on_accent bold" if focused else "strong on_field"),
-            ("  ", ""),
-        ]
+        style = "onaccent on_accent bold" if active and dialog.at == number else "strong on_field"
+        out += [(f" {' '.join(pair).strip()} ", style), ("  ", "")]
     return tuple(out)
 
 
@@ -440,15 +437,11 @@ class DialogWidget(Widget):
             self.content.point(event.x - 3, event.y - 1, clicked=clicked)
             self.redraw()
 
-    def on_mouse_scroll_down(self) -> None:
-        self._wheel("down")
-
-    def on_mouse_scroll_up(self) -> None:
-        self._wheel("up")
-
-    def _wheel(self, key: str) -> None:
+    def on_mouse_scroll_down(self, event: events.MouseEvent) -> None:
         if self.content is not None and self.content.is_menu:
-            self.key(events.Key(key, None))
+            self.key(events.Key("up" if isinstance(event, events.MouseScrollUp) else "down", None))
+
+    on_mouse_scroll_up = on_mouse_scroll_down
 
     def on_click(self, event: events.Click) -> None:
         """Presses the clicked button, or else focuses the dialog."""

@@ -30,6 +30,7 @@ from tui.widgets.rule import TitleRule
 
 if TYPE_CHECKING:
     from backends.model.access.questions import Question
+    from backends.operations.disk_usage import DiskUse
 
 _numbers = itertools.count()
 
@@ -55,6 +56,8 @@ class Page(PlannedWidget):
     """
 
     tabs = PageTabs()
+    disk_uses: tuple[DiskUse, ...] | None = None
+    """What the page has measured. The confirmation of a clean-up shows these sizes."""
     ready = False
     """Whether the page is mounted, so that its methods may be called."""
     on_screen = False
@@ -82,6 +85,10 @@ class Page(PlannedWidget):
         """
         self.ready = True
         self.when_mounted(self)
+
+    def _hint_unless(self, done: bool, reason: str) -> None:
+        if not done:
+            self.ui.hint(reason)
 
     # Called by the screen
 

@@ -117,7 +117,7 @@ class MissingKey(ConfirmDialog):
 class HostKeyList(ConfirmDialog):
     """Dialog that asks whether to trust the unknown SSH host keys of several nodes at once. Cancel is the default."""
 
-    status = "not connected"
+    status, confirm_label = "not connected", "trust and connect"
 
     def __init__(self, ui: PageUi, answer: Callable[[bool], None], questions: Sequence[Question]) -> None:
         super().__init__(ui, answer)
@@ -128,9 +128,6 @@ class HostKeyList(ConfirmDialog):
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         return host_key_rows(self._questions, ctx, cells)
-
-    def button_label(self) -> str:
-        return "Trust and connect"
 
     def keys(self) -> Sequence[tuple[str, str]]:
         return (("c", "copy fingerprints"),)

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 #: View id to ``module:class``; every view that is not here is a list.
 PAGES: dict[str, str] = {
     "overview": "tui.screens.pages.overview:OverviewPage",
+    "events": "tui.screens.pages.events:EventsPage",
     "topology": "tui.screens.pages.network.topology:TopologyPage",
     "traffic": "tui.screens.pages.network.traffic:TrafficPage",
     "capture": "tui.screens.pages.network.capture:CapturePage",

@@ -33,8 +33,8 @@ class LineEdit(Struct, frozen=True):
         return cls(text, len(text))
 
     @classmethod
-    def selecting(cls, text: str, start: int = 0) -> LineEdit:
-        return cls(text, len(text), len(text) - start)
+    def selecting(cls, text: str) -> LineEdit:
+        return cls(text, len(text), len(text))
 
     def spans(self, style: str = "strong bold", *, active: bool = True) -> Line:
         """Renders the whole text and, if ``active``, the cursor."""

@@ -162,9 +162,13 @@ def _name_reader(spec: TableSpec[Any]) -> Reader:
     return partial(_text, next((column for column in spec.columns if column.id == "name"), spec.columns[0]))
 
 
+def _has_related(spec: TableSpec[Any], script: bool) -> bool:
+    return bool(spec.kind or spec.objects) and not script
+
+
 def fields(spec: TableSpec[Any], *, script: bool = False) -> tuple[str, ...]:
     """Returns the field names that a table accepts in a ``field=value`` filter."""
-    related = ("label", *RELATED) if (spec.kind or spec.objects) and not script else ()
+    related = ("label", *RELATED) if _has_related(spec, script) else ()
     return tuple(dict.fromkeys((*spec.filters, *related, *(column.id for column in spec.columns))))
 
 
@@ -265,12 +269,7 @@ def _field(
     if open_end and not value:
         return _all, ""
     read = _reader(field, spec, haystack.script)
-    if (
-        field == "label"
-        and (read is None or spec.kind is Kind.TASK)
-        and (spec.kind or spec.objects)
-        and not haystack.script
-    ):
+    if field == "label" and (read is None or spec.kind is Kind.TASK) and _has_related(spec, haystack.script):
         test = _label(value, open_end, spec)
         return (_not(test) if negated else test), ""
     if read is None:
@@ -329,7 +328,7 @@ def _measure(term: str, spec: TableSpec[Any]) -> tuple[str, Test | None, str]:
 
 def _reader(name: str, spec: TableSpec[Any], script: bool = False) -> Reader | None:
     own = _own_reader(name, spec)
-    if script or name not in RELATED or not (spec.kind or spec.objects):
+    if name not in RELATED or not _has_related(spec, script):
         return own
 
     def related(row: Any, ctx: RenderContext) -> str:

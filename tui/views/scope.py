@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from backends.model import STACK_LABEL, Key, Kind, Snapshot
+from backends.model.container import PROJECT_LABEL
 from backends.state.relations import relations
 from backends.util.wording import listing
 from tui.text.ago import plural
@@ -30,7 +31,7 @@ def stack_of(snapshot: Snapshot, key: Key) -> str:
         task = item or relations(snapshot).task_with_container(key.id)
         item = task and (snapshot.services.get(task.service_id) or snapshot.containers.get(task.container_id))
     labels: dict[str, str] = item.labels if item else {}
-    return labels.get(STACK_LABEL) or labels.get("com.docker.compose.project", "")
+    return labels.get(STACK_LABEL) or labels.get(PROJECT_LABEL, "")
 
 
 def stacks_of(snapshot: Snapshot, key: Key) -> set[str]:

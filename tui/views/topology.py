@@ -20,7 +20,7 @@ from tui.views.details.sheet import Sheet, host, spaced
 from tui.views.filter import Filter, compile_filter
 from tui.views.render import Detail, RenderContext
 from tui.views.scope import hidden_by_scope, in_scope
-from tui.views.tables.services import SERVICES, ServiceRow
+from tui.views.tables.services import SERVICES
 
 #: Usual and minimum width of a network's column, including the gap after it.
 COLUMN, _MIN_COLUMN = 13, 9
@@ -51,7 +51,7 @@ class TopologyModel:
     def __init__(self) -> None:
         self.ctx: RenderContext | None = None
         self.services: tuple[Service, ...] = ()
-        """The table's rows, sorted by stack and name."""
+        """The table's rows, sorted by name."""
         self.networks: tuple[Network, ...] = ()
         """The table's columns: the ingress network, then the networks in use (sorted by name), then unused networks."""
         self.row = 0
@@ -88,7 +88,7 @@ class TopologyModel:
 
     def _apply_filter(self, ctx: RenderContext) -> None:
         snapshot, related = ctx.snapshot, relations(ctx.snapshot)
-        matches = [one for one in snapshot.services.values() if self.filter.predicate(ServiceRow(service=one), ctx)]
+        matches = [one for one in snapshot.services.values() if self.filter.predicate(one, ctx)]
         services = sorted(
             (s for s in matches if in_scope(snapshot, s.key, ctx.stack_scope)), key=lambda s: (s.name, s.id)
         )

@@ -240,7 +240,7 @@ class RenderedRow(Struct, frozen=True, dict=True):
 
 def expands_on_cursor(spec: TableSpec[Any], cells: int) -> bool:
     """Returns whether to show extra lines, such as errors, only below the selected row. Narrow tables do this."""
-    return spec.expanded is not None and cells < NARROW
+    return spec.expands_on_cursor and cells < NARROW
 
 
 def under_room(spec: TableSpec[Any], slots: Sequence[PlacedColumn], cells: int) -> tuple[int, int]:
@@ -253,8 +253,7 @@ def under_lines(
     spec: TableSpec[Any], row: Any, ctx: RenderContext, slots: Sequence[PlacedColumn], cells: int
 ) -> tuple[Line, ...]:
     """Returns the extra lines shown below a table row, such as a full error. Long lines are wrapped."""
-    render_under = spec.expanded if expands_on_cursor(spec, cells) else spec.extra_lines
-    if render_under is None:
+    if spec.extra_lines is None:
         return ()
     start, room = under_room(spec, slots, cells)
     out: list[Line] = []
@@ -263,7 +262,7 @@ def under_lines(
             # Aligned with its column, unless that leaves too little room.
             indent, text_room = (0, room) if expands_on_cursor(spec, cells) or size < 20 else (x - start, size)
             out += [((" " * indent, ""), *part) for part in wrap_line(rest, text_room)]
-    for line in render_under(row, ctx, room):
+    for line in spec.extra_lines(row, ctx, room):
         if line_width(line) > room:
             out.extend(wrap_line(line, room))
         else:
@@ -284,16 +283,12 @@ def _overflow(cell: Line, size: int) -> Line:
 
 
 def lines_needed(spec: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext, cells: int) -> int:
-    """Returns how many screen lines a table needs to show ``rows`` at a width of ``cells`` characters.
-
-    Leaves room for the selected row to expand, so that moving the cursor never resizes the table.
-    """
+    """Returns how many screen lines a table needs to show ``rows`` at a width of ``cells`` characters."""
     rows = list(rows)
     slots = place_columns(
         spec, cells, False, content=measure(spec.columns, rows[:MEASURED_ROWS], ctx, ColumnMeasurements())
     )
-    below = [len(under_lines(spec, row, ctx, slots, cells)) for row in rows]
-    return len(below) + (max(below, default=0) if expands_on_cursor(spec, cells) else sum(below))
+    return sum(1 + len(under_lines(spec, row, ctx, slots, cells)) for row in rows)
 
 
 def render(

@@ -520,8 +520,6 @@ class ResourceTable(Scrolled, can_focus=True):
             anchor = (None, 0)
             if cursor not in (None, model.cursor):
                 self._jumped = self._clock()
-                if opening and self.is_running:  # the footer has no keys for the row until then
-                    self.set_timer(JUMP_GUARD, lambda: self.post_message(self.RowHighlighted(self.cursor_key)))
         table.changed(delta, anchor)
         if by_user or model.cursor != cursor or opening:
             table.reveal()

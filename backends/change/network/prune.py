@@ -13,11 +13,11 @@ from dataclasses import dataclass
 from backends.change.network.users import GATEWAY, PREDEFINED, users_of
 from backends.change.pruning import has_label
 from backends.model import RUNNING, Network, Snapshot
+from backends.model.container import PROJECT_LABEL
 from backends.util.wording import listing, plural
 
 #: Networks younger than this many seconds are not preselected: they may be about to be used.
 MIN_PRUNE_AGE = 3600.0
-_COMPOSE = "com.docker.compose.project"
 
 
 @dataclass(frozen=True, slots=True)
@@ -151,7 +151,7 @@ def reason_to_keep(network: Network, snapshot: Snapshot) -> KeptNetwork | None:
 
 
 def _unused_row(network: Network, snapshot: Snapshot, now: float) -> UnusedNetwork:
-    project, stack = network.labels.get(_COMPOSE, ""), network.stack
+    project, stack = network.labels.get(PROJECT_LABEL, ""), network.stack
     reason = "no service or container uses it" if network.is_swarm else "no container uses it"
     if project:
         reason = "its compose project has no container"

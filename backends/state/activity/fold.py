@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from backends.model import STACK_LABEL, Event, Snapshot
 from backends.model.api import EventLog
-from backends.model.container import TASK_LABEL
+from backends.model.container import PROJECT_LABEL, TASK_LABEL
 from backends.state.activity.noise import Noise
 from backends.state.describe import exit_code
 from backends.state.relations import relations
@@ -66,11 +66,11 @@ def event_stack(event: Event, snapshot: Snapshot) -> str:
     """Returns an event's stack or Compose project. Without labels and a known service, the name's prefix decides."""
     values = event.attributes
     if event.type == "container":
-        return values.get(STACK_LABEL) or values.get("com.docker.compose.project", "")
+        return values.get(STACK_LABEL) or values.get(PROJECT_LABEL, "")
     if service := snapshot.services.get(values.get("service", event.id)):
         return service.stack
     if container := snapshot.containers.get(values.get("container", "")):
-        return container.stack or container.labels.get("com.docker.compose.project", "")
+        return container.stack or container.project
     name = event.name or event.id
     if event.type in ("stack", "node", "image") or "_" not in name:
         return name if event.type == "stack" else ""

@@ -146,7 +146,7 @@ def sentence(activity: Activity, snapshot: Snapshot) -> Sentence:
         detail = detail if code == "0" else f"{detail} (exit {code})"
         if "_shell" in lead.action.split()[4:5]:  # the loop with which dnet-tui starts the best shell
             what, detail = "had a shell opened", ""
-    elif not lead.type or lead.source in ("gap", "stream"):
+    elif not lead.type or lead.is_marker:
         return Sentence(node, detail, severity)
     elif lead.action in _PHRASES:
         what, detail = _PHRASES[lead.action], detail if lead.action in ("kill", "pending", "extract-to-dir") else ""

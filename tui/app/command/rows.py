@@ -55,12 +55,8 @@ def pane_rows(state: CommandLineState, cells: int, room: int) -> list[tuple[Line
     short = shorten_names((one.text for one in visible), names)
     for number, suggestion in enumerate(visible, first):
         selected = number == state.at
-        rows.append(
-            (
-                _row(suggestion, short[suggestion.text], state.text, names, cells, selected),
-                "on_sel" if selected else "on_raised",
-            )
-        )
+        row = _row(suggestion, short[suggestion.text], state.text, names, cells, selected)
+        rows.append((row, "on_sel" if selected else "on_raised"))
     rows.append(((), "on_raised"))
     rows += [(((f"  {text}", style),), "on_raised") for text, style in state.preview]
     rows.append((_hints(state, cells), "on_raised"))

@@ -72,7 +72,7 @@ class Startup:
         by then.
         """
         prepare(self.choice, os.environ)
-        due = self.requests if page_id(self.start) in ("list", "overview") and self.start.view != "events" else None
+        due = self.requests if page_id(self.start) in ("list", "overview") else None
         due = None if self._options.at else due  # the live state is not what the user asked for
         for module in IMPORT_STEPS:
             if due is not None and due[1].wait_all(_GRACE if module == IMPORT_STEPS[0] else 0.0):

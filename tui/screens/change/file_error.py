@@ -12,7 +12,7 @@ from backends.change.request import Request
 from backends.util import folders
 from backends.util.redaction import redacted_text
 from tui.screens.custom_command import TerminalUi
-from tui.screens.dialog import Button, Dialog
+from tui.screens.dialog import SCROLL, Button, Dialog
 from tui.terminal.editor import EditorError, edit_file
 from tui.text.fit import cut_line
 from tui.text.span import BLANK, Line, line
@@ -82,7 +82,7 @@ class FileErrorDialog(Dialog):
 
     def keys(self) -> Sequence[tuple[str, str]]:
         edit = (f"1-{min(9, len(self._errors))}", "edit at that error")
-        return (*((edit,) if len(self._editable) > 1 else ()), ("↑↓", "scroll"))
+        return (*((edit,) if len(self._editable) > 1 else ()), SCROLL)
 
     def press(self, key: str, character: str | None) -> bool:
         act = {"e": "edit", "r": "again", "d": "deploy"}.get(key, key)

@@ -24,7 +24,7 @@ from tui.screens.change.flow import ChangeCallbacks
 from tui.screens.change.plan_dialog import PlanDialog
 from tui.screens.change.protocol import ChangeUi
 from tui.screens.confirm import ConfirmDialog
-from tui.screens.dialog import Button, Dialog
+from tui.screens.dialog import SCROLL, Button, Dialog
 from tui.screens.helper_consent import prepare_node_access
 from tui.text.fit import wrapped
 from tui.text.span import BLANK, Line
@@ -167,6 +167,7 @@ class FixDialog(ConfirmDialog):
                 "Log in to the node and run the command there."
             )
         super().__init__(ui, answer, fix.node if is_typed and not self._obstacle else None)
+        self.confirm_label = f"run on {fix.node}"
         self._offer, self._fix, self._method = offer, fix, method
         if fix.loses_quorum:
             self.border_color, self.reason = "err", "NO QUORUM"
@@ -200,9 +201,6 @@ class FixDialog(ConfirmDialog):
             return f"in {enters}; it has {', '.join(CAPABILITIES)}"
         return "with sudo -n" if self._method is PrivilegeMethod.SUDO else "the login user is root"
 
-    def button_label(self) -> str:
-        return f"Run on {self._fix.node}"
-
     def buttons(self) -> Sequence[Button]:
         return (Button("Close", "cancel"),) if self._obstacle else super().buttons()
 
@@ -234,7 +232,7 @@ class FixResultDialog(Dialog):
         return (Button("Close", "cancel"),)
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("esc", "close"), ("↑↓", "scroll"))
+        return (SCROLL,)
 
     def on_button(self, act: str) -> None:
         self._ui.close_dialog(self)

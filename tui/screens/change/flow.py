@@ -47,7 +47,6 @@ from tui.screens.change.waiting import PlanningCancelled, WaitingForPlan, Waitin
 from tui.screens.custom_command import TerminalUi
 from tui.screens.dialog import Dialog
 from tui.screens.page import Page
-from tui.screens.pages.disk import DiskPage
 from tui.screens.yes_no import YesNo
 from tui.views.details.objects import is_connected, unreached_nodes
 
@@ -561,20 +560,14 @@ class ChangeFlow:
         else:
             self._ui.show_message(outcome.message, bad=True)
             both, on = outcome.retry, ChangeCallbacks(done=change.on.done)
-            self._start(
-                _Change(
-                    request=both.request,
-                    merged=both,
-                    title=f"Merge both changes to {listing(both.request.subjects) or 'the swarm'}",
-                    on=on,
-                )
-            )
+            title = f"Merge both changes to {listing(both.request.subjects) or 'the swarm'}"
+            self._start(_Change(request=both.request, merged=both, title=title, on=on))
 
 
 def _choices(batch: Batch, page: Page) -> list[Row]:
     """Returns a row to tick for each command of ``batch``, if the user may choose among them."""
     parts = [part for _, part in batch.parts] if batch.is_clean_up else []
-    freed = {use.node_id: use.freed for use in page.uses or ()} if isinstance(page, DiskPage) else {}
+    freed = {use.node_id: use.freed for use in page.disk_uses or ()}
     several = len({part.snapshot.node_id for part in parts}) > 1
     return [prune_choice(part, freed.get(part.snapshot.node_id, {}), names_node=several) for part in parts]
 

@@ -21,6 +21,7 @@ from backends.util.errors import BackendError, ReadOnly
 from backends.util.wording import listing, plural
 from tui.screens.change.protocol import ChangeUi
 from tui.screens.confirm import ConfirmDialog
+from tui.screens.dialog import Button
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line, line
 from tui.views.details.network.prune import prune_rows, summary_rows
@@ -119,8 +120,9 @@ class PruneDialog(ConfirmDialog):
             rows += self.word_rows(cells)
         return rows
 
-    def button_label(self) -> str:
-        return f"Remove {plural(len(self.selected), 'network')}"
+    def buttons(self) -> Sequence[Button]:
+        self.confirm_label = f"remove {plural(len(self.selected), 'network')}"
+        return super().buttons()
 
     def keys(self) -> Sequence[tuple[str, str]]:
         return (("space", "mark"), ("t", "older than"), ("=", "label"), ("tab", "next"))

@@ -84,11 +84,8 @@ class PlanDialog(ConfirmDialog):
     def press(self, key: str, character: str | None) -> bool:
         plan = self._plan
         if key == "ctrl+y":
-            self._ui.copy(
-                plan.command,
-                "the command" + " with its secrets" * (plan.redacted_command != plan.command),
-                command=True,
-            )
+            what = "the command" if plan.redacted_command == plan.command else "the command with its secrets"
+            self._ui.copy(plan.command, what, command=True)
         elif self._is_choosing and key in ("up", "down", *(() if self.typing else "kj")):
             self._row = (self._row + (1 if key in ("down", "j") else -1)) % len(self._choices)
         elif self._is_choosing and key == "space":

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from backends.change.request import OWN_PROGRAM
 from backends.change.usage import usage_lines
 from backends.change.verbs import AnyVerb
-from tui.screens.dialog import Button, Dialog
+from tui.screens.dialog import SCROLL, Button, Dialog
 from tui.screens.protocol import PageUi
 from tui.text.span import BLANK, Line
 from tui.views.details.sheet import hanging_rows
@@ -43,7 +43,7 @@ class UsageDialog(Dialog):
         return (Button("Close", "cancel"), Button("Edit command", "go"))
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("esc", "close"), ("↑↓", "scroll"))
+        return (SCROLL,)
 
     def on_button(self, act: str) -> None:
         self._ui.close_dialog(self)

@@ -388,10 +388,6 @@ class FormPage(OwnKeysPage):
         leave = "" if current.search is not None or "values.opened" in self.modes else "leave"
         return self.mode_footer(width, labels={"form.send": verb}, without=without, leave=leave)
 
-    def _hint_unless(self, done: bool, hint: str) -> None:
-        if not done:
-            self.ui.hint(hint)
-
     def _toggle_side_only(self) -> None:
         self._side_only = not self._side_only
 

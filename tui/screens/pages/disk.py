@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from backends.operations.disk_usage import DiskUse, query_all
+from backends.operations.disk_usage import query_all
 from tui.screens.pages.list import ListPage
 from tui.screens.tasks import TaskSlot
 from tui.views.locations import Location
@@ -17,8 +17,7 @@ class DiskPage(ListPage):
     """
 
     def __init__(self, location: Location) -> None:
-        super().__init__(location, disk_table(lambda: self.uses))
-        self.uses: tuple[DiskUse, ...] | None = None
+        super().__init__(location, disk_table(lambda: self.disk_uses))
         self._measuring = TaskSlot()
         self._page_actions["disk-again"] = self._start_measuring
 
@@ -28,7 +27,7 @@ class DiskPage(ListPage):
             self._start_measuring()
 
     def is_listed(self, ctx: RenderContext) -> bool:
-        return self.uses is not None or not self._measuring.running
+        return self.disk_uses is not None or not self._measuring.running
 
     def _start_measuring(self) -> None:
         self.ui.hint("measuring disk usage on all nodes")
@@ -40,10 +39,10 @@ class DiskPage(ListPage):
         await self.ui.prompts.reach(
             self.ui.cluster.snapshot.nodes, optional=True, patient=False, to="measure disk usage"
         )
-        self.uses = await query_all(self.ui.cluster)
+        self.disk_uses = await query_all(self.ui.cluster)
         self.ui.hint("")
         if self.ctx is not None and self.is_mounted:
-            self.spec = disk_table(lambda: self.uses, any(usage.disk for usage in self.uses))
+            self.spec = disk_table(lambda: self.disk_uses, any(usage.disk for usage in self.disk_uses))
             self.table.show(self.spec, self.location, self.ctx)
             self._apply_list_filter(self.location.filter)
             self.show_all()

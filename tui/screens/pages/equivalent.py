@@ -89,11 +89,8 @@ async def _copy(ui: PageUi, key: Key, secrets: bool) -> None:
         )
         return
     command, note = await _command(ui, key, secrets=secrets)
-    ui.copy(
-        command,
-        f"the {'incomplete ' if note else ''}docker command{' with its secrets' if secrets else ''}",
-        command=True,
-    )
+    what = f"the {'incomplete ' if note else ''}docker command{' with its secrets' if secrets else ''}"
+    ui.copy(command, what, command=True)
 
 
 async def _command(ui: PageUi, key: Key, *, secrets: bool) -> tuple[str, str]:

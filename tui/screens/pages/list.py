@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from itertools import islice
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from textual import events
 from textual.app import ComposeResult
@@ -13,7 +13,6 @@ from textual.geometry import Region
 
 from backends.model import Key, Kind, LinkState
 from backends.model.api import Interest
-from backends.state.activity.wording import sentence
 from backends.state.secrets import service_id_of
 from tui.actions.events import FOLLOWING_VIEWS
 from tui.screens.page import Page
@@ -34,15 +33,11 @@ from tui.views.tables.spec import TableSpec
 from tui.views.tables.unconnected import coverage_gaps, coverage_note
 from tui.widgets.events import EventStrip
 from tui.widgets.frame import states, titles
-from tui.widgets.frame.dock import News
 from tui.widgets.frame.layout import Layout, junctions, list_areas, yield_to_list
 from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule, VLine
 from tui.widgets.scrolling import MOVES
 from tui.widgets.table import JUMP_GUARD, ResourceTable
-
-if TYPE_CHECKING:
-    from tui.views.tables.activity import EventTables
 
 #: Seconds between a cursor move and the update of the detail pane, so that a held arrow key does not render every row.
 FOLLOW_DELAY = 0.03
@@ -87,8 +82,6 @@ class ListPage(Page):
         self.shown_key: Key | None = None
         self._command = CommandReader(self, self.show_detail)
         self._following = False
-        self._seen_events: dict[int, int] = {}
-        self._event_tables: EventTables | None = None
         self._events_follow = False
         self._most_rows = 0
         """The most rows that this list has had, so that the panes do not move back and forth."""
@@ -98,8 +91,6 @@ class ListPage(Page):
             "mark-range": self.table.mark_range,
             "clear-marks": self.table.clear_marks,
             "activate": self._activate,
-            "events-expand": self._expand_events,
-            "events-raw": self._toggle_raw_events,
             "events-follow": self._toggle_events_follow,
             "toggle-wide": lambda: self._hint_unless(self.table.toggle_columns(), "all columns are shown"),
             "scroll-right": lambda: self._hint_unless(self.table.more_columns(), "no more columns to the right"),
@@ -312,25 +303,6 @@ class ListPage(Page):
         self._events_follow = not self._events_follow
         self.show_events()
 
-    @property
-    def _shows_raw_events(self) -> bool:
-        return self._event_tables is not None and self.spec is self._event_tables.raw
-
-    @property
-    def idle_actions(self) -> frozenset[str]:
-        return super().idle_actions | ({"events.expand"} if self._shows_raw_events else set())
-
-    def _toggle_raw_events(self) -> None:
-        location = replace(self.location, argument="" if self._shows_raw_events else "raw", cursor=None)
-        self.ui.go(replace(location, filter="") if self.table_for(location) is self.spec else location, replace=True)
-
-    def _expand_events(self) -> None:
-        if self._event_tables is None or self._shows_raw_events or self.table.cursor_row is None:
-            self.ui.hint("there is nothing to expand")
-            return
-        self.table.move_to(self._event_tables.toggle(self.table.cursor_row))
-        self.reload_rows()
-
     def reload_rows(self) -> None:
         """Rebuilds and redraws the table.
 
@@ -422,24 +394,7 @@ class ListPage(Page):
             self.table.focus()
         self.call_after_refresh(self.show_all)
 
-    def news(self) -> News:
-        if self.spec.id != "events":
-            return News.NONE
-        snapshot, subject = self.ui.cluster.snapshot, next(reversed(self.location.scope), None)
-        latest = list(islice(happened(self.ui.cluster.events, snapshot, subject, self.ui.ctx.stack_scope), 100))
-        fresh = [one for one in latest if self._seen_events.get(one.id) != one.lead.order]
-        self._seen_events = {one.id: one.lead.order for one in latest}
-        if any(sentence(one, snapshot).severity == "err" for one in fresh):
-            return News.ERROR
-        return News.OUTPUT if fresh else News.NONE
-
     def table_for(self, location: Location) -> TableSpec[Any]:
-        if location.view == "events":
-            from tui.views.tables.activity import EventTables, is_raw
-
-            if self._event_tables is None or self._event_tables.stack != self.ui.ctx.stack_scope:
-                self._event_tables = EventTables(self.ui.cluster.events, self.ui.ctx.stack_scope)
-            return self._event_tables.raw if is_raw(location) else self._event_tables.folded
         return self._table_of(location) if self._table_of else self.spec
 
     # Queried by the screen
@@ -515,8 +470,6 @@ class ListPage(Page):
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
         is_new = text != self.location.filter
         self.location = replace(self.location, filter=text)
-        if self.spec.id == "events" and self.ctx is not None and self.table_for(self.location) is not self.spec:
-            self.open(replace(self.location, cursor=None), self.ctx)
         self.edit = edit
         error = self._apply_list_filter(text, is_new=is_new)
         self.show_rules()
@@ -555,10 +508,6 @@ class ListPage(Page):
         self.table.note_key()
         on_heading = self.table.cursor_key in self.table.groups
         return on_heading and event.key == "enter" and self.table.fold()
-
-    def _hint_unless(self, done: bool, reason: str) -> None:
-        if not done:
-            self.ui.hint(reason)
 
     def _other_pane(self) -> None:
         (self.table if self.on_detail or not self.has_detail else self.detail).focus()
@@ -617,7 +566,7 @@ class ListPage(Page):
             self.show_events()
         self.ui.cursor_moved()
         if self.table.cursor_key and not self.table.targets:  # the cursor has jumped, so its keys are disabled briefly
-            self.set_timer(JUMP_GUARD, self.ui.redraw_footer)
+            self.set_timer(JUMP_GUARD, self.ui.cursor_moved)
 
     def on_resource_table_sorted(self, message: ResourceTable.Sorted) -> None:
         message.stop()

@@ -92,12 +92,6 @@ class TerminalApp(App[object], inherit_bindings=False):
         if isinstance(event, Key) and isinstance(self._driver, FrameDriver):
             self._driver.capture.seen(event)
 
-    async def on_event(self, event: Event) -> None:
-        # A ``SteadyScreen`` reports keys itself, because earlier ones may still be in its queue.
-        if isinstance(event, Key) and self.screen_stack and not isinstance(self.screen, SteadyScreen):
-            self.key_seen(event)
-        await super().on_event(event)
-
     def handle_error(self, error: Exception) -> None:
         """Hook for an unhandled error, which would normally make Textual exit. Subclasses must implement it."""
         raise NotImplementedError

@@ -19,7 +19,7 @@ from tui.text.fit import cut_line, width
 from tui.text.names import shorten_name
 from tui.text.span import Line
 from tui.text.symbols import sym
-from tui.views.details.events import SYMBOLS, is_mark, mark_line
+from tui.views.details.events import SYMBOLS, mark_line
 from tui.views.render import RenderContext
 
 _NAMES: Memo[set[str]] = Memo()
@@ -39,7 +39,7 @@ def concerns(event: Event, key: Key, snapshot: Snapshot) -> bool:
 
 
 def is_for_all_stacks(event: Event) -> bool:
-    return event.type == "node" or is_mark(event)
+    return event.type == "node" or event.is_marker
 
 
 def happened(
@@ -50,7 +50,7 @@ def happened(
         if key is None:
             if stack in ("", activity.stack) or is_for_all_stacks(activity.lead):
                 yield activity
-        elif not is_mark(activity.lead) and any(concerns(event, key, snapshot) for event in activity.events):
+        elif not activity.lead.is_marker and any(concerns(event, key, snapshot) for event in activity.events):
             if key.kind is Kind.SERVICE and activity.topic == "change":  # only its part of a deploy
                 events = [event for event in activity.events if concerns(event, key, snapshot)]
                 yield replace(activity, events=events, lead=activity.lead if activity.lead.id == key.id else events[0])
@@ -71,7 +71,7 @@ def symbol_of(said: Sentence) -> str:
 
 def activity_lines(shown: Iterable[Activity], ctx: RenderContext, cells: int) -> list[Line]:
     """Renders one line each. The detail gives way first, then the node and the name, and last what happened."""
-    return [mark_line(one.lead, ctx, cells) if is_mark(one.lead) else _line(one, ctx, cells) for one in shown]
+    return [mark_line(one.lead, ctx, cells) if one.lead.is_marker else _line(one, ctx, cells) for one in shown]
 
 
 def _line(activity: Activity, ctx: RenderContext, cells: int) -> Line:

@@ -37,13 +37,13 @@ def rule(blocks: Sequence[Block], widths: Sequence[int]) -> Line:
     """Draws the title line for a row of side-by-side page sections: ``── Swarm ───┬── Nodes ─── 8 ──``."""
     total = sum(widths) + len(widths) - 1
     cells: list[tuple[str, str]] = [("─", "line")] * total
-    below = divider_columns(widths)
-    for block, size, start in zip(blocks, widths, (0, *(x + 1 for x in below)), strict=True):
+    dividers = [end - 1 for end in accumulate(size + 1 for size in widths[:-1])]
+    for block, size, start in zip(blocks, widths, (0, *(x + 1 for x in dividers)), strict=True):
         title, right = cut_text(clean(f" {block.title} "), max(size - 4, 0)), f" {block.right} "
         write(cells, start + 2, title, "muted")
         if block.right and width(title) + width(right) + 3 <= size - 4:
             write(cells, start + size - 2 - width(right), right, "muted")
-    for column in below:
+    for column in dividers:
         cells[column] = ("┬", "line")
     return merge_cells(cells)
 
@@ -66,22 +66,10 @@ def merge_cells(cells: Sequence[tuple[str, str]]) -> Line:
     return tuple(("".join(char for char, _ in run), style) for style, run in groupby(cells, key=itemgetter(1)))
 
 
-def divider_columns(widths: Sequence[int]) -> tuple[int, ...]:
-    """Returns the x positions of the vertical lines between side-by-side panels of the given widths.
-
-    Each line is one character wide, so widths ``(10, 20, 5)`` give ``(10, 31)``.
-    """
-    return tuple(end - 1 for end in accumulate(size + 1 for size in widths[:-1]))
-
-
-def share(cells: int, parts: Sequence[int]) -> tuple[int, ...]:
-    """Splits a width of ``cells`` characters into column widths in the proportions of ``parts``.
-
-    One character is left for each divider between two columns, so ``share(31, (1, 2))`` gives ``(10, 20)``.
-    """
-    room = cells - len(parts) + 1
-    sizes = [room * part // sum(parts) for part in parts[:-1]]
-    return (*sizes, room - sum(sizes))
+def equal_widths(cells: int, count: int) -> tuple[int, ...]:
+    """Splits ``cells`` into ``count`` columns, leaving one cell for each divider."""
+    size, rest = divmod(cells - count + 1, count)
+    return (*[size] * (count - 1), size + rest)
 
 
 def side_by_side(blocks: Sequence[Block], widths: Sequence[int]) -> list[Line]:

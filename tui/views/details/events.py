@@ -37,7 +37,7 @@ def event_key(event: Event) -> Key | None:
     returns ``None`` for the relay service, because no list shows that service.
     """
     kind = _KINDS.get(event.type)
-    if kind is None or not event.id or is_mark(event):
+    if kind is None or not event.id or event.is_marker:
         return None
     if _is_relay_event(event):
         return None
@@ -114,11 +114,6 @@ def format_clock_skew(ahead: float) -> str:
 def event_node(event: Event, snapshot: Snapshot) -> str:
     """Returns the name of the node whose engine reported the event."""
     return snapshot.node_name(event.node_id) if event.node_id else ""
-
-
-def is_mark(event: Event) -> bool:
-    """Returns whether an entry is dnet-tui's notice of missing events, or of a lost or restored connection."""
-    return event.source in (EventSource.GAP, EventSource.STREAM)
 
 
 def mark_line(event: Event, ctx: RenderContext, width: int) -> Line:

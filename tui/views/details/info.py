@@ -16,7 +16,7 @@ from tui.text.ago import duration, number, plural, size
 from tui.text.fit import fit, width, wrap_line
 from tui.text.span import BLANK, Line, line, muted
 from tui.text.symbols import bullet, state, sym
-from tui.views.details.blocks import Block, share, side_by_side, text_cells
+from tui.views.details.blocks import Block, equal_widths, side_by_side, text_cells
 from tui.views.details.sheet import Sheet, labelled, spaced
 from tui.views.details.warnings import UnusualSetting, unusual_settings
 from tui.views.render import RenderContext
@@ -38,7 +38,7 @@ def info(ctx: RenderContext, cells: int) -> tuple[Line, ...]:
         return (BLANK, line("  ", ("No engine has responded yet.", "strong bold")))
     out = [*_unusual(unusual_settings(engine), cells), BLANK]
     columns = 3 if cells >= THREE_COLUMN_WIDTH else 2 if cells >= TWO_COLUMN_WIDTH else 1
-    widths = share(cells, (1,) * columns)
+    widths = equal_widths(cells, columns)
     room = [text_cells(size) for size in widths]
     own, swarm = _engine(ctx, engine, room[0]), _swarm(ctx, engine, room[min(1, columns - 1)])
     if columns == 3:

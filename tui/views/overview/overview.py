@@ -14,7 +14,7 @@ from tui.text.ago import number, size
 from tui.text.fit import cut_line
 from tui.text.span import BLANK, Line
 from tui.text.symbols import bullet, state
-from tui.views.details.blocks import Block, share, side_by_side, text_cells
+from tui.views.details.blocks import Block, equal_widths, side_by_side, text_cells
 from tui.views.details.sheet import Sheet, spaced
 from tui.views.overview.swarm import compact_summary, nodes_block, stacks_block, swarm_block
 from tui.views.render import RenderContext
@@ -79,7 +79,7 @@ def _manager(ctx: RenderContext, width: int, height: int) -> list[Line]:
     """Lays out the swarm and its nodes, and then the stacks. Each takes a shorter form if rows are scarce."""
     s, cells = ctx.snapshot, text_cells(width)
     room = height - min(len(s.stacks) + 1, max(3, height // 3)) * bool(s.stacks)
-    widths = share(width, (1, 1))
+    widths = equal_widths(width, 2)
     bands: list[tuple[Block, ...]]
     if width >= WIDE and len((swarm := _swarm(ctx, text_cells(widths[0]))).rows) < room:
         bands = [(swarm, _nodes(ctx, text_cells(widths[1]), room))]

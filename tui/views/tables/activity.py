@@ -57,7 +57,7 @@ def _raw(event: Event, ctx: RenderContext) -> Line:
 def _what(row: ActivityRow, ctx: RenderContext) -> Line:
     if row.part:
         return _raw(row.part, ctx)
-    said = replace(row.said, what=mark_text(row.event, ctx.snapshot)) if row.is_mark else row.said
+    said = replace(row.said, what=mark_text(row.event, ctx.snapshot)) if row.event.is_marker else row.said
     detail = muted(f": {shorten_name(said.detail, 60)}") if said.detail else ()
     return line((symbol_of(said), said.severity or "muted"), f" {said.what}", detail)
 
@@ -121,7 +121,7 @@ class EventTables:
                 **dict.fromkeys(("name", "object"), lambda r, ctx: r.said.name),
             },
             haystack=_search_text,
-            fault=lambda r, ctx: r.said.severity in ("err", "warn") or r.is_mark,
+            fault=lambda r, ctx: r.said.severity in ("err", "warn") or r.event.is_marker,
             detail=self._detail,
             footer=self._footer,
             gone="is no longer listed",

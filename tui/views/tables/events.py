@@ -24,7 +24,6 @@ from tui.views.details.events import (
     event_object,
     event_text,
     format_clock_skew,
-    is_mark,
     mark_text,
     short_event_text,
 )
@@ -51,10 +50,6 @@ class EventRow(Value, frozen=True, kw_only=True):
     def key(self) -> Key:
         """The key that identifies this table row. It uses the sequence number, because events have no ID."""
         return Key(Kind.ENGINE, f"event/{self.number}")
-
-    @property
-    def is_mark(self) -> bool:
-        return is_mark(self.event)
 
 
 class NoEvents:
@@ -214,7 +209,7 @@ def _column(
     """
 
     def cell(row: EventRow, ctx: RenderContext) -> Line:
-        return ((sym("gap") * width, "warn"),) if row.is_mark else ((text(row.event, ctx.snapshot), style),)
+        return ((sym("gap") * width, "warn"),) if row.event.is_marker else ((text(row.event, ctx.snapshot), style),)
 
     return Column(id, id.upper(), width, cell, lambda r, ctx: text(r.event, ctx.snapshot), **options)
 
@@ -235,7 +230,7 @@ def _action(row: EventRow, ctx: RenderContext) -> Line:
 
 
 def _what(row: EventRow, ctx: RenderContext) -> Line:
-    if not row.is_mark:
+    if not row.event.is_marker:
         return line(short_event_text(row.event, ctx.snapshot))
     return line((mark_text(row.event, ctx.snapshot), "warn"), (f" {sym('gap') * 12}", "warn"))
 
@@ -282,6 +277,7 @@ def events_table(log: EventLog, stack: str = "") -> TableSpec[EventRow]:
     rows = EventRows(log, stack)
     return TableSpec(
         id="events",
+        scoped=False,  # its objects may be gone, so ``rows`` applies the scope
         title="Events",
         rows=rows.all,
         row=rows.row_for,
@@ -317,7 +313,7 @@ def events_table(log: EventLog, stack: str = "") -> TableSpec[EventRow]:
             "id": lambda r, ctx: r.event.id,
         },
         haystack=lambda r, ctx: event_search_text(r.event, ctx),
-        fault=lambda r, ctx: r.event.severity in ("err", "warn") or r.is_mark,
+        fault=lambda r, ctx: r.event.severity in ("err", "warn") or r.event.is_marker,
         record=_record,
         fields=_FIELDS,
         detail=rows.detail,

@@ -112,7 +112,7 @@ class TableModel(Generic[R]):
     def set(self, ctx: RenderContext, hold: bool = False) -> Delta:
         """Rebuilds all rows from the cluster state in ``ctx``. With ``hold``, existing rows are not reordered."""
         self.ctx = ctx
-        applies = not self.location.scope and self.spec.id not in ("stacks", "events")
+        applies = self.spec.scoped and not self.location.scope
         before, self.stack_scope = self.stack_scope, ctx.stack_scope if applies else ""
         if self.stack_scope != before:
             self.lost, self.marks_lost = None, False

@@ -35,6 +35,7 @@ def _created(project: Project) -> float | None:
 #: Uses the column IDs of the stacks table, so the same keys sort both.
 PROJECTS: TableSpec[Project] = TableSpec(
     id="stacks",
+    scoped=False,
     title="Compose projects",
     kind=Kind.PROJECT,
     rows=lambda s, p: projects(s).values(),

@@ -4,15 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from backends.model import Kind
 from tui.views.catalog import VIEWS
 from tui.views.locations import Location
 from tui.views.tables.spec import TableSpec
-
-if TYPE_CHECKING:
-    from backends.model.api import EventLog
 
 _MODULES = {id: view.table for id, view in VIEWS.items() if view.table}
 
@@ -31,27 +28,23 @@ class _Tables(Mapping[str, TableSpec[Any]]):
         return len(_MODULES)
 
 
-#: Tables by view. Use :func:`table_of` for the table that a location actually shows: events need their log, and the
-#: tasks of one service have their own columns.
+#: Tables by view. :func:`table_of` also knows the variants, such as the tasks of one service.
 TABLES: Mapping[str, TableSpec[Any]] = _Tables()
 
 
 def table_of(
-    location: Location,
-    log: EventLog | None = None,
-    columns: Mapping[str, Sequence[str]] | None = None,
-    plain: bool = False,
+    location: Location, columns: Mapping[str, Sequence[str]] | None = None, plain: bool = False
 ) -> TableSpec[Any]:
     """Returns the definition of the table for the view in ``location``, such as ``services``.
 
-    Raises ``LookupError`` if that view has no table. ``log`` supplies the rows of the Events table. ``columns`` maps
-    view names to the user's custom columns. ``plain`` is true for an engine that is not in a swarm.
+    Raises ``LookupError`` if that view has no table. ``columns`` maps view names to the user's custom columns.
+    ``plain`` is true for an engine that is not in a swarm.
     """
     if location.view == "stacks" and plain:
         from tui.views.tables.projects import PROJECTS
 
         return PROJECTS
-    if columns and columns.get(location.view) and location.view != "events":
+    if columns and columns.get(location.view):
         from tui.views.tables.custom_columns import with_columns
 
         return with_columns(table_of(Location(location.view)), columns[location.view])
@@ -59,10 +52,6 @@ def table_of(
         from tui.views.tables.tasks import SERVICE_TASKS
 
         return SERVICE_TASKS
-    if location.view == "events" and log is not None:
-        from tui.views.tables.events import events_table
-
-        return events_table(log)
     if location.view == "overview":
         from tui.views.tables.findings import FINDINGS
 

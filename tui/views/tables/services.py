@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from backends.model import Changes, Key, Kind, Mode, Service, Snapshot, Value
+from backends.model import Changes, Key, Kind, Mode, Service, Snapshot
 from backends.state.known_causes import service_cause
 from backends.state.relations import relations
 from backends.state.severity import severity
@@ -28,14 +28,6 @@ MODES = {
 }
 
 
-class ServiceRow(Value, frozen=True, kw_only=True):
-    service: Service
-
-    @property
-    def key(self) -> Key:
-        return self.service.key
-
-
 def _services(snapshot: Snapshot, location: Location) -> Iterable[Service]:
     scope = location.scope[-1] if location.scope else None
     if scope is None:
@@ -49,15 +41,11 @@ def _services(snapshot: Snapshot, location: Location) -> Iterable[Service]:
     return related.users(scope).services
 
 
-def _rows(snapshot: Snapshot, location: Location) -> Iterable[ServiceRow]:
-    return [ServiceRow(service=s) for s in _services(snapshot, location)]
-
-
-def _row(snapshot: Snapshot, location: Location, key: Key) -> ServiceRow | None:
+def _row(snapshot: Snapshot, location: Location, key: Key) -> Service | None:
     service = snapshot.services.get(key.id)
     if service is None or (location.scope and not any(s.id == service.id for s in _services(snapshot, location))):
         return None
-    return ServiceRow(service=service)
+    return service
 
 
 def affected_services(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
@@ -78,24 +66,24 @@ def affected_services(snapshot: Snapshot, location: Location, changes: Changes) 
     return keys
 
 
-def _replicas(row: ServiceRow, ctx: RenderContext) -> Line:
+def _replicas(service: Service, ctx: RenderContext) -> Line:
     """Formats a service's running and desired replicas, such as ``3/4``; highlighted if some are missing."""
-    h = health(row.service, ctx)
+    h = health(service, ctx)
     style = severity(h.state)
     highlight = style in ("err", "warn") and h.running < h.desired
     return ((h.replicas, f"{style} bold" if highlight else "muted" if h.state == "stopped" else ""),)
 
 
-def _state(row: ServiceRow, ctx: RenderContext) -> Line:
+def _state(service: Service, ctx: RenderContext) -> Line:
     """Formats a service's state, with its progress during an update: ``◐ updating 3/8``."""
-    h = health(row.service, ctx)
+    h = health(service, ctx)
     return health_state(h.state, f"updating {h.updated}/{h.desired}" if h.state == "updating" and h.desired else "")
 
 
-def _ports(row: ServiceRow, ctx: RenderContext) -> Line:
+def _ports(service: Service, ctx: RenderContext) -> Line:
     """Formats a service's published ports, such as ``80 443``. Host-mode ports are followed by ``host``."""
     out: list[tuple[str, str]] = []
-    for port in sorted(row.service.ports, key=lambda p: (p.mode, p.published or p.target)):
+    for port in sorted(service.ports, key=lambda p: (p.mode, p.published or p.target)):
         text = str(port.published or "auto") + ("" if port.protocol == "tcp" else f"/{port.protocol}")
         out.append(((" " if out else "") + text, ""))
         if port.mode == "host":
@@ -103,36 +91,35 @@ def _ports(row: ServiceRow, ctx: RenderContext) -> Line:
     return tuple(out)
 
 
-def _lowest_port(row: ServiceRow, ctx: RenderContext) -> int:
-    return min((port.published or 65536 for port in row.service.ports), default=70000)
+def _lowest_port(service: Service, ctx: RenderContext) -> int:
+    return min((port.published or 65536 for port in service.ports), default=70000)
 
 
-def _tag(row: ServiceRow, ctx: RenderContext) -> str:
+def _tag(service: Service, ctx: RenderContext) -> str:
     """Returns the image's tag, or else its name, which says more than ``latest`` does."""
-    name = short_image(row.service.image).rpartition("/")[2]
+    name = short_image(service.image).rpartition("/")[2]
     return name if name.endswith(":latest") else name.rpartition(":")[2]
 
 
-def _ready(rows: Iterable[ServiceRow], ctx: RenderContext) -> str:
-    counts = [h.shown for row in rows if (h := health(row.service, ctx)).state != "complete"]
+def _ready(services: Iterable[Service], ctx: RenderContext) -> str:
+    counts = [h.shown for service in services if (h := health(service, ctx)).state != "complete"]
     return f"{sum(running for running, _ in counts)}/{sum(desired for _, desired in counts)}"
 
 
-def _networks(row: ServiceRow, ctx: RenderContext) -> str:
-    return ", ".join(n.name for n in relations(ctx.snapshot).networks_of(row.service))
+def _networks(service: Service, ctx: RenderContext) -> str:
+    return ", ".join(n.name for n in relations(ctx.snapshot).networks_of(service))
 
 
-def _missing(row: ServiceRow, ctx: RenderContext) -> tuple[int, int]:
-    h = health(row.service, ctx)
+def _missing(service: Service, ctx: RenderContext) -> tuple[int, int]:
+    h = health(service, ctx)
     return (h.running - h.desired, h.desired)
 
 
-def _fault(row: ServiceRow, ctx: RenderContext) -> bool:
-    return severity(health(row.service, ctx).state) in ("err", "warn")
+def _fault(service: Service, ctx: RenderContext) -> bool:
+    return severity(health(service, ctx).state) in ("err", "warn")
 
 
-def _haystack(row: ServiceRow, ctx: RenderContext) -> str:
-    s = row.service
+def _haystack(s: Service, ctx: RenderContext) -> str:
     return f"{s.name}\n{s.image}\n{s.mode.value}\n{health(s, ctx).state}\n{s.id[:12]}"
 
 
@@ -150,9 +137,8 @@ _FIELDS = {
 }
 
 
-def _record(row: ServiceRow, ctx: RenderContext) -> Record:
+def _record(s: Service, ctx: RenderContext) -> Record:
     """Returns a service as a JSON record. Its ``state`` is the word shown in the list, such as ``failing``."""
-    s = row.service
     h = health(s, ctx)
     return {
         "id": s.id,
@@ -179,54 +165,54 @@ def _record(row: ServiceRow, ctx: RenderContext) -> Record:
 
 
 _TAG = text_column("image", "TAG", 13, _tag, drop_order=6)
-_COLUMNS: tuple[Column[ServiceRow], ...] = (
-    name_column("name", "NAME", 22, lambda r, ctx: r.service.name, narrow=17),
-    text_column("mode", "MODE", 10, lambda r, ctx: MODES[r.service.mode], "muted", drop_order=2, sort_key="O"),
+_COLUMNS: tuple[Column[Service], ...] = (
+    name_column("name", "NAME", 22, lambda r, ctx: r.name, narrow=17),
+    text_column("mode", "MODE", 10, lambda r, ctx: MODES[r.mode], "muted", drop_order=2, sort_key="O"),
     Column("replicas", "READY", 7, _replicas, _missing, align="r", keep=True, sort_key="C"),
-    state_column(14, _state, lambda r, ctx: health(r.service, ctx).state),
+    state_column(14, _state, lambda r, ctx: health(r, ctx).state),
     *metric_columns(lambda r: r.key, shown=2, drop_order=0),
-    image_column(24, lambda r: r.service.image, drop_order=6, narrow=17, sort_key="I", brief=_TAG),
+    image_column(24, lambda r: r.image, drop_order=6, narrow=17, sort_key="I", brief=_TAG),
     Column("ports", "PORTS", 10, _ports, _lowest_port, keep=True, sort_key="P", narrow=9),
     text_column("networks", "NETWORKS", 26, _networks, "muted", wide=True, sort_key="W", truncate="m"),
-    age_column("updated", "UPDATED", 7, lambda r: r.service.updated, wide=True, sort_key="U"),
-    text_column("stack", "STACK", 12, lambda r, ctx: r.service.stack, "muted", wide=True, sort_key="Z", truncate="m"),
-    age_column("age", "AGE", 4, lambda r: r.service.created, drop_order=1, sort_key="B"),
+    age_column("updated", "UPDATED", 7, lambda r: r.updated, wide=True, sort_key="U"),
+    text_column("stack", "STACK", 12, lambda r, ctx: r.stack, "muted", wide=True, sort_key="Z", truncate="m"),
+    age_column("age", "AGE", 4, lambda r: r.created, drop_order=1, sort_key="B"),
 )
 
-SERVICES: TableSpec[ServiceRow] = TableSpec(
+SERVICES: TableSpec[Service] = TableSpec(
     id="services",
     title="Services",
     kind=Kind.SERVICE,
-    rows=_rows,
+    rows=_services,
     row=_row,
     affected=affected_services,
     depends=frozenset({Kind.TASK, Kind.NODE}),
     columns=_COLUMNS,
     order=("name",),
     by_stack=ByStack(
-        lambda r, ctx: stack_key(r.service.stack),
-        lambda r, ctx: health(r.service, ctx).state,
+        lambda r, ctx: stack_key(r.stack),
+        lambda r, ctx: health(r, ctx).state,
         ready=_ready,
     ),
     measures=load_measures(lambda r: r.key),
     filters={
-        "name": lambda r, ctx: r.service.name,
-        "state": lambda r, ctx: health(r.service, ctx).state,
-        "mode": lambda r, ctx: r.service.mode.value,
-        "image": lambda r, ctx: r.service.image,
-        "stack": lambda r, ctx: r.service.stack,
+        "name": lambda r, ctx: r.name,
+        "state": lambda r, ctx: health(r, ctx).state,
+        "mode": lambda r, ctx: r.mode.value,
+        "image": lambda r, ctx: r.image,
+        "stack": lambda r, ctx: r.stack,
         "network": _networks,
-        "port": lambda r, ctx: " ".join(str(p.published) for p in r.service.ports),
-        "address": lambda r, ctx: " ".join(v.address.partition("/")[0] for v in r.service.virtual_ips),
-        "label": lambda r, ctx: labels_text(r.service.labels),
-        "id": lambda r, ctx: r.service.id,
+        "port": lambda r, ctx: " ".join(str(p.published) for p in r.ports),
+        "address": lambda r, ctx: " ".join(v.address.partition("/")[0] for v in r.virtual_ips),
+        "label": lambda r, ctx: labels_text(r.labels),
+        "id": lambda r, ctx: r.id,
     },
     haystack=_haystack,
     fault=_fault,
     record=_record,
     fields=_FIELDS,
     cli_columns="id name mode replicas state updated+ image networks+ ports reason+",
-    detail=lambda r, ctx, cells: service_detail(r.service, ctx, cells),
+    detail=lambda r, ctx, cells: service_detail(r, ctx, cells),
     detail_rows=4,
     empty=("No services in this swarm yet.", "Press n to create one, like docker service create."),
     needs=frozenset({Kind.SERVICE}),

@@ -108,6 +108,8 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
     """
     objects: Callable[[R], Iterable[Key | None]] | None = None
     """Returns the objects that a row is about, for the scope and for filters. Tables with a ``kind`` need none."""
+    scoped: bool = True
+    """Whether the model hides the rows whose objects are outside the stack scope."""
     row: Callable[[Snapshot, Location, Key], R | None] | None = None
     """Rebuilds the row with the given key. Returns ``None`` if that row no longer belongs in the table.
 
@@ -136,11 +138,8 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
     """Returns extra lines below a row, such as full errors, given the width in cells."""
     indent: int = 8
     """Maximum indentation of the lines below a row."""
-    expanded: Callable[[R, RenderContext, int], Sequence[Line]] | None = None
-    """Returns the extra lines below the selected row in panes narrower than 100 cells.
-
-    In such panes it is used instead of ``extra_lines``, and the other rows show no extra lines.
-    """
+    expands_on_cursor: bool = False
+    """Whether only the selected row shows its ``extra_lines`` in panes narrower than 100 cells."""
     style: Callable[[R, RenderContext], str] | None = None
     """Returns a text style for the whole row, such as ``faint`` for replaced tasks, or an empty string."""
     filters: Mapping[str, Callable[[R, RenderContext], str]] = msgspec.field(default_factory=dict)

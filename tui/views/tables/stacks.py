@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from backends.model import STACK_LABEL, Changes, Key, Kind, Snapshot, Stack
+from backends.model.container import PROJECT_LABEL
 from backends.state.severity import rank, severity
 from tui.text.ago import stamp
 from tui.text.span import Line
@@ -23,7 +24,7 @@ from tui.views.tables.load import load_measures, metric_columns
 from tui.views.tables.spec import Column, Record, TableSpec
 
 #: (service label, tool that sets it). Used to tell which tool deployed a stack.
-_DEPLOY_TOOLS = (("com.docker.stack.image", "docker stack deploy"), ("com.docker.compose.project", "docker compose"))
+_DEPLOY_TOOLS = (("com.docker.stack.image", "docker stack deploy"), (PROJECT_LABEL, "docker compose"))
 
 
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
@@ -101,6 +102,7 @@ def _record(stack: Stack, ctx: RenderContext) -> Record:
 
 STACKS: TableSpec[Stack] = TableSpec(
     id="stacks",
+    scoped=False,
     title="Stacks",
     kind=Kind.STACK,
     rows=lambda s, p: s.stacks.values(),

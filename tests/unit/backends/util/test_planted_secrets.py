@@ -53,7 +53,7 @@ from tui.headless.settle import ConnectedCluster
 from tui.views.details.describe import describe
 from tui.views.render import RenderContext
 from tui.views.tables.custom_columns import with_columns
-from tui.views.tables.services import SERVICES, ServiceRow
+from tui.views.tables.services import SERVICES
 
 __all__ = ["harness"]
 
@@ -196,9 +196,7 @@ async def test_no_output_or_file_has_a_planted_credential(harness, tmp_path, cap
     await trace.run(connection, parse("trace", "app", "app:80", "--json")[1])
     columns = with_columns(SERVICES, [f"label {key}" for key in service.labels]).columns
     assert "/services/create" in debug_log.read_text()
-    assert_clean(
-        columns=[column.cell(ServiceRow(service=service), ctx) for column in columns], log=debug_log.read_text()
-    )
+    assert_clean(columns=[column.cell(service, ctx) for column in columns], log=debug_log.read_text())
     form = opened(harness.spec("app"))
     form.set("args", (f"greet {new}",))
     # THEN no file does either

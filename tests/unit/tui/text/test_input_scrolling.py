@@ -28,7 +28,7 @@ def test_the_cursor_is_always_visible(text: str, cells: int) -> None:
 
 
 def test_only_typing_replaces_a_selection() -> None:
-    edit = LineEdit.selecting("app:1.2", 4)
+    edit = LineEdit("app:1.2", 7, selected=3)
     assert edit.key("3", "3") == LineEdit.of("app:3")
     assert edit.key("backspace", None) == LineEdit.of("app:1.")
     assert edit.key("right", None) == LineEdit.of("app:1.2")

@@ -114,7 +114,7 @@ def incidents_table(
         ),
         order=("time",),
         extra_lines=lambda *_: (),
-        expanded=lambda *_: (),
+        expands_on_cursor=True,
         filters={"name": lambda r, ctx: " ".join(r.names), "state": lambda r, ctx: r.incident.severity},
         haystack=lambda r, ctx: "\n".join((r.incident.summary, r.incident.kind.value, *r.names)),
         fault=lambda r, ctx: r.incident.severity in ("err", "warn"),

@@ -48,6 +48,7 @@ from tui.views.details.warnings import unusual_settings
 from tui.views.details.why import WhySheet
 from tui.views.locations import Location
 from tui.views.render import Detail
+from tui.views.tables.events import events_table
 from tui.views.tables.interest import interest_of
 from tui.views.tables.network.drivers import DRIVER_TABLE, driver_detail, driver_rows
 from tui.views.tables.registry import TABLES, table_of
@@ -104,7 +105,7 @@ def test_every_list_detail_fits(name: str, cells: int) -> None:
     state = WORLDS[name]()
     for view in (*TABLES, "overview"):
         location = Location(view, (Key(Kind.NETWORK, "net-myoverlaynetwork"),) if view == "endpoints" else ())
-        spec = table_of(location, Log(*EVENTS))
+        spec = events_table(Log(*EVENTS)) if location.view == "events" else table_of(location)
         assert spec.detail is not None
         for row in spec.rows(state, location):
             detail = spec.detail(row, render_context(state), cells)

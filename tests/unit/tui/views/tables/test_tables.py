@@ -63,7 +63,7 @@ def check_line(row: Line | str) -> None:
 
 
 def rows_of(location: Location, snapshot: Snapshot) -> tuple[TableSpec[Any], list[Any]]:
-    spec = table_of(location, Log(*EVENTS))
+    spec = events_table(Log(*EVENTS)) if location.view == "events" else table_of(location)
     return spec, list(spec.rows(snapshot, location))
 
 
