@@ -73,3 +73,14 @@ async def test_the_first_screen_of_help_has_the_common_keys() -> None:
             "^q quit",
         ):
             assert hint in text
+
+
+@pytest.mark.parametrize("text", ["describe web", "web inspect"])
+async def test_an_action_and_a_name_run_on_that_object(text: str) -> None:
+    app = make_app(view="nodes")
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, shows(app, "manager-1"))
+        await pilot.press("ctrl+p", *text)
+        await until(pilot, shows(app, "service web"))
+        await pilot.press("enter")
+        assert (app.workspace.location.view, app.workspace.location.scope) == ("describe", (WEB,))

@@ -14,7 +14,7 @@ from tui.actions.keys.modes import is_typed
 from tui.actions.line.context import NAMED, as_sentence
 from tui.actions.menu.entries import Distance, Entry, all_entries, first_page, subject
 from tui.actions.menu.layout import Column, as_results, column_width, in_sections
-from tui.actions.menu.search import find_actions, search
+from tui.actions.menu.search import find_actions, find_commands, search
 from tui.screens.dialog import Dialog
 from tui.text.columns import side_by_side
 from tui.text.fit import fit, wrapped
@@ -89,7 +89,7 @@ class ActionMenu(Dialog):
     def foot(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         text, style = "", "muted"
         if (entry := self.selected) is not None:
-            text = f"{entry.note}: " * (entry.distance is Distance.ITS_SERVICE) + entry.action.help
+            text = f"{entry.note}: " * (entry.distance is Distance.OTHER_OBJECT) + entry.action.help
             if isinstance(reason := entry.applies, str):
                 text, style = as_sentence(reason), "warn"
         return [BLANK, BLANK, *wrapped(text, cells, style, limit=2)][-2:]
@@ -102,6 +102,7 @@ class ActionMenu(Dialog):
                 self._load(frozenset(NAMED))
             context = replace(self._context, snapshot=ctx.snapshot)
             found = search(self._entries, self._settings if is_deep else (), context, text, ctx.stack_scope)
+            found = found or find_commands(self._workspace.keymap, context, text)
             self._columns, self._widths = ([as_results(found, cells)], [cells]) if found else ([], [])
         else:
             self._columns = in_sections(first_page(self._entries), cells, self._room)

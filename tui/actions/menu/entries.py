@@ -32,7 +32,7 @@ class Distance(IntEnum):
     """What an entry acts on."""
 
     SELECTION = 0
-    ITS_SERVICE = 1
+    OTHER_OBJECT = 1
     PROGRAM = 2
     OTHER_LIST = 3
 
@@ -63,7 +63,7 @@ class Entry:
         """The heading on the menu's first page; empty if the entry is only found by typing."""
         action = self.action
         if self.distance is not Distance.SELECTION:
-            return "Its service" if self.distance is Distance.ITS_SERVICE and action.footer else ""
+            return "Its service" if self.distance is Distance.OTHER_OBJECT and action.footer else ""
         if action.section or action.heading == "Page":
             return action.section or "Page"
         return ("Change" if action.changes else "Look") if action.kinds else "View"
@@ -131,10 +131,16 @@ def _of_service(keymap: Keymap, context: ActionContext) -> Iterator[Entry]:
     service = context.snapshot.services.get(getattr(selected(context), "service_id", ""))
     if service is None or len(context.targets) > 1:
         return
-    context = replace(context, targets=(Key(Kind.SERVICE, service.id),), location=Location("services"))
-    for action in keymap.actions:
-        if action.changes and is_object_action(action, Kind.SERVICE) and Kind.TASK not in action.kinds:
-            yield Entry(replace(action, keys=()), context, Distance.ITS_SERVICE, subject(context))
+    for entry in entries_for(service.key, keymap, context):
+        if entry.action.changes and Kind.TASK not in entry.action.kinds:
+            yield entry
+
+
+def entries_for(key: Key, keymap: Keymap, context: ActionContext) -> list[Entry]:
+    """Returns the actions of an object other than the selected one."""
+    context = replace(context, targets=(key,), location=Location(list_of(key.kind)))
+    actions = (action for action in keymap.actions if is_object_action(action, key.kind))
+    return [Entry(replace(action, keys=()), context, Distance.OTHER_OBJECT, subject(context)) for action in actions]
 
 
 def _in_other_lists(action: ActionSpec, context: ActionContext) -> Iterator[Entry]:

@@ -8,15 +8,16 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from backends.model import Container, Key, Kind, Node, Service, Snapshot, Task, Value
+from tui.actions.keys.keymap import Keymap
 from tui.actions.line.context import NAMED
-from tui.actions.menu.entries import Distance, Entry
+from tui.actions.menu.entries import Distance, Entry, entries_for
 from tui.actions.opening import in_its_list
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.views.details.objects import get, names
 from tui.views.locations import Location
 from tui.views.scope import in_scope
 
-_MAX_OBJECTS = 30
+_MAX_OBJECTS, _MAX_COMMANDS = 30, 8
 #: Minimum length of an ID prefix.
 _SHORTEST_ID = 4
 #: Other words for those in the titles of actions, whatever kind of object they are for.
@@ -85,6 +86,23 @@ def search(
     return [*results, *find_actions(settings, text), *described]
 
 
+def find_commands(keymap: Keymap, context: ActionContext, text: str) -> list[Entry]:
+    """Returns the entries for an action and a name, such as ``drain w1`` or ``catalog logs``."""
+    words = text.split()
+    readings = ((words[0], words[1:]), (words[-1], words[:-1])) if words[1:] else ()
+    return [
+        replace(entry, note=f"{key.kind.value} {name}{_on_node(context.snapshot, key)}")
+        for verb, rest in readings
+        for name, key, _ in find_objects(context.snapshot, " ".join(rest))[:_MAX_COMMANDS]
+        for entry in find_actions(entries_for(key, keymap, context), verb)[:1]
+    ]
+
+
+def _on_node(snapshot: Snapshot, key: Key) -> str:
+    node_id = getattr(get(snapshot, key), "node_id", "") if key.kind is not Kind.NODE else ""
+    return f" on {snapshot.node_name(node_id)}" if node_id else ""
+
+
 def _has_key(entry: Entry, text: str) -> bool:
     return entry.key == text or (len(text) == 1 and text in entry.action.keys)
 
@@ -141,8 +159,7 @@ def _addresses(obj: Value | None) -> Iterator[str]:
 
 def _go_to(name: str, key: Key, matched: str, context: ActionContext, scope: str) -> Entry:
     snapshot = context.snapshot
-    node_id = getattr(get(snapshot, key), "node_id", "") if key.kind is not Kind.NODE else ""
-    note = key.kind.value + (f" on {snapshot.node_name(node_id)}" if node_id else "") + (matched and f", {matched}")
+    note = key.kind.value + _on_node(snapshot, key) + (matched and f", {matched}")
     place = in_its_list(snapshot, key) if in_scope(snapshot, key, scope) else Location("describe", (key,))
     action = ActionSpec(id="menu.go", title=name, help=f"Goes to {name}.", run=lambda context: context.ui.go(place))
     return Entry(action, replace(context, targets=(key,)), Distance.OTHER_LIST, note)
