@@ -12,14 +12,14 @@ from tui.views.locations import Location
 async def test_broken_route_is_listed_and_traced() -> None:
     app = app_at(Location("services"))
     async with app.run_test(size=(100, 30)) as pilot:
-        await until(pilot, shows(app, "traefik"))
+        await until(pilot, shows(app, "✗ failing"))
         # WHEN the routes are listed THEN one is broken
         await pilot.press(":", *"routes", "enter")
         await until(pilot, shows(app, "no shared network"))
         assert "shop.example.com" in screen_text(app)
         # WHEN it is opened THEN its URL is traced to the cause
         await pilot.pause(IDLE_TIME)
-        await pilot.press("down", "enter")
+        await pilot.press("g", "down", "enter")
         await until(pilot, shows(app, "proxy-network"))
         assert "https://metrics.example.com/" in screen_text(app)
         assert "--network-add edge_public" in screen_text(app)

@@ -20,7 +20,7 @@ PREFIX = "C-]"
 def app(tmp_path: Path) -> Iterator[Tmux]:
     env = {"XDG_STATE_HOME": str(tmp_path), "XDG_CONFIG_HOME": str(tmp_path), "LC_ALL": "C.UTF-8"}
     with Tmux([sys.executable, "-m", "tui.app.cli", "--demo", "--view", "services"], env=env) as app:
-        app.wait("traefik")
+        app.wait("✗ failing")
         yield app
 
 
@@ -64,7 +64,7 @@ def test_programs_keep_their_state_across_a_scale_and_a_resize(app: Tmux) -> Non
     command(app, "logs webapp1", "following")
     app.keys("_")
     app.wait("[3 logs webapp1]")
-    app.keys("g", "j", "j")
+    app.keys("/", *"whoami", "Enter")
     app.wait("▌   whoami")
     app.keys("s")
     app.wait("docker service scale edge_whoami=2")
