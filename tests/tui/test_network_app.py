@@ -14,6 +14,7 @@ from textual.pilot import Pilot
 
 from backends.cluster.combined import EngineCluster
 from backends.demo.ip_routes import DemoRoutes
+from backends.demo.make.network import add_local_network
 from backends.engine.client import SdkEngine
 from backends.engine.contexts import EndpointSpec
 from backends.model import LinkState
@@ -280,6 +281,21 @@ async def test_prune_removes_marked_networks_and_spares_stopped_containers() -> 
         assert s.network("report_default", "worker-1") is not None
         line = "docker -H ssh://worker-1 network rm build_default"
         assert s.journal() == [(line, "network build_default on worker-1", "done")]
+
+
+async def test_a_long_prune_list_follows_the_cursor_and_still_scrolls() -> None:
+    async with stage("networks", size=(160, 30)) as s:
+        for number in range(30):
+            add_local_network(s.server.world, s.server.world.hosts["worker-1"], f"spare-{number:02}")
+        await s.line("prune")
+        await s.see("Prune networks", "spare-00")
+        await s.press(*["down"] * 35)
+        dialog = s.app.workspace.dialog.content
+        assert dialog is not None
+        assert dialog.top > 0
+        await s.see("spare-29")
+        await s.press("end")
+        await s.see("(stopped) needs it")
 
 
 async def test_prune_in_production_requires_typed_confirmation() -> None:

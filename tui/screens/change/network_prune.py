@@ -68,7 +68,7 @@ class PruneDialog(ConfirmDialog):
         self._allowed = default_matcher(result.snapshot)
         self._typing_label = False
         self._edit = LineEdit.of(label)
-        self._row = 0
+        self._row = self._revealed = 0
         self._update_candidates()
         self._marked = {candidate.network.id for candidate in self._pruning.unused if candidate.marked}
         # Focus the list first, so that in production the user reviews it before typing the confirmation word.
@@ -106,7 +106,10 @@ class PruneDialog(ConfirmDialog):
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         candidates = self._pruning.unused
         cursor_id = candidates[self._row].network.id if candidates else ""
-        return prune_rows(self._pruning, self._marked, cursor_id, ctx.now, cells)[0]
+        rows, at = prune_rows(self._pruning, self._marked, cursor_id, ctx.now, cells)
+        # Follow the cursor only when it moves, so that the user can scroll on to the kept networks.
+        self.cursor, self._revealed = -1 if at == self._revealed else at, at
+        return rows
 
     def foot(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         rows: list[Line] = [(("─" * cells, "line"),), *summary_rows(self.selected, self._age, self._label, cells)]

@@ -253,7 +253,7 @@ def test_percentage_is_relative_to_the_limit(text: str, expected: list[str]) -> 
 @pytest.mark.parametrize("view", ["services", "containers", "networks", "tasks"])
 def test_a_name_can_be_anchored_at_both_ends(view: str) -> None:
     table, now = TABLES[view], tables_world.render_context()
-    row = table.rows(now.snapshot, Location(view))[-1]
+    *_, row = table.rows(now.snapshot, Location(view))
     name = row.name
     assert compile_filter(f"^{name}$", table).predicate(row, now)
 

@@ -168,9 +168,10 @@ class NamesPage(ListPage):
 
     def _copy_fix(self) -> None:
         row = self.one_row()
-        if row is not None:
-            fix = str(row.fault.fix) if row.fault is not None else ""
-            self.ui.copy(fix or row.entry.name, "the fix" if fix else row.entry.name)
+        if row is not None and row.fault is not None and row.fault.fix:
+            self.ui.copy(str(row.fault.fix), "the fix", command=not row.fault.fix.node)
+        elif row is not None:
+            self.ui.copy(row.entry.name, row.entry.name)
 
     # Drawing
 
