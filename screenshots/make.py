@@ -33,8 +33,7 @@ from tui.views.locations import Location  # noqa: E402
 from tui.widgets.frame.session import ContextRow, Session  # noqa: E402
 
 HERE = Path(__file__).parent
-
-
+SCENE = "night"
 DARK = ColorMode()
 
 
@@ -50,7 +49,11 @@ class Shot:
     ascii: bool = False
     contexts: tuple[str, ...] = ("demo",)
     without_ssh: tuple[str, ...] | None = None
-    scene: str = "quiet"
+
+
+def select(name: str) -> tuple[str, ...]:
+    """Returns the keys that find a row with the filter, and then show the whole list again."""
+    return ("slash", *name, "enter", "escape")
 
 
 SMALL = (80, 24)
@@ -62,60 +65,56 @@ FILLED = (
 #: Traces from webapp1 to the first suggested target, its database.
 TRACED = ("slash", *"webapp1", "enter", "T", "enter")
 #: Opens a log and a shell in the dock.
-DOCKED = ("G", "underscore", "colon", *"exec webapp1", "enter", *"env", "enter")
+DOCKED = (*select("shop_api"), "underscore", "colon", *"exec webapp1", "enter", *"env", "enter")
+#: Selects a service with a long name.
+BILLING = select("production_subscription")
 #: Texts that a page shows while it is loading.
 BUSY = ("testing each hop", "checking ", "querying ", "waiting for the engine", "contacting ", "loading ", "diagnosing")
 SHOTS: tuple[Shot, ...] = (
     Shot("overview-160x48", "overview"),
     Shot("overview-80x24", "overview", size=SMALL),
     Shot("overview-160x48-light", "overview", choice=ColorMode(dark=False)),
-    Shot("services-160x48", "services", ("G",)),
-    Shot("services-200x60", "services", ("G",), (200, 60)),
-    Shot("services-120x36", "services", ("G",), (120, 36)),
-    Shot("services-80x24", "services", ("G",), SMALL),
-    Shot("services-160x48-nocolor-ascii", "services", ("G",), choice=ColorMode(Depth.MONO), ascii=True),
-    Shot("services-160x48-16-colours", "services", ("G",), choice=ColorMode(Depth.C16)),
+    Shot("services-160x48", "services", select("shop_worker")),
+    Shot("services-120x36", "services", select("shop_worker"), (120, 36)),
+    Shot("services-80x24", "services", select("shop_worker"), SMALL),
+    Shot("services-160x48-nocolor-ascii", "services", select("shop_worker"), choice=ColorMode(Depth.MONO), ascii=True),
     Shot("tasks-160x48", "services", ("slash", *"shop_worker", "enter", "enter")),
-    Shot("nodes-160x48", "nodes", ("g", "j", "j", "j")),
-    Shot("networks-160x48", "networks", ("g", "j", "j")),
-    Shot("containers-160x48", "containers", ("g", "j", "j")),
+    Shot("nodes-160x48", "nodes", select("worker-1")),
+    Shot("networks-160x48", "networks", select("myoverlaynetwork")),
+    Shot("containers-160x48", "containers", select("shop_web")),
     Shot("top-160x48", "top"),
-    Shot("top-80x24", "top", size=SMALL),
     Shot("traffic-160x48", "traffic"),
-    Shot("traffic-80x24", "traffic", size=SMALL),
     Shot("trace-160x48", "services", TRACED),
-    Shot("trace-80x24", "services", TRACED, SMALL),
     Shot("routes-160x48", "routes"),
     Shot("trace-url-160x48", "services", ("colon", *"trace https://metrics.example.com/", "enter")),
     Shot("names-160x48", "services", ("slash", *"shop_web", "enter", "colon", *"names", "enter")),
     Shot("doctor-160x48", "services", ("colon", *"doctor", "enter")),
-    Shot("stacks-160x48", "stacks", ("g", "j", "j")),
-    Shot("revisions-160x48", "stacks", ("g", "j", "j", "ctrl+l")),
-    Shot("revisions-80x24", "stacks", ("g", "j", "j", "ctrl+l"), SMALL),
-    Shot("topology-160x48", "topology", ("j", "j")),
-    Shot("topology-80x24", "topology", size=SMALL),
-    Shot("events-160x48", "events"),
+    Shot("stacks-160x48", "stacks", select("^shop$")),
+    Shot("revisions-80x24", "stacks", (*select("^shop$"), "ctrl+l"), SMALL),
+    Shot("topology-160x48", "topology"),
+    Shot("events-80x24", "events", size=SMALL),
+    Shot("menu-80x24", "services", (*BILLING, "ctrl+p"), SMALL),
+    Shot("environment-80x24", "services", (*BILLING, "ctrl+p", *"env", "enter", "4", *"debug"), SMALL),
+    Shot("rollback-80x24", "services", (*select("shop_api"), "ctrl+l"), SMALL),
+    Shot("interfaces-80x24", "services", ("colon", *"interfaces shop_web", "enter"), SMALL),
+    Shot("join-80x24", "nodes", ("n",), SMALL),
     Shot("why-80x24", "overview", ("w",), SMALL),
-    Shot("timeline-160x48", "timeline", ("G",), without_ssh=(), scene="night"),
-    Shot("timeline-80x24", "timeline", ("G",), SMALL, without_ssh=(), scene="night"),
-    Shot("replay-80x24", "overview", ("colon", *"at 03:12:40", "enter"), SMALL, scene="night"),
+    Shot("timeline-160x48", "timeline", select("kind=node-rebooted"), without_ssh=()),
+    Shot("replay-80x24", "overview", ("colon", *"at 03:12:40", "enter"), SMALL),
     Shot("logs-160x48", "services", ("slash", *"shop_api", "enter", "l")),
     Shot("dock-160x48", "services", DOCKED),
-    Shot("dock-80x24", "services", DOCKED, SMALL),
     Shot("yaml-160x48", "services", ("slash", *"shop_api", "enter", "y", "slash", *"pool")),
     Shot("help-160x48", "services", ("question_mark",)),
     Shot("command-80x24", "services", ("colon", *"net"), SMALL),
-    Shot("service-form-160x48", "services", FILLED),
     Shot("service-form-80x24", "services", FILLED, SMALL),
-    Shot("service-edit-160x48", "services", ("slash", *"webapp1", "enter", "E")),
+    Shot("service-edit-160x48", "services", ("slash", *"webapp1", "enter", "e")),
     Shot("network-form-160x48", "networks", ("n", *"shop_cache", "tab", *"overlay", "tab", *"10.0.9.0/24")),
-    Shot("plan-drain-160x48", "nodes", ("g", "j", "j", "j", "a", "enter")),
-    Shot("plan-drain-80x24", "nodes", ("g", "j", "j", "j", "a", "enter"), SMALL),
-    Shot("rollouts-160x48", "rollouts"),
+    Shot("plan-drain-160x48", "nodes", (*select("worker-3"), "a", "enter")),
+    Shot("plan-drain-80x24", "nodes", (*select("worker-3"), "a", "enter"), SMALL),
     Shot("rollout-160x48", "rollouts", ("enter",)),
     Shot("prune-80x24", "networks", ("colon", *"prune", "enter"), SMALL),
-    Shot("tokens-80x24", "nodes", ("colon", *"tokens", "enter"), SMALL),
-    Shot("clusters-80x24", "services", ("G", "r"), SMALL, contexts=("staging", "prod")),
+    Shot("tokens-80x24", "nodes", ("colon", *"swarm", "enter"), SMALL),
+    Shot("clusters-80x24", "services", (*select("shop_web"), "r"), SMALL, contexts=("staging", "prod")),
     Shot("reach-80x24", "nodes", ("A",), SMALL, without_ssh=("worker-1", "worker-2", "worker-3")),
     Shot("info-160x48", "info"),
     Shot("drivers-160x48", "drivers"),
@@ -149,7 +148,7 @@ class SharedTransport(DemoTransport):
     """Connects to a demo server that all screenshots share."""
 
     def __init__(self, server: ThreadedFakeServer) -> None:
-        super().__init__("quiet")
+        super().__init__(SCENE)
         self._server = server
 
     async def close(self) -> None:
@@ -225,15 +224,14 @@ async def main(names: Sequence[str]) -> None:
     unknown = set(names) - {shot.name for shot in SHOTS}
     if unknown:
         sys.exit(f"no screenshot {', '.join(sorted(unknown))}; there are {', '.join(shot.name for shot in SHOTS)}")
-    for scene in ("quiet", "night"):
-        server = ThreadedFakeServer(scene).start()
-        try:
-            now = server.call(lambda fake: fake.world.now())
-            for shot in SHOTS:
-                if shot.scene == scene and (not names or shot.name in names):
-                    await take(shot, server, now)
-        finally:
-            server.stop()
+    server = ThreadedFakeServer(SCENE).start()
+    try:
+        now = server.call(lambda fake: fake.world.now())
+        for shot in SHOTS:
+            if not names or shot.name in names:
+                await take(shot, server, now)
+    finally:
+        server.stop()
 
 
 if __name__ == "__main__":
