@@ -17,7 +17,7 @@ from backends.change.service.changes import changed_values, changes
 from backends.change.service.edit import network_names
 from backends.change.verbs import verb_of
 from backends.model import Snapshot
-from backends.model.spec import as_object, nested
+from backends.model.spec import as_object, mount_path, nested
 from backends.state.relations import relations
 from backends.util.redaction import redacted
 from backends.util.wording import listing, plural, size
@@ -86,10 +86,10 @@ def prune_choice(part: Prepared, freed: Mapping[str, tuple[int, int]], *, names_
     if kind == "cache":
         label, note, chosen = "build cache", "builds are slower", freed.get(kind) != (0, 0)
     elif tagged := {image.image_id for image in snapshot.images.values() if image.tags} & {e.id for e in removed}:
-        note = f"{len(tagged)} tagged{note and ', maybe only here'}"
+        note, chosen = f"{len(tagged)} tagged{note and ', maybe only here'}", not note
     label += f" on {snapshot.node_name(snapshot.node_id)}" * names_node
     now = size(freed[kind][1]) if kind in freed else ""
-    return Row(label, now, "removed", note * chosen, part.plan.risk_level, chosen=chosen)
+    return Row(label, now, "removed", note * (chosen or bool(removed)), part.plan.risk_level, chosen=chosen)
 
 
 def _quorum(plan: Plan) -> Iterator[Row]:
@@ -110,6 +110,10 @@ def _value(value: ChangedValue) -> Row:
         label = label.removesuffix(f" {value.before or value.after}")
     elif value.path[1:] == ("ContainerSpec", "Image") and old and old == new and "/" not in old_tag + new_tag:
         label, now, after = f"{label} tag", old_tag, new_tag
+    elif value.path[3:] and value.path[2] in ("Secrets", "Configs") and after == value.after and not value.before:
+        file = value.path[3].partition(" ")[2]
+        if label.endswith(file):  # otherwise it is redacted
+            after = f"{mount_path(value.path[2][:-1], file)}, {after}"
     if value.manually_changed:
         return Row(label, now, after, "changed since deploy", RiskLevel.LOSES)
     return Row(label, now, after, risk=RiskLevel.NONE if value.effect is Effect.NONE else RiskLevel.STOPS)
@@ -205,5 +209,5 @@ def _downtime(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> str:
 
 def with_choices(whole: Outline, rows: Sequence[Row]) -> Outline:
     """Replaces the description of a batch with one row per command."""
-    shown = [row if row.chosen else replace(row, after="kept", note="") for row in rows]
+    shown = [row if row.chosen else replace(row, after="kept") for row in rows]
     return Outline(whole.losses, whole.warnings, shown, downtime=whole.downtime)

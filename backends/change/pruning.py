@@ -23,7 +23,7 @@ from backends.change.cli.flags import Flag, FlagTable, Section, force_flag
 from backends.change.cli.numbers import parse_duration
 from backends.change.diagnostic import Diagnostic, error, warning
 from backends.change.request import Request
-from backends.change.steps import ApiCall, Lookup, Recorder, filters, image_segments, query
+from backends.change.steps import ApiCall, Compiled, Lookup, Recorder, filters, image_segments, query
 from backends.change.verb import CheckContext
 from backends.engine import docker_config
 from backends.model import Container, Image, Kind, Network, Snapshot, Volume
@@ -246,6 +246,10 @@ def prunes(
         recorder.write("POST", f"/{collection}/prune{prune_query(request, **more(request))}")
 
     return compile
+
+
+def removed_count(_: Request, compiled: Compiled) -> str:
+    return f"pruned: {len(compiled.writes)} removed"
 
 
 def delete_each(

@@ -74,6 +74,11 @@ class Network(Value, frozen=True, kw_only=True):
         return Key(Kind.NETWORK, self.id)
 
     @property
+    def is_gateway(self) -> bool:
+        """Whether this is the overlays' way out. No container lists it, so only ``endpoints`` shows its users."""
+        return self.name == "docker_gwbridge"
+
+    @property
     def stack(self) -> str:
         return self.labels.get(STACK_LABEL, "")
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Iterable
 from types import MappingProxyType
 from typing import Any
@@ -68,3 +69,8 @@ def image_of(spec: Any) -> str:
 
 def target_of(entry: Spec) -> str:
     return str(entry.get("Target", ""))
+
+
+def mount_path(noun: str, file: str) -> str:
+    """Returns where a container sees the file of a ``Secret`` or ``Config``."""
+    return posixpath.join("/run/secrets" if noun == "Secret" else "/", file)

@@ -94,6 +94,8 @@ def address_use(
     subnet = next((s for s in subnets if ":" not in s), subnets[0] if subnets else "")
     if network.driver in _DRIVERS_WITHOUT_IPAM or network.name in ("host", "none"):
         return AddressUse(subnet, 0, None)
+    if network.is_gateway and network.endpoints:
+        return AddressUse(subnet, len(network.endpoints), pool_size(network.ipam.configs))
     virtual = sum(1 for s in services for vip in s.virtual_ips if vip.network_id == network.id)
     standalone = sum(1 for c in containers if not c.task_id and _has_address(c, network))
     if not network.is_swarm:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from functools import partial
 from typing import Any
 
-from backends.model import Kind, Service
-from tui.actions.handlers import OpensForm, can_change_row, needs_manager, selected
-from tui.actions.spec import ActionContext, ActionSpec, always
+from backends.model import Kind, Network, Service
+from tui.actions.handlers import OpensForm, Prompts, can_change_row, needs_manager, selected
+from tui.actions.spec import ActionContext, ActionSpec, Applies, always
 from tui.text.ago import cpu, size
 
 EDIT_FORMS = {Kind.SERVICE: "service-edit", Kind.NODE: "node-update"}
@@ -69,6 +69,12 @@ def _limit(context: ActionContext) -> str:
     return size(memory) if memory else cpu(cores) if cores else "none"
 
 
+def _suits_services(context: ActionContext) -> Applies:
+    if isinstance(network := selected(context), Network) and (network.ingress or not network.is_swarm):
+        return "only for swarm networks other than ingress"
+    return needs_manager(context)
+
+
 def _data_forms(noun: str) -> tuple[ActionSpec, ...]:
     """Returns the "new" and "edit" actions for configs or secrets; ``noun`` is ``config`` or ``secret``."""
     new = f"Creates a {noun} from typed text, your editor or a file."
@@ -115,6 +121,18 @@ FORM_ACTIONS: tuple[ActionSpec, ...] = (
     edits_field("update policy", "update-parallelism", "parallelism rolling"),
     edits_field("labels", "label", "", kind=Kind.NODE, value=partial(_count, "labels")),
     opens_form("service.duplicate", "service-duplicate", "Creates a service from the settings of this one."),
+    ActionSpec(
+        id="add-to-service",
+        title="add to service",
+        help="Adds the secret, config or network to a service that you pick.",
+        kinds=frozenset({Kind.SECRET, Kind.CONFIG, Kind.NETWORK}),
+        views=frozenset({"secrets", "configs", "networks"}),
+        synonyms="attach mount",
+        changes=True,
+        low_priority=True,
+        when=_suits_services,
+        run=Prompts("add-to-service"),
+    ),
     *_data_forms("config"),
     *_data_forms("secret"),
     opens_form(

@@ -97,6 +97,12 @@ def _clean(context: ActionContext) -> None:
         )
 
 
+def _prune_containers(context: ActionContext) -> ChangeLines:
+    snapshot = context.snapshot
+    nodes = {snapshot.containers[key.id].node_id for key in context.candidates if key.id in snapshot.containers}
+    return ChangeLines(tuple(sorted({_command_on(snapshot, id, "container", "prune") for id in nodes or {""}})))
+
+
 def _unused(snapshot: Snapshot, keys: list[Key]) -> list[Key]:
     """Returns the images and volumes that ``prune --all`` would remove.
 
@@ -179,9 +185,8 @@ STORAGE: tuple[ActionSpec, ...] = (
         id="storage.clean",
         title="clean up",
         help=(
-            "Removes the marked images or volumes that are unused, after a preview. "
-            "If none are marked, removes all listed unused ones on the selected row's node. "
-            "In the Disk view, prunes the node's images, stopped containers and build cache."
+            "In Disk, prunes stopped containers, unused images and build cache. "
+            "In Images or Volumes, removes the unused marked rows, or else all listed unused ones on the row's node."
         ),
         needs_page=True,
         keys=("X",),
@@ -192,6 +197,17 @@ STORAGE: tuple[ActionSpec, ...] = (
         footer=2,
         changes=True,
         run=_clean,
+    ),
+    ActionSpec(
+        id="prune.containers",
+        title="prune stopped",
+        help="Removes every stopped container on the listed nodes, after a preview.",
+        views=frozenset({"containers"}),
+        section="Change",
+        synonyms="containers clean up exited",
+        low_priority=True,
+        changes=True,
+        run=ChangeHandler(_prune_containers),
     ),
     page_key("disk.again", "measure", "Measures disk usage on all nodes.", "r", footer=3),
     program_command(

@@ -160,6 +160,9 @@ class Composition:
         with contextlib.suppress(BackendError):
             if resolve(None, None, os.environ, self._home).url == spec.url:
                 return ()
+        return self._own_option(spec)
+
+    def _own_option(self, spec: EndpointSpec) -> tuple[str, ...]:
         return ("--host", spec.url) if spec.origin == "--host" else ("--context", spec.context)
 
     def _session(self, spec: EndpointSpec, prefetch: Prefetch | None, *, named: bool) -> Session:
@@ -185,6 +188,7 @@ class Composition:
             name=engine_label(spec.context, spec.url),
             endpoint=spec.url,
             docker_options=self._docker_options(spec),
+            own_option=self._own_option(spec),
             mark=banner.mark,
             marked_by=banner.marked_by,
             awaits_guards=bool(may_tighten),

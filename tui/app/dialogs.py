@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from backends.model import Key
+from tui.screens.change.add_to_service import AddToService
 from tui.screens.change.network_connect import ConnectDialog, disconnect
 from tui.screens.change.network_in_use import remove
 from tui.screens.change.network_prune import open_prune
@@ -38,6 +39,8 @@ def open_prompt(workspace: Workspace, what: str, keys: tuple[Key, ...], label: s
             workspace.open_dialog(availability_dialog(workspace, keys))
         case "node-remove":
             workspace.open_dialog(removal_dialog(workspace, workspace.cluster.snapshot.nodes[keys[0].id]))
+        case "add-to-service":
+            workspace.open_dialog(AddToService(workspace, keys[0]))
         case "connect":
             workspace.open_dialog(ConnectDialog(workspace, keys[0]))
         case "disconnect":

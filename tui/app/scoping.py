@@ -7,9 +7,7 @@ from typing import TYPE_CHECKING
 
 from backends.model import Kind
 from backends.state.waiting import wait_until
-from tui.screens.picker_rows import cursor_table
-from tui.screens.prompt import Prompt
-from tui.text.line_edit import LineEdit
+from tui.screens.name_picker import NamePicker
 from tui.text.span import Line, line, muted
 from tui.views.details.stack.stack import stack_state_line
 from tui.views.render import RenderContext
@@ -43,59 +41,19 @@ async def check_start_scope(workspace: Workspace) -> None:
         workspace.show_toast(f"--scope: {error} Showing all.")
 
 
-class ScopePicker(Prompt):
+class ScopePicker(NamePicker):
     """Starts on the selected row's stack, or on "all" if that is the scope already."""
 
-    names_cluster = False
+    names_cluster, headings = False, ("STACK", "SERVICES")
 
     def __init__(self, workspace: Workspace) -> None:
-        self._workspace, self._edit = workspace, LineEdit("")
         stack = next((stack_of(workspace.ctx.snapshot, key) for key in workspace.page.targets), "")
-        self._selected = "" if stack == workspace.stack_scope else stack
-        self._all = ("", *scope_names(workspace.ctx.snapshot))
-        self._names = list(self._all)
-
-    @property
-    def _row(self) -> int:
-        return self._names.index(self._selected) if self._selected in self._names else 0
+        names = ("", *scope_names(workspace.ctx.snapshot))
+        super().__init__(workspace, names, workspace.set_scope, "" if stack == workspace.stack_scope else stack)
 
     def title(self) -> str:
         return "Limit all views to one stack"
 
-    def note(self) -> str:
-        return f"{self._row + 1} of {len(self._names)}" if self._names else ""
-
-    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        def state(name: str) -> Line:
-            stack = ctx.snapshot.stacks.get(name)
-            return stack_state_line(stack, ctx) if stack else ()
-
-        room = max(1, self._workspace.size.height // 2 - 2)
-        top = max(0, self._row - room + 1)
-        rows = [
-            (line(name or ALL, muted(" (current)" * (name == ctx.stack_scope))), state(name))
-            for name in self._names[top : top + room]
-        ]
-        hint = "type a name" if not self._edit.text else "" if rows else " no stack matches"
-        typed = line(("> ", "accent"), self._edit.render(cells - 20), muted(hint))
-        return [typed, *cursor_table(("STACK", "SERVICES"), rows, self._row - top, cells)]
-
-    def keys(self) -> Sequence[tuple[str, str]]:
-        return (("enter", "choose"), ("↑↓", "move"))
-
-    def press(self, key: str, character: str | None) -> None:
-        if key == "enter" and self._names:
-            self._workspace.close_dialog(self)
-            self._workspace.set_scope(self._names[self._row])
-        elif key in ("up", "down", "tab") and self._names:
-            self._selected = self._names[(self._row + (-1 if key == "up" else 1)) % len(self._names)]
-        elif (edit := self._edit.key(key, character)) is not None:
-            self._type(edit)
-
-    def paste(self, text: str) -> None:
-        self._type(self._edit.insert(text))
-
-    def _type(self, edit: LineEdit) -> None:
-        self._edit, self._selected, text = edit, "", edit.text.strip().lower()
-        found = {name: at for name in self._all if (at := (name or ALL).lower().find(text)) >= 0}
-        self._names = sorted(found, key=lambda name: found[name] > 0)
+    def row(self, name: str, ctx: RenderContext) -> Sequence[Line]:
+        stack, current = ctx.snapshot.stacks.get(name), " (current)" * (name == ctx.stack_scope)
+        return line(name or ALL, muted(current)), stack_state_line(stack, ctx) if stack else ()

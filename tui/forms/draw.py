@@ -80,7 +80,7 @@ class _Size:
 
 def _size(form: Form, field: Field, cells: int) -> _Size:
     longest = max((width(clean(other.label)) + 2 for other in form.group.fields), default=10)
-    label = max(12, min(longest, cells // 3, 27)) + form.one_section
+    label = max(12, min(longest, cells // 3, 27)) + 2 * form.one_section
     room = max(14, cells - label - 4)
     hint = max(8, min(30, room * 2 // 5))
     if (form.by_rows(field) or form.one_section) and max(map(width, form.rows_of(field))) >= room - hint:
@@ -128,8 +128,8 @@ def _parts(form: Form, field: Field, active: bool, size: _Size) -> Iterator[list
         digit = digits.get((at, number), "" if text else "+") if form.one_section and form.by_rows(field) else ""
         shown = line(
             (sym("marked") if changed else " ", "accent"),
-            *fit(((label, "strong bold" if active else "muted"),), size.label - len(digit)),
-            (digit, "strong bold" if form.picking else "faint"),
+            *fit(((label, "strong bold" if active else "muted"),), size.label - 2 * len(digit)),
+            (digit and f"{digit} ", "strong bold" if form.picking else "faint"),
         )
         hint = _hint(form, field, active, len(texts)) if number == 0 else ()
         visible = redacted_text(secrets.text(text)) if secrets is not None else text
@@ -210,6 +210,8 @@ def _hint(form: Form, field: Field, active: bool, rows: int) -> Line:
             return (("space toggles", "muted"),)
         if field.input_type is InputType.CHOICE:
             return ((f"← → {len([c for c in form.choices(field) if c.text])} choices", "muted"),)
+        if field.input_type is InputType.LIST and count == rows == 1 and not form.enters_list:
+            return (('", " adds another', "muted"),)
     if field.input_type is InputType.LIST and count > 1 and rows == 1:
         return ((f"{count} values", "muted"),)
     if active and field.input_type is InputType.TEXT and field.flag is not None and field.flag.type.hint and not count:
@@ -266,15 +268,17 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
         rows += _text(size, "this counts as one value; separate values with a comma and a space", "muted", 2)
     if active and form.one_section and form.by_rows(field) and not form.edit.text and field.flag is not None:
         rows += _text(size, f"type to add ({field.flag.type.hint or field.help})", "muted", 2)
+    if active and form.enters_list and form.suggestions is None:
+        rows += _text(size, f"{form.keys.shown('form.enter')} opens the list to add, change or delete", "muted", 1)
     if form.by_rows(field):
         for gone in (value for value in form.saved.get(field.name, ()) if value not in values):
-            rows += _text(size, f"was {redacted_text(form_secrets(form).text(gone))}", "muted", 1)
+            rows += _was(size, redacted_text(form_secrets(form).text(gone)))
     elif form.changed(field.name) and not field.spec.lines:
         old = form.saved.get(field.name, ())
         was = field.syntax.join(old) if field.input_type is InputType.LIST else (old[0] if old else "")
         if field.input_type is InputType.SWITCH:
             was = "on" if was == "true" else "off"
-        rows += _text(size, f"was {was or 'empty'}", "muted", 2 if active else 1)
+        rows += _was(size, was.partition("@sha256:")[0] or "empty")
     below = field.spec.below(form.view) if (roomy or active) and not findings else None
     if below is not None:
         rows.append(line((" " * (2 + size.label), ""), cut_line(below, size.value + 2 + size.hint)))
@@ -283,6 +287,11 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
     if active and form.shows_help:
         rows += help_rows(form, field, size.cells, indent=2 + size.label)
     return rows
+
+
+def _was(size: _Size, value: str) -> list[Line]:
+    """Shortens an old value in the middle, because its end, such as an image's tag, is what usually changes."""
+    return _text(size, f"was {cut_text(clean(value), size.cells - size.label - 7, 'm')}", "muted", 1)
 
 
 def _shortened(message: str, values: Iterable[str], room: int) -> str:

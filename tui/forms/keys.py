@@ -85,6 +85,9 @@ def type_key(form: Form, key: str, character: str | None) -> bool:
         if changed is not None:
             form.search, form.search_at = changed, 0
         return True
+    if key == "escape" and form.entered_list:
+        form.leave_list()
+        return True
     field = form.field
     if field is None:
         return False

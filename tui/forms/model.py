@@ -112,6 +112,8 @@ class Form:
         """
         self.only_changed = False
         self.opened_field = ""
+        self.entered_list = ""
+        """The list that the user opened from the first page, to which Esc returns."""
         self.picking = False
         """True while the cursor selects a list's row as a whole, so that keys are commands instead of text."""
         self.shows_help = False
@@ -348,7 +350,19 @@ class Form:
     @property
     def one_section(self) -> bool:
         """Whether the form was opened to edit one thing: rows are numbered, values preselected, and Enter submits."""
-        return bool(self.opened_field)
+        return bool(self.opened_field or self.entered_list)
+
+    @property
+    def enters_list(self) -> bool:
+        """Whether Enter opens the focused list of the first page in its own section."""
+        if self.field is None or not self.spec.edits or self.page or self.only_changed or self.one_section:
+            return False
+        return self.field.input_type is InputType.LIST and section_of(self.spec, self.field.name) != self.group
+
+    def leave_list(self) -> None:
+        name, self.entered_list = self.entered_list, ""
+        self.open_page(0)
+        self.go(name, 0)
 
     def open_section(self, name: str, row: int = 0) -> None:
         """Focuses a field on the page of its topic, where a list has a row per value."""
@@ -408,9 +422,12 @@ class Form:
         self._enter(-1 if by < 0 and rows else 0)
 
     def enter(self) -> None:
-        """Handles the Enter key: moves to the next row or field, or inserts a newline in a multi-line field."""
+        """Handles the Enter key: inserts a newline, opens a list, or moves to the next row or field."""
         if self.field is not None and self.field.input_type is InputType.LINES:
             self.type(self.edit.insert_text("\n"))
+        elif self.field is not None and self.enters_list:
+            self.entered_list = self.field.name
+            self.open_section(self.field.name, self.row)
         else:
             self.move(1, rows=True)
 

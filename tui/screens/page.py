@@ -198,6 +198,9 @@ class Page(PlannedWidget):
         """
         return ""
 
+    def after_prune(self) -> None:
+        """Called when a prune that was confirmed on this page has ended."""
+
     def unmark(self, keys: Collection[Key]) -> None:
         """Deselects the given rows, which the user had marked for a bulk action. Called when the action is applied."""
 

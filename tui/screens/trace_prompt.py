@@ -5,6 +5,7 @@ Suggests destinations that the source is likely to connect to.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -104,6 +105,7 @@ class TracePrompt(Prompt):
         self._ui, self._key, self._port = ui, key, port
         self._location = ui.nav.location
         self._edit, self._at = LineEdit(), 0
+        self._accepted = False
 
     @property
     def _snapshot(self) -> Snapshot:
@@ -174,20 +176,23 @@ class TracePrompt(Prompt):
         return Location("trace", scope_with(self._location, self._key), argument=self._chosen)
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("enter", "trace"), ("↓ ↑", "select"), ("tab", "accept and add a port"))
+        return (("enter", "trace"), ("↓ ↑", "select"), ("tab", "accept and add a port" if self._key else "accept"))
 
     def paste(self, text: str) -> None:
         self._type(self._edit.insert(text.strip()))
 
     def _type(self, edit: LineEdit) -> None:
-        self._edit, self._at = edit, -1 if edit.text else 0
+        if self._accepted and (port := re.fullmatch(rf"{re.escape(self._edit.text)}(?::|:?(\d+))", edit.text)):
+            edit = LineEdit.of(f"{self._edit.text.partition(':')[0]}:{port[1] or ''}")
+        self._edit, self._at, self._accepted = edit, -1 if edit.text else 0, False
 
     def press(self, key: str, character: str | None) -> None:
         suggestions = self._suggestions()
         if key in ("down", "up") and suggestions:
             self._at = next_suggestion(self._at, 1 if key == "down" else -1, len(suggestions))
         elif key == "tab" and suggestions:
-            self._type(LineEdit.of(suggestions[0].text if self._at < 0 else self._chosen))
+            self._edit, self._at = LineEdit.of(suggestions[0].text if self._at < 0 else self._chosen), -1
+            self._accepted = self._key is not None
         elif key == "enter":
             location = self._resolve() if self._chosen else ""
             if isinstance(location, Location):

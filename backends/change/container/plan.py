@@ -228,12 +228,14 @@ def undo_rename(request: ContainerRename, compiled: Compiled, snapshot: Snapshot
 def pruned(request: ContainerPrune, snapshot: Snapshot) -> list[Container]:
     """Returns the containers that ``docker container prune`` would remove.
 
-    These are the node's stopped containers that match the filters.
+    These are the node's stopped containers that match the filters. Unlike docker, this spares the container of a task
+    that waits to start, as in a restart delay: the task would fail with "No such container".
     """
     stopped = (
         c for c in snapshot.containers.values() if c.node_id in ("", snapshot.node_id) and c.state not in RUNNING
     )
-    return sorted(filter(matcher(request, snapshot), stopped), key=lambda c: c.name)
+    unneeded = (c for c in stopped if not (c.task_id and c.state == "created"))
+    return sorted(filter(matcher(request, snapshot), unneeded), key=lambda c: c.name)
 
 
 def prune(request: ContainerPrune, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:

@@ -28,7 +28,7 @@ from backends.change.container.requests import (
 )
 from backends.change.names import find_container, node_of
 from backends.change.plan_summary import UNDO_RECREATE, Undo
-from backends.change.pruning import check_filters, delete_each, fetch_inputs, prunes
+from backends.change.pruning import check_filters, delete_each, fetch_inputs, prunes, removed_count
 from backends.change.request import Request
 from backends.change.steps import Compiled, Lookup
 from backends.change.verb import Verb
@@ -189,7 +189,7 @@ VERBS = (
         fetch_inputs=fetch_inputs,
         steps=delete_each("containers", lambda *args: (container.id for container in plan.pruned(*args))),
         needs_target_node_only=True,
-        done="pruned",
+        done=removed_count,
         since="1.25",
     ),
     Verb(

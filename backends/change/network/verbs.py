@@ -17,7 +17,7 @@ from backends.change.network.requests import (
 )
 from backends.change.network.users import PREDEFINED
 from backends.change.plan_summary import UNDO_RECREATE, Undo
-from backends.change.pruning import check_filters, delete_each, fetch_inputs, prunes
+from backends.change.pruning import check_filters, delete_each, fetch_inputs, prunes, removed_count
 from backends.change.verb import Verb
 from backends.model import Kind, Snapshot
 
@@ -118,7 +118,7 @@ VERBS = (
         fetch_inputs=fetch_inputs,
         steps=delete_each("networks", lambda *args: (network.id for network in plan.pruned(*args))),
         is_local=lambda *_: True,
-        done="pruned",
+        done=removed_count,
         since="1.25",
     ),
 )

@@ -23,10 +23,7 @@ class OverwriteCheck:
             for step, response in zip(outcome.done, outcome.responses, strict=False)
             if step.path == "/services/create" and (body := step.body)
         ]
-        written = [
-            replace(t, after=t.result_of(write)) for write in compiled.writes if (t := compiled.target_of(write))
-        ]
-        self._targets = [t for t in (*written, *created) if t.kind != "swarm" and t.before != t.after]
+        self._targets = [t for t in (*_written(compiled), *created) if t.kind != "swarm" and t.before != t.after]
         self._engine, self._snapshot = engine, snapshot
         self._versions = {target.id: target.version for target in self._targets}
 
@@ -52,6 +49,15 @@ class OverwriteCheck:
 
 
 _TIMEOUT = 5.0
+
+
+def _written(compiled: Compiled) -> list[SpecChange]:
+    return [replace(t, after=t.result_of(write)) for write in compiled.writes if (t := compiled.target_of(write))]
+
+
+def written_fields(compiled: Compiled) -> frozenset[tuple[str, ...]]:
+    """Returns each setting that a command changes, as the object's ID followed by the path in its spec."""
+    return frozenset((t.id, *c.path) for t in _written(compiled) for c in changes(*map(as_object, (t.before, t.after))))
 
 
 def overwritten(target: SpecChange, inspected: dict[str, object]) -> list[str]:

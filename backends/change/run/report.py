@@ -42,6 +42,7 @@ class ChangeResult:
     """What is wrong or unknown although the change succeeded. ``message`` includes them."""
     causes: Mapping[str, KnownCause] = field(default_factory=dict)
     """Why services failed, by name."""
+    overwritten: bool = False
 
     def with_caveats(self, *caveats: str) -> ChangeResult:
         new = [text for text in dict.fromkeys(caveats) if text and text not in self.caveats]
@@ -105,9 +106,8 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
         hint = bad.hint or ("" if no_rollback or outcome.revision else "To undo it, run docker service rollback.")
         is_move = target_noun(compiled.request) == "node" and outcome.failed_services
         message = f"{name} {done_text(compiled)}, but {bad.message}" if is_move else bad.message
-        return ChangeResult(
-            ChangeStatus.FAILING, message, outcome, seconds, _with_rollback_hint(hint, compiled, outcome)
-        )
+        hint, overwritten = _with_rollback_hint(hint, compiled, outcome), bad.progress is ConvergenceState.OVERWRITTEN
+        return ChangeResult(ChangeStatus.FAILING, message, outcome, seconds, hint, overwritten=overwritten)
     lost = next((status for status in statuses if status.progress is ConvergenceState.LOST), None)
     if lost is not None:
         message = f"{name} {done_text(compiled)}. {lost.message}"

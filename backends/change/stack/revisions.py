@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import base64
 import gzip
-import posixpath
 import re
 import zlib
 from collections.abc import Iterator, Mapping, Sequence
@@ -26,7 +25,7 @@ from backends.change.stack.stopping import started
 from backends.change.steps import Lookup, filters, inspect, query
 from backends.model import REVISION_LABEL, STACK_LABEL
 from backends.model.own_configs import STATUS_LABEL
-from backends.model.spec import Spec, as_object, nested
+from backends.model.spec import Spec, as_object, mount_path, nested
 from backends.model.wire import rfc3339
 
 FORMAT = 1
@@ -197,7 +196,7 @@ def reference_key(service: str, noun: str, entry: Spec) -> str:
 
     The key is based on the path in the container, so it stays the same when the secret or config is rotated.
     """
-    path = posixpath.join("/run/secrets" if noun == "Secret" else "/", str(nested(entry, "File", "Name") or ""))
+    path = mount_path(noun, str(nested(entry, "File", "Name") or ""))
     return f"{service} {noun.lower()} {path}"
 
 

@@ -17,7 +17,17 @@ from backends.change.image.plan import on_node
 from backends.change.image.removal import container_users
 from backends.change.names import find_volume, node_of, not_found
 from backends.change.plan_summary import PlanSummary, Undo
-from backends.change.pruning import PRUNE, Prune, PruneFilter, check_filters, delete_each, fetch_inputs, matcher, prunes
+from backends.change.pruning import (
+    PRUNE,
+    Prune,
+    PruneFilter,
+    check_filters,
+    delete_each,
+    fetch_inputs,
+    matcher,
+    prunes,
+    removed_count,
+)
 from backends.change.request import MultiTargetRequest, Request
 from backends.change.steps import Compiled, Recorder, removes
 from backends.change.verb import CheckContext, Verb
@@ -226,7 +236,7 @@ VERBS = (
         check=check_filters,
         fetch_inputs=fetch_inputs,
         steps=delete_each("volumes", lambda *now: (volume.name for volume in pruned(*now))),
-        done=lambda _, compiled: f"pruned: {len(compiled.writes)} removed",
+        done=removed_count,
         since="1.25",
         **_COMMON,
     ),

@@ -29,7 +29,7 @@ FORM_KEYS: tuple[ActionSpec, ...] = (
     _form("previous", "previous field", "Goes to the previous field.", "shift+tab"),
     _form("down", "down", "Goes to the next row of the field, else to the next field.", "down"),
     _form("up", "up", "Goes to the previous row of the field, else to the previous field.", "up"),
-    _form("enter", "next row", "Goes to the next row or field; on a button, presses it.", "enter"),
+    _form("enter", "next row", "Goes to the next row or field; opens a list when editing; presses a button.", "enter"),
     _form("section", "next section", "Shows the next section of the form.", "f4", short="section", footer=2),
     _form("section-before", "previous section", "Shows the previous section.", "f3"),
     _form("find", "find a field", "Finds a field by its name, flag or help.", "ctrl+f"),

@@ -46,7 +46,7 @@ def parse(text: str, line_ctx: LineContext) -> ParsedCommand | str:
 
 
 def _parse(text: str, line_ctx: LineContext) -> ParsedCommand | str:
-    line = expand_line(text, line_ctx.keymap)
+    line = line_ctx.unaddressed(expand_line(text, line_ctx.keymap))
     if not line:
         return "Type a view, a command or a docker command."
     commands = docker_lines.separate(line)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
@@ -48,6 +48,7 @@ class LineContext:
     """Environment of this process; its variable names are used to complete ``--env``."""
     paths: PathLister = lambda typed, file_type: ()
     engine_is_local: bool = False
+    unaddressed: Callable[[str], str] = str
     opened: Snapshot | None = None
     """The snapshot from when the ``:`` prompt was opened; ``None`` means the same as ``snapshot``."""
 

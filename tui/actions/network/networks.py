@@ -107,6 +107,8 @@ def _detachable(context: ActionContext) -> Applies:
         return "its container is not known yet"
     if ident.startswith("endpoint/"):
         listed = context.snapshot.networks.get(network.id)
+        if listed is not None and listed.is_gateway and ident.rpartition("/")[2] in context.snapshot.containers:
+            return "Docker removes this endpoint when the container leaves its overlay networks"
         name = ident.rpartition("/")[2]
         endpoint = (
             next((e for e in listed.endpoints if name in (e.endpoint_id, e.name)), None) if listed is not None else None

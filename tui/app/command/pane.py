@@ -347,6 +347,7 @@ class CommandPane(FooterPopup):
             paths=paths,
             engine_is_local=is_local_engine(ui.cluster.engine.endpoint, ui.cluster.snapshot),
             opened=self._row[1],
+            unaddressed=ui.session.unaddressed,
         )
 
     def _relisted(self) -> None:

@@ -30,6 +30,9 @@ class SentChange:
     """Whether the change is waiting for a further confirmation before it can be sent."""
     all_or_none: bool = False
     """Whether the change must be applied completely or not at all."""
+    fields: frozenset[tuple[str, ...]] = frozenset()
+    superseded: bool = False
+    """Whether the user has since changed one of ``fields`` again, and so needs no warning that it was overwritten."""
 
 
 @dataclass(slots=True)

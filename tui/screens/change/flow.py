@@ -20,6 +20,7 @@ from backends.change.names import find_node
 from backends.change.outline import Row, prune_choice
 from backends.change.plan import ConfirmationLevel, Plan
 from backends.change.plan_summary import AtomicSequence
+from backends.change.pruning import Prune
 from backends.change.request import Request, RequestSequence, render
 from backends.change.run.atomic import AtomicBatch, prepare_atomic
 from backends.change.run.batch import Batch, prepare_all
@@ -27,6 +28,7 @@ from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome, OutcomeState
+from backends.change.run.overwritten import written_fields
 from backends.change.run.recovery import Recovery, prepare_recovery
 from backends.change.run.report import ChangeResult, target_noun
 from backends.change.run.watch import Goal, interest_for, is_watched
@@ -215,7 +217,10 @@ class ChangeFlow:
         if self._ui.session.refusal or self._ui.session.mark != mark:
             self._refused("The cluster's safeguards have just changed, so nothing was sent. Try again.", change)
         else:
+            page = self._ui.page
             await self._send(batch, change)
+            if any(isinstance(part.plan.request, Prune) for _, part in batch.parts):
+                page.after_prune()
 
     # Planning
 
@@ -413,7 +418,11 @@ class ChangeFlow:
             name = "" if several else listing(plan.request.subjects)
             ui.hint(status_row(text, plan.title, name, ui.size.width, rollout=rollout and bool(sent.goals)))
 
+        fields = written_fields(batch.whole.compiled)
+        for earlier in self._underway.sent:
+            earlier.superseded |= bool(earlier.fields & fields)
         with self.in_flight(plan.title) as sent:
+            sent.fields = fields
             takes_time = any(step.timeout is not None for step in batch.whole.compiled.writes)
             sent.all_or_none = isinstance(batch, AtomicBatch)
             waiting = ui.start_task(show_pending(ui, sent, takes_time=takes_time), "waiting")
@@ -441,6 +450,8 @@ class ChangeFlow:
                     prepared, on_status, override=plan.fatal, wait_forever=True, on_accepted=on_accepted
                 )
                 waiting.cancel()
+                if end.overwritten and sent.superseded:
+                    return
                 # A form is closed once the first requests are accepted, so later failures cannot be shown in it.
                 self._report(end, replace(change, on=ChangeCallbacks()) if sent.accepted else change)
                 if end.ok and change.on.ended is not None:

@@ -8,6 +8,7 @@ The user chooses which networks to remove, so each is removed with its own ``doc
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from backends.change.cli.flag_error import BadCommand
 from backends.change.network.prune import UnusedNetwork, plan_pruning
@@ -22,9 +23,11 @@ from backends.util.wording import listing, plural
 from tui.screens.change.protocol import ChangeUi
 from tui.screens.confirm import ConfirmDialog
 from tui.screens.dialog import Button
+from tui.text.fit import wrapped
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line, line
-from tui.views.details.network.prune import prune_rows, summary_rows
+from tui.views.details.network.prune import filter_text, prune_outline
+from tui.views.details.plan import outline_rows
 from tui.views.render import RenderContext
 
 #: Minimum ages that ``t`` cycles through, in seconds: any, an hour, a day, a week, thirty days.
@@ -58,7 +61,7 @@ class PruneDialog(ConfirmDialog):
     If the cluster is marked as production, the user must first type ``prune``.
     """
 
-    width = 122
+    details_label = "details"
     _ui: ChangeUi
 
     def __init__(self, ui: ChangeUi, result: Survey, label: str = "") -> None:
@@ -93,6 +96,10 @@ class PruneDialog(ConfirmDialog):
         return [candidate for candidate in self._pruning.unused if candidate.network.id in self._marked]
 
     @property
+    def _choices(self) -> Sequence[UnusedNetwork]:
+        return () if self.shows_details else self._pruning.unused
+
+    @property
     def can_confirm(self) -> bool:
         return bool(self.selected) and super().can_confirm
 
@@ -101,40 +108,34 @@ class PruneDialog(ConfirmDialog):
         return self._typing_label or super().typing
 
     def title(self) -> str:
-        return "Prune networks"
+        return "Prune networks?"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        candidates = self._pruning.unused
-        cursor_id = candidates[self._row].network.id if candidates else ""
-        rows, at = prune_rows(self._pruning, self._marked, cursor_id, ctx.now, cells)
-        # Follow the cursor only when it moves, so that the user can scroll on to the kept networks.
-        self.cursor, self._revealed = -1 if at == self._revealed else at, at
-        return rows
+        content = prune_outline(self._pruning, self.selected, ctx.now, full=self.shows_details)
+        nodes = len(self._survey.snapshot.nodes)
+        if (missing := nodes - len(self._survey.responded)) > 0:
+            content = replace(content, warnings=[f"{missing} of {nodes} nodes not checked."])
+        room, cursor = (None, -1) if self.shows_details else (self.room, self._row)
+        return outline_rows(content, cells, room, cursor)
 
     def foot(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        rows: list[Line] = [(("─" * cells, "line"),), *summary_rows(self.selected, self._age, self._label, cells)]
-        nodes = len(self._survey.snapshot.nodes)
-        coverage = f"{len(self._survey.responded)} of {nodes} nodes checked" if nodes > 1 else ""
+        rows = wrapped(filter_text(self._age, self._label), cells, "accent")
         if self._typing_label:
-            rows.append(line(("label     ", "muted"), self._edit.render(cells - 10)))
-        else:
-            rows.append(((coverage, "muted"),))
-        if self.fields:
-            rows += self.word_rows(cells)
-        return rows
+            rows = [line(("label     ", "muted"), self._edit.render(cells - 10))]
+        return [*rows, *super().foot(ctx, cells)]
 
     def buttons(self) -> Sequence[Button]:
         self.confirm_label = f"remove {plural(len(self.selected), 'network')}"
         return super().buttons()
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("space", "mark"), ("t", "older than"), ("=", "label"), ("tab", "next"))
+        return (*(("↑↓", "move"), ("space", "toggle")) * bool(self._choices), ("t", "older than"), ("=", "label"))
 
     # Keys
 
     def intercept_key(self, key: str, character: str | None) -> bool:
         if not self._typing_label:
-            return False
+            return super().intercept_key(key, character)
         if key in ("enter", "tab"):
             self._typing_label, self._label = False, self._edit.text.strip()
             self._update_candidates()
@@ -145,7 +146,7 @@ class PruneDialog(ConfirmDialog):
         return True
 
     def press(self, key: str, character: str | None) -> bool:
-        candidates = self._pruning.unused
+        candidates = self._choices
         if super().press(key, character):
             return True
         if key in ("down", "up", "j", "k") and candidates:
@@ -153,7 +154,6 @@ class PruneDialog(ConfirmDialog):
             self._row = max(0, min(self._row + step, len(candidates) - 1))
         elif key == "space" and candidates:
             self._marked ^= {candidates[self._row].network.id}
-            self._row = min(self._row + 1, len(candidates) - 1)
         elif key == "t":
             self._age = AGES[(AGES.index(self._age) + 1) % len(AGES)]
             self._update_candidates()
@@ -170,7 +170,7 @@ class PruneDialog(ConfirmDialog):
 
     def on_button(self, act: str) -> None:
         if act == "closed" and not self.selected:
-            self._ui.hint("press space to mark a network first")
+            self._ui.hint("nothing is ticked")
         else:
             super().on_button(act)
 

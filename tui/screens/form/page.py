@@ -146,11 +146,12 @@ class FormPage(OwnKeysPage):
         if key != self._key or self.form is None or filled:
             self.stash_draft()
             self._key = key
+            ui.hint("")
             self._load_form(name, ctx)
             if filled:
                 self.fill_line(filled)
         if self.form is not None and self.form.opened_field != location.field:
-            self.form.opened_field = location.field
+            self.form.opened_field, self.form.entered_list = location.field, ""
             self.form.open_section(location.field or self.form.spec.first or self.form.spec.essentials[0])
         if ui.create_and_return is not None and self.form is not None:
             ui.create_and_return.opened(location, self.form)
@@ -386,6 +387,7 @@ class FormPage(OwnKeysPage):
             without = frozenset({"form.next", "form.section", "form.error", "form.beside", "form.about"})
             without |= {"form.offer" if current.picking or current.field is None else "form.send"}
         leave = "" if current.search is not None or "values.opened" in self.modes else "leave"
+        leave = "back" if leave and current.entered_list else leave
         return self.mode_footer(width, labels={"form.send": verb}, without=without, leave=leave)
 
     def _toggle_side_only(self) -> None:
@@ -442,6 +444,7 @@ class FormPage(OwnKeysPage):
         If the command belongs to a different form, that form is opened instead.
         """
         current, ui = self.form, self.ui
+        text = ui.session.unaddressed(text)
         pasted = pasted_line(text, current.environment if current is not None else None)
         if current is None or pasted is None:
             return False
@@ -512,7 +515,8 @@ class FormPage(OwnKeysPage):
         current = self.form
         if current is not None:
             current.fill(current.initial_values)
-            current.go(current.opened_field or current.spec.essentials[0], 0 if current.one_section else -1)
+            first = current.opened_field or current.entered_list or current.spec.essentials[0]
+            current.go(first, 0 if current.one_section else -1)
             current.draft_since = 0.0
             self._hint_undo("form reset")
 
@@ -606,6 +610,8 @@ class FormPage(OwnKeysPage):
             return
         spec, ui, flow = current.spec, self.ui, self.ui.create_and_return
         location = spec.done(current.view, outcome) if spec.done else _list_with(spec, self.location, outcome)
+        if spec.edits and (came := ui.nav.parent()) and (came.view, came.cursor) == (location.view, location.cursor):
+            location = came  # with its filter and order
         self.form = None
         self.stored.drop(self._key)
         if flow is not None and flow.form is not current:

@@ -13,7 +13,7 @@ from tui.views.tables.disk import disk_table
 class DiskPage(ListPage):
     """Page that lists each node's Docker disk usage, like ``docker system df``.
 
-    It does not refresh automatically, because each request makes the engines measure every volume.
+    It refreshes by itself only after a prune, because each request makes the engines measure every volume.
     """
 
     def __init__(self, location: Location) -> None:
@@ -39,8 +39,14 @@ class DiskPage(ListPage):
         await self.ui.prompts.reach(
             self.ui.cluster.snapshot.nodes, optional=True, patient=False, to="measure disk usage"
         )
-        self.disk_uses = await query_all(self.ui.cluster)
+        await self._query()
         self.ui.hint("")
+
+    def after_prune(self) -> None:
+        self._measuring.replace(self.ui.start_task(self._query(), "disk"))
+
+    async def _query(self) -> None:
+        self.disk_uses = await query_all(self.ui.cluster)
         if self.ctx is not None and self.is_mounted:
             self.spec = disk_table(lambda: self.disk_uses, any(usage.disk for usage in self.disk_uses))
             self.table.show(self.spec, self.location, self.ctx)

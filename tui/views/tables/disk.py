@@ -31,16 +31,16 @@ _PARTS = (
 )
 
 
-def _amount(id: str, title: str, width: int, of: Callable[[DiskUse], int], drop: int = 99) -> Column[DiskUse]:
-    """Returns a table column that shows a size in GiB, or a dot for zero.
+def _amount(id: str, title: str, of: Callable[[DiskUse], int], drop: int = 99) -> Column[DiskUse]:
+    """Returns a table column that shows a size, or a dot for zero.
 
     ``of`` is a function that returns a row's size in bytes.
     """
 
     def cell(use: DiskUse, _: RenderContext) -> str:
-        return f"{of(use) / _GIB:,.1f}" if of(use) else "·"
+        return size(of(use)) if of(use) else "·"
 
-    return count_column(id, title, width, lambda r, ctx: of(r), cell, keep=drop == 99, drop_order=drop)
+    return count_column(id, title, max(8, len(title)), lambda r, ctx: of(r), cell, keep=drop == 99, drop_order=drop)
 
 
 def _used_fraction(use: DiskUse) -> float:
@@ -56,7 +56,7 @@ def _gauge(use: DiskUse, cells: int) -> Line:
 
 
 def _used(use: DiskUse) -> str:
-    return f"{use.disk[0] / _GIB:,.0f} of {use.disk[1] / _GIB:,.0f}" if use.disk else ""
+    return f"{use.disk[0] / _GIB:,.0f} of {use.disk[1] / _GIB:,.0f} GiB" if use.disk else ""
 
 
 def _detail(use: DiskUse, ctx: RenderContext, cells: int) -> Detail:
@@ -87,7 +87,7 @@ def _detail(use: DiskUse, ctx: RenderContext, cells: int) -> Detail:
     sheet.gap()
     sheet.note("Shared layers are counted once; removing an image frees only the layers that no other image uses.")
     compact = (
-        one_row("docker", f"{size(use.total)}{f'; disk: {_used(use)} GiB used' if use.disk else ''}", cells=cells),
+        one_row("docker", f"{size(use.total)}{f'; disk: {_used(use)} used' if use.disk else ''}", cells=cells),
         one_row("prunable", f"{size(use.frees)}; volumes are not pruned", cells=cells),
         *(one_row("", f"{amount:>8}  {label}", cells=cells) for label, amount, _ in rows),
     )
@@ -121,7 +121,7 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
     """
     disk_columns: tuple[Column[DiskUse], ...] = (
         Column("disk", "DISK", 13, lambda r, ctx: _gauge(r, 13), _fullest_first, drop_order=2),
-        Column("used", "USED", 12, lambda r, ctx: _used(r), lambda r, ctx: -_used_fraction(r), align="r", drop_order=3),
+        Column("used", "USED", 14, lambda r, ctx: _used(r), lambda r, ctx: -_used_fraction(r), align="r", drop_order=3),
     )
 
     def measured() -> list[DiskUse]:
@@ -136,18 +136,18 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
         columns=(
             name_column("name", "NODE", 12, lambda r, ctx: r.node),
             *(disk_columns if disks else ()),
-            _amount("images", "IMAGES", 7, lambda r: r.images),
-            _amount("containers", "CONTAINERS", 10, lambda r: r.containers, 1),
-            _amount("volumes", "VOLUMES", 7, lambda r: r.volumes),
-            _amount("cache", "CACHE", 6, lambda r: r.cache),
-            _amount("total", "TOTAL", 7, lambda r: r.total),
-            _amount("frees", "PRUNE", 6, lambda r: r.frees),
+            _amount("images", "IMAGES", lambda r: r.images),
+            _amount("containers", "CONTAINERS", lambda r: r.containers, 1),
+            _amount("volumes", "VOLUMES", lambda r: r.volumes),
+            _amount("cache", "CACHE", lambda r: r.cache),
+            _amount("total", "TOTAL", lambda r: r.total),
+            _amount("frees", "PRUNE", lambda r: r.frees),
         ),
         order=("disk",) if disks else ("total",),
         filters={"name": lambda r, ctx: r.node},
         fault=lambda r, ctx: _used_fraction(r) >= _FULL,
         detail=_detail,
-        note=lambda ctx, p: f"{plural(len(measured()), 'node')} measured; sizes in GiB",
+        note=lambda ctx, p: f"{plural(len(measured()), 'node')} measured",
         footer=lambda ctx, p, cells: _footer(uses() or (), cells),
         empty=("No node could be measured.", "Press r to retry."),
         empty_override=lambda ctx: (

@@ -49,6 +49,7 @@ def interest_of(
     if location.view == "networks":
         # Standalone containers use IP addresses too, and they appear only in the container list.
         kinds.add(Kind.CONTAINER)
+        networks |= {key.id for key in visible if snapshot and (n := snapshot.networks.get(key.id)) and n.is_gateway}
     if location.view in ADDRESS_COUNT_VIEWS and snapshot is not None and len(snapshot.services) <= MAX_SERVICES:
         services |= services_without_tasks_read(snapshot)
     if cursor is not None:

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 #: The environment label that the configuration file gives a Docker context.
 Mark = Literal["", "production", "staging"]
-_QUOTED_OR_COMMAND = r"""'[^']*'|"(?:\\.|[^"\\])*"|\\[\s\S]|(?:^|[\n;&|(]) *(docker|dnet-tui) (?!-)"""
+_QUOTED_OR_COMMAND = r"""'[^']*'|"(?:\\.|[^"\\])*"|\\[\s\S]|(?:^|[\n;&|(]) *(docker|dnet-tui) """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -47,6 +47,8 @@ class Session:
     """Engine address for display."""
     docker_options: tuple[str, ...] = ()
     """The options with which the docker CLI reaches this cluster; empty if it does so by default."""
+    own_option: tuple[str, ...] = ()
+    """The flag and value that name this cluster, even if it is the default."""
     mark: Mark = ""
     marked_by: str = ""
     """The other context of the same swarm that set ``mark``; empty if the mark is the connection's own."""
@@ -99,7 +101,15 @@ class Session:
     def addressed(self, commands: str) -> str:
         """Adds ``docker_options`` to those docker and dnet-tui commands in a shell text that name no engine."""
         options = "".join(f"{quoting.quote(word)} " for word in self.docker_options)
-        return re.sub(_QUOTED_OR_COMMAND, lambda found: found[0] + (options if found[1] else ""), commands)
+        return re.sub(f"{_QUOTED_OR_COMMAND}(?!-)", lambda found: found[0] + (options if found[1] else ""), commands)
+
+    def unaddressed(self, commands: str) -> str:
+        """Removes the options that select this very cluster from the commands in a shell text."""
+        if not self.own_option:
+            return commands
+        flag, value = self.own_option
+        own = rf"{_QUOTED_OR_COMMAND}( *{flag}[ =]{re.escape(quoting.quote(value))} )"
+        return re.sub(own, lambda found: found[0].removesuffix(found[2] or ""), commands)
 
     def named_apart_from(self, others: Sequence[Session]) -> Session:
         """Makes this session's display name unique among the sessions in ``others``.

@@ -5,6 +5,8 @@ Tasks are known for the whole swarm. Containers are known only on the nodes that
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from backends.model import Attachment, Container, Endpoint, Key, Kind, Network, Snapshot, Task, Value
 from backends.state.health import container_health
 from backends.state.relations import relations
@@ -52,13 +54,12 @@ def endpoints_of(network: Network, snapshot: Snapshot) -> tuple[EndpointRow, ...
         if container.id not in listed and has_addresses(container) and _has_own_row(container, snapshot):
             rows.append(container_endpoint(container, network, snapshot))
             listed.add(container.id)
-    # A running container will soon list this network itself and get a row. Skip its endpoint to avoid a duplicate.
-    listed |= {
-        id for e in network.endpoints if (c := snapshot.containers.get(id := e.container_id)) and has_addresses(c)
-    }
-    rows += [
-        _inspected_endpoint(e, network) for e in network.endpoints if not e.container_id or e.container_id not in listed
-    ]
+    for end in (e for e in network.endpoints if not e.container_id or e.container_id not in listed):
+        row, owner = _inspected_endpoint(end, network), snapshot.containers.get(end.container_id)
+        if owner is None or not has_addresses(owner):
+            rows.append(row)
+        elif network.is_gateway:  # a running container will soon list any other network itself, and get a row
+            rows.append(replace(row, name=container_name(owner, snapshot), container=owner))
     return tuple(sorted(rows, key=lambda r: (r.balancer, r.name, r.key)))
 
 
