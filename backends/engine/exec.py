@@ -20,6 +20,7 @@ from backends.engine.chunks import STDOUT, Frames
 from backends.engine.http import HttpClient, OpenResponse
 from backends.engine.paths import segment, target
 from backends.model.api import ExecRequest, Json
+from backends.model.relay import INTERNAL_EXECS
 from backends.util.errors import ApiError, BackendError, Disconnected, NotFound, TimedOut
 from backends.util.versions import is_older
 
@@ -391,7 +392,7 @@ async def _probe(engine: Caller, container_id: str, command: tuple[str, ...], us
 
     The exit code is 127 if the container has no such command.
     """
-    request = ExecRequest(command, tty=False, stdin=False, user=user)
+    request = ExecRequest(command, tty=False, stdin=False, user=user, internal=True)
     try:
         async with asyncio.timeout(_PROBE_LIMIT):
             session = await _start(engine, container_id, request, command)
@@ -432,5 +433,7 @@ async def _start(engine: Caller, container_id: str, request: ExecRequest, comman
     exec_id = created.get("Id") if isinstance(created, dict) else None
     if not isinstance(exec_id, str) or not exec_id:
         raise Disconnected("The engine did not create an exec instance.", original=str(created)[:400])
+    if request.internal:
+        INTERNAL_EXECS.append(exec_id)
     response = await hijack(engine, f"/exec/{segment(exec_id)}/start", msgspec.json.encode(start_spec))
     return HijackedExec(engine, exec_id, command, request.tty, response)

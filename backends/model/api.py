@@ -292,6 +292,8 @@ class ExecRequest:
     ``None`` runs the command in the container itself. An image name runs it in a temporary container from that image,
     and ``""`` uses the program installed on the node. Both of these join the container's network namespace.
     """
+    internal: bool = False
+    """Whether dnet-tui needs the command for itself, so that only the raw events show it."""
 
 
 class ExecSession(Protocol):

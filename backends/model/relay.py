@@ -7,12 +7,15 @@ Most of the objects belong to the relay service.
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Mapping
 
 from backends.model.base import Value
 
 #: Label on the temporary containers that dnet-tui runs on nodes, and on the images that it imports for them.
 HELPER = "dnet-tui.helper"
+#: IDs of the latest execs that this process ran for its own purposes. An exec cannot have a label.
+INTERNAL_EXECS: deque[str] = deque(maxlen=2048)
 #: Label on every object created for the relay service. Its value identifies one run of the relay, which lasts until the
 #: relay container on the manager (hub) exits.
 RUN_LABEL = "dnet-tui.relay"

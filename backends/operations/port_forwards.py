@@ -170,7 +170,7 @@ class Dialer:
         if route.address:
             assert nodes is not None
             return await nodes.connect(node_id, route.address, self._port)
-        request = ExecRequest(route.command, tty=False)
+        request = ExecRequest(route.command, tty=False, internal=True)
         if route.on_node and nodes is not None:
             return RelayPipe(await nodes.shell(node_id, request))
         return RelayPipe(await self._cluster.exec(self.container.key, request))
@@ -241,7 +241,8 @@ class Dialer:
 
         Raises ``BackendError`` if the command cannot be run, takes too long or prints too much.
         """
-        session = await self._cluster.exec(self.container.key, ExecRequest(command, tty=False, stdin=False))
+        request = ExecRequest(command, tty=False, stdin=False, internal=True)
+        session = await self._cluster.exec(self.container.key, request)
         pipe, output = RelayPipe(session), b""
         try:
             async with asyncio.timeout(_COMMAND_TIMEOUT):

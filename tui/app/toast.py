@@ -52,10 +52,11 @@ class _Popup(Widget):
         return workspace.size.height - 1 - max(workspace.command.rows_taken, workspace.prompt_pane.rows_taken)
 
     def _place(self, rows: list[Line], bottom: int) -> None:
-        """Shows ``rows`` above the row ``bottom``, and clear of a dialog's buttons."""
-        width, controls = self._main.size.width, self._main.workspace.dialog.control_rows
-        if controls and bottom - len(rows) < controls.stop:
-            bottom = min(bottom, controls.start)
+        """Shows ``rows`` above the row ``bottom``, and above an open dialog."""
+        width, dialog = self._main.size.width, self._main.workspace.dialog
+        if dialog.content is not None:
+            rows = [row for row in rows if row] or rows
+            bottom = min(bottom, dialog.make_room_above(len(rows) + 1))
         cells = min(width, max(map(line_width, rows)) + 4)
         self._rows, self.area = rows, Region(max(0, width - cells - 1), max(0, bottom - len(rows)), cells, len(rows))
         self.styles.width, self.styles.height = self.area.size

@@ -29,8 +29,6 @@ from tui.widgets.paint import painter_of
 WIDTH = 104
 #: Below this screen width, a dialog fills the screen.
 FULL_SCREEN_BELOW = 120
-#: Free rows above a confirmation that are enough for a message.
-_MESSAGE_ROWS = 5
 #: This key hint is shown only if the dialog does not fit.
 SCROLL = ("↑↓", "scroll")
 
@@ -269,8 +267,7 @@ class DialogWidget(Widget):
         self.active = False
         self._rows: list[Line] = []
         self._tail: list[Line] = []
-        self.control_rows = range(0)
-        """The screen rows that messages must leave free: at least those of the dialog's input and buttons."""
+        self._y = self._message_rows = 0
         self._keys: list[tuple[str, str]] = []
         self._spilled: list[tuple[str, str]] = []
         """The key hints for which the bottom border has no room."""
@@ -290,7 +287,7 @@ class DialogWidget(Widget):
         """Hides the dialog and returns the keyboard focus to the page behind it."""
         if self.content is not None:
             self.content, self.active = None, False
-            self._rows, self.control_rows = [], range(0)
+            self._rows, self._message_rows = [], 0
             self.display = False
             self._ui.redraw_footer()
 
@@ -362,6 +359,13 @@ class DialogWidget(Widget):
             return
         self.fit()
 
+    def make_room_above(self, rows: int) -> int:
+        """Leaves ``rows`` free for messages until the dialog closes, and returns the dialog's first row."""
+        if rows > self._message_rows:
+            self._message_rows = rows
+            self.fit()
+        return self._y
+
     def fit(self) -> None:
         """Renders the dialog's content, and sets its size and position for the current screen size."""
         content = self.content
@@ -370,7 +374,7 @@ class DialogWidget(Widget):
         self.display = True
         ui = self._ui
         width, height = ui.size
-        top = 2 if ui.pane_layout.tabs and not self._full_screen else 1
+        top = max(2 if ui.pane_layout.tabs and not self._full_screen else 1, min(self._message_rows, height // 3))
         max_rows = max(4, height - top - 1)
         if self._full_screen:
             x, cells = 0, width
@@ -398,7 +402,7 @@ class DialogWidget(Widget):
             self._spilled = spilled
             ui.redraw_footer()
         room = rows - 2 - len(self._tail)
-        self.control_rows = range(y + 1 + room if content.fills_screen or y < _MESSAGE_ROWS else y, y + rows)
+        self._y = y
         if content.cursor >= 0:
             content.top = max(min(content.top, content.cursor), content.cursor - room + 1)
         content.top = max(0, min(content.top, len(self._rows) - room))

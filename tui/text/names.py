@@ -21,6 +21,7 @@ _OBJECT = re.compile(r"([^_]+_(?=.)|)(.*?)((?:[.:]\d.*|[-_]\d+)?[,;]?)")
 _HOST = re.compile(r"[a-zA-Z][^._/:]*(\.[^._/:]+)*\.[a-z]{2,}")
 _LIST = re.compile(r"(\S+(?:, \S+)*)(?: and (?:(\d{1,9}) more|(\S+)))?")
 _WORD = re.compile(r"[^\W_]+")
+_ORDINARY = re.compile(r"\W*[a-zA-Z']{1,14}\W*")
 #: Cells in which a part of a name is still recognizable, as in ``…prod…_``.
 _LEGIBLE = 7
 
@@ -29,7 +30,7 @@ def shorten_names(names: Iterable[str], cells: int, taken: Container[str] = ()) 
     """Maps each name to sanitized text of at most ``cells`` columns. A name that fits is unchanged.
 
     Task IDs and digests go first, then the registry, stack or domain, then the repository or service, and last the tag
-    or slot. Each part keeps the word that sets it apart. In text with spaces, the longest words are shortened.
+    or slot. Each part keeps the word that sets it apart. In text with spaces, the longest names are shortened.
 
     Names that would still look alike, or like one in ``taken``, are numbered, as in ``web…#2``. The results are thus
     distinct if ``cells`` is at least 2 more than the digits in the number of names: 7 cells for 99,999 names.
@@ -75,7 +76,7 @@ def fit_names(names: Iterable[str], cells: int) -> dict[str, str]:
 
 
 def shorten_line(row: Line, cells: int) -> Line:
-    """Shortens the names in a styled line, such as a title, and keeps its end."""
+    """Shortens the names in a styled line, such as a title. Only if that is not enough, its end is cut."""
     return styled_like(row, shorten_name(plain(row), cells))
 
 
@@ -118,6 +119,15 @@ def _by_parts(texts: Sequence[str], cells: int) -> list[str]:
     parts = {word: _split(word) for text in texts for word in text.split(" ")}
     forks = [_forks(column) for column in zip(*parts.values(), strict=True)]
     namesakes = Counter(base for _, base in {split[:2] for split in parts.values()})
+    rows = [list(zip(text.split(" "), _word_widths(text, cells), strict=True)) for text in texts]
+
+    def owner_room(word: str, room: int) -> int:
+        _, base, instance = parts[word]
+        return max(room - width(base + instance), min(_LEGIBLE, room // 2) if namesakes[base] > 1 else 1)
+
+    # A stack is abbreviated in one way: for the tightest name that leaves it legible.
+    rooms = [(owner_room(word, room), parts[word][0]) for row in rows for word, room in row if width(word) > room]
+    agreed = {owner: room for room, owner in sorted(rooms, reverse=True) if room >= min(_LEGIBLE, cells // 2)}
 
     def shorten(word: str, room: int) -> str:
         if width(word) <= room:
@@ -125,27 +135,31 @@ def _by_parts(texts: Sequence[str], cells: int) -> list[str]:
         owner, base, instance = parts[word]
         if _HOST.fullmatch(word) and forks[1].get(word, 0) <= (dot := word.index(".")):
             return _abbreviate(word[:dot], room - 1, forks[1].get(word, 0)).rstrip(ELLIPSIS) + ELLIPSIS
-        needs_owner = namesakes[base] > 1
-        spare = max(room - width(base + instance), min(_LEGIBLE, room // 2) if needs_owner else 1)
+        spare = owner_room(word, room)
         if width(owner) > spare:
-            if owner.endswith("/") and not needs_owner:
+            if owner.endswith("/") and namesakes[base] == 1:
                 ends = (ELLIPSIS + owner[at:] for at, char in enumerate(owner) if char == "/")
                 owner = next((end for end in ends if width(end) <= spare), "")
+            elif 4 < (size := agreed.get(owner, spare)) <= spare:
+                owner = _abbreviate(owner[:-1], size - 1, forks[0][owner], 3 if size > 9 else 0) + owner[-1]
             else:
-                owner = _abbreviate(owner[:-1], spare - 1, forks[0][owner]) + owner[-1] if spare > 4 else ELLIPSIS
+                owner = ELLIPSIS
         room -= width(owner)
         least = min(4, room // 2) if instance.startswith(":") else room * 2 // 3
         base = _abbreviate(base, max(room - width(instance), least), forks[1][base])
         instance = _abbreviate(instance, room - width(base), forks[2][instance])
         return (owner + base + instance).replace(ELLIPSIS * 2, ELLIPSIS)
 
-    out = []
-    for text in texts:
-        words = text.split(" ")
-        shares = share_width([width(word) for word in words], cells - len(words) + 1)
-        legible = max(shares) >= (_LEGIBLE if len(words) > 1 else 2)
-        out.append(cut_text(" ".join(map(shorten, words, shares)) if legible else text, cells, "m"))
-    return out
+    return [cut_text(" ".join(shorten(*one) for one in row), cells, "w" if len(row) > 2 else "m") for row in rows]
+
+
+def _word_widths(text: str, cells: int) -> list[int]:
+    """Shares ``cells`` among the names in ``text``. Ordinary words stay whole and names legible, even if too wide."""
+    words, is_list = text.split(" "), _LIST.fullmatch(re.sub(r" \+\d+$", "", text))
+    sizes = [0 if not is_list and _ORDINARY.fullmatch(word) else width(word) for word in words]
+    least = 2 if len(words) == 1 else _LEGIBLE if sizes.count(0) < 3 else 2 * _LEGIBLE
+    shares = share_width(sizes, cells - width(text) + sum(sizes))
+    return [max(share, least) if size else width(word) for word, size, share in zip(words, sizes, shares, strict=True)]
 
 
 def _first_names(text: str, cells: int) -> str:
@@ -173,16 +187,16 @@ def _forks(texts: Iterable[str]) -> dict[str, int]:
     return forks
 
 
-def _abbreviate(text: str, cells: int, fork: int) -> str:
-    """Cuts ``text`` to ``cells`` columns, keeping the word at index ``fork``."""
+def _abbreviate(text: str, cells: int, fork: int, lead: int = 0) -> str:
+    """Cuts ``text`` to ``cells`` columns, keeping the word at index ``fork`` and the first ``lead`` columns."""
     if width(text) <= cells or cells < 4:
         return cut_text(text, cells)
     fork = min(fork, len(text) - 1)
     start, end = next((word.span() for word in _WORD.finditer(text) if word.end() > fork), (fork, len(text)))
-    if width(text[start : fork + 1]) > cells - 2:
+    if width(text[start : fork + 1]) > cells - 2 - lead:
         start, end = max(0, fork - cells // 4), fork + 1
     if not start or width(text[:end]) < cells:
         return cut_text(text, cells)
-    rest = cut_text(text[start:], min(cells - 1, width(text[start:end]) + 1))
+    rest = cut_text(text[start:], min(cells - 1 - lead, width(text[start:end]) + 1))
     front = head(text[:start], cells - 1 - width(rest))
     return (front if len(front) > 2 else "") + ELLIPSIS + rest

@@ -135,6 +135,9 @@ def place_columns(
         idle += [column for column in extras if column in shown]
         if any(column.keep and holds_names(column) for column in cut) and not wide:
             idle += [column for column in droppable if column in sparse]
+        # A kept column that starts out tiny takes the room for its text from the others.
+        if any(one.keep and size(one) < min(one.width, MIN_WIDTH) and sizes[shown.index(one)] < 20 for one in cut):
+            idle += [column for column in droppable if column in shown]
         if not cut or not idle:
             break
         shown.remove(idle[0])

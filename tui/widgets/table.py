@@ -32,6 +32,8 @@ from tui.widgets.table_layout import Painted, TableLayout, TableLook
 HOLD = 2.0
 #: Maximum fraction of time spent re-sorting after new metrics arrive. Sorting 10,000 rows causes a noticeable pause.
 SORT_TIME_SHARE = 0.04
+#: A list with at most this many rows is sorted with every sample.
+_SHORT_LIST = 300
 #: Seconds during which keys do not act on a row that the cursor moved to automatically.
 JUMP_GUARD = 0.5
 
@@ -153,8 +155,9 @@ class ResourceTable(Scrolled, can_focus=True):
         if resort or self._table.first:
             model = self._table.model
             model.settled = False
-            if self._settle_timer is None:
-                self._settle()
+            if self._settle_timer is not None:
+                self._settle_timer.stop()
+            self._settle()
             if model.settled:
                 return
         self._sync()
@@ -448,6 +451,7 @@ class ResourceTable(Scrolled, can_focus=True):
         model = self._table.model
         is_reversed = (column == model.sort and not model.reverse) if reverse is None else reverse
         self._apply(lambda: Delta(moved=model.sort_by(column, is_reversed)), by_user=True)
+        self._last_key = self._next_sort_at = float("-inf")
         self._table.reveal()
         self._sync()
         self.post_message(self.Sorted(column, is_reversed))
@@ -539,7 +543,8 @@ class ResourceTable(Scrolled, can_focus=True):
             return
         self._apply(lambda: Delta(moved=self._table.model.settle()))
         now = self._clock()
-        self._next_sort_at = now + (now - started) / SORT_TIME_SHARE
+        if len(self._table.model.rows) > _SHORT_LIST:
+            self._next_sort_at = now + (now - started) / SORT_TIME_SHARE
 
     def _line_count(self) -> int:
         return self._table.row_lines.lines

@@ -301,7 +301,7 @@ class ContainerFiles:
                 "".join(f"\\0{byte:03o}" for byte in word.encode("utf-8", "surrogateescape")) for word in command
             )
             command = ("sh", "-c", _UNESCAPE, "sh", *escaped)
-        request = ExecRequest(command, tty=False, stdin=stdin, user=user, workdir="/")
+        request = ExecRequest(command, tty=False, stdin=stdin, user=user, workdir="/", internal=not stdin)
         session = await self._cluster.exec(self.container.key, request)
         assert isinstance(session, HijackedExec)
         return session

@@ -166,6 +166,8 @@ class _Fold:
     def _between_steps(self, event: Event, snapshot: Snapshot) -> Activity:
         action = event.action
         id = event.id if event.type in ("container", "task") else event.attributes["container"]
+        if id != event.id and (of_task := self.index.get((id, "task"))):  # Swarm attaches its networks and volumes
+            return of_task
         is_cleanup = action == "destroy" and TASK_LABEL in event.attributes
         ended = self.index.get((id, "ended"))
         if is_cleanup and (known := ended or self.index.get(("any", service_id_of(event)))):
@@ -186,7 +188,8 @@ class _Fold:
 
     def _take_signs(self, event: Event) -> list[Event]:
         signs = self.index.pop((event.id, "signs"), None)
-        if signs is None or not _within(signs, event, _EFFECT if signs.lead.action == "kill" else _AT_ONCE):
+        slow = ("kill", "connect", "disconnect") if TASK_LABEL in event.attributes else ("kill",)
+        if signs is None or not _within(signs, event, _EFFECT if signs.lead.action in slow else _AT_ONCE):
             return []
         return self.activities.pop(signs.id).events
 
@@ -214,6 +217,8 @@ class _Fold:
             self.is_stale |= step == "end" and result != assumed and not is_explained
         else:
             activity = index[run, step] = index["any", service] = self._first_report(event, result, snapshot)
+        if service:
+            index[event.id, "task"] = activity
         if step != "new":
             index[event.id, "ended" if step == "end" else "started"] = activity
         activity.events += signs

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from backends.model import Event, Snapshot
-from backends.model.relay import HELPER, NAME_PREFIX
+from backends.model.relay import HELPER, INTERNAL_EXECS, NAME_PREFIX
 from backends.state.health_checks import effective_check
 from backends.state.secrets import service_id_of
 from backends.util.redaction import redacted_text
@@ -43,9 +43,11 @@ class Noise:
             if command := self._shown.pop(values.get("execID", ""), ""):
                 self._ended[event.id] = event.time, command
             return not command
-        if action.startswith(("exec_create", "exec_start")):
+        if action.startswith("exec_create"):  # it can arrive before the ID is known, and exec_start repeats it
+            return True
+        if action.startswith("exec_start"):
             command = action.partition(":")[2].strip()
-            if self._is_probe(event, command, snapshot):
+            if values.get("execID") in INTERNAL_EXECS or self._is_probe(event, command, snapshot):
                 return True
             self._shown[values.get("execID", "")] = command
         elif action.startswith("health_status") and event.id not in self._probes:
@@ -69,7 +71,7 @@ class Noise:
                 return True
         container = snapshot.containers.get(event.id)
         is_unchecked = container and container.state == "running" and container.status and not container.health
-        if event.action.startswith("exec_start") and not is_unchecked:
+        if not is_unchecked:
             first, second = self._starts.get((event.id, command), (0.0, 0.0))
             self._starts[event.id, command] = second, event.time
             if first and second - first > 0.9 and abs((event.time - second) / (second - first) - 1) < 0.05:

@@ -7,9 +7,10 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from backends.model import Event, Snapshot
+from backends.model import Event, Service, Snapshot
 from backends.state.activity.fold import STEPS, UNHEALTHY, Activity, run_of, slot_of
 from backends.state.exits import keeps_running
+from backends.state.health_checks import has_health_check
 from backends.state.secrets import service_id_of, service_secrets
 from backends.util.wording import image_change, listing, plural
 
@@ -71,13 +72,16 @@ def _tasks(events: Sequence[Event], started: str = "started") -> list[str]:
     return [f"{plural(counts[step], 'task')} {word}" for step, word in steps if counts[step]]
 
 
-def _life(activity: Activity) -> tuple[str, str]:
+def _life(activity: Activity, service: Service | None) -> tuple[str, str]:
     result, ends, is_task = activity.result, activity.ends, bool(service_id_of(activity.lead))
     removed = " and was removed" if not is_task and activity.events[-1].action == "destroy" else ""
     if not ends:
         return ("started", "ok") if activity.is_up else ("was created", "chg")
     what = f"exited with code {result}" if isinstance(result, int) else _RESULTS.get(result, result)
     severity = "" if result in (0, "stopped") else "err"
+    # Swarm reports a task that its health check stopped as complete. Only the container's events tell them apart.
+    if result == 0 and service and has_health_check(service) and all(e.action != "die" for e in activity.events):
+        what = "exited with 0 or was unhealthy"
     if not activity.is_up:
         ran = "ran, " if not is_task and ends == 1 and activity.events[0].action == "create" else ""
         return f"{ran}{what}{_times(ends)}{removed}", severity
@@ -133,8 +137,9 @@ def sentence(activity: Activity, snapshot: Snapshot) -> Sentence:
         what = ", ".join(phrase or "was removed" for phrase in phrases)
         return Sentence(name, what, severity, ", ".join(_tasks(events, "replaced")))
     if activity.topic == "life":
-        what, severity = _life(activity)
-        if activity.result == 0 and (service := snapshot.services.get(service_id_of(lead))):
+        service = snapshot.services.get(service_id_of(lead))
+        what, severity = _life(activity, service)
+        if activity.result == 0 and service:
             severity = "warn" if keeps_running(service) else ""
         detail = detail if activity.result in ("failed", "rejected") and not activity.is_up else ""
         # A replacement may run on another node.

@@ -56,11 +56,13 @@ def footer(
     gap = "   " if width >= _WIDE else "  "
     right = _right_hints(keymap, width)
     actions = [action for action in footer_actions(keymap, context, kind=kind, pane=pane) if action.id not in without]
-    last = [hint for id in _ALWAYS for action in actions if action.id == id and (hint := _hint(action, context))]
+    # Whoever has set a filter knows its key, which makes room for the key that clears it.
+    kept = [id for id in _ALWAYS if id != "filter" or not context.location.filter]
+    last = [hint for id in kept for action in actions if action.id == id and (hint := _hint(action, context))]
     room = width - 1 - line_width(right) - sum(line_width(hint) + len(gap) for hint in last)
     parts: list[list[Span]] = []
-    for action in actions:
-        if action.id not in _ALWAYS and (hint := _hint(action, context)):
+    for action in sorted(actions, key=lambda action: action.id in _ALWAYS):
+        if action.id not in kept and (hint := _hint(action, context)) and all(hint[1] != part[1] for part in parts):
             room -= line_width(hint) + len(gap)
             if room < 0:
                 break

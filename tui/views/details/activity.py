@@ -23,6 +23,8 @@ from tui.views.details.events import SYMBOLS, mark_line
 from tui.views.render import RenderContext
 
 _NAMES: Memo[set[str]] = Memo()
+#: Cells for an abbreviated stack, so that it reads the same in every line.
+_STACK = 9
 
 
 def concerns(event: Event, key: Key, snapshot: Snapshot) -> bool:
@@ -81,11 +83,14 @@ def _line(activity: Activity, ctx: RenderContext, cells: int) -> Line:
     if ctx.stack_scope:
         name = name.removeprefix(f"{ctx.stack_scope}_")
     node = f" on {said.node}" if said.node and len(ctx.snapshot.nodes) > 1 else ""
-    node = node if min(width(name), width(bare) + 8) + width(node) <= room else ""
+    node = node if min(width(name), width(bare) + _STACK) + width(node) <= room else ""
     room -= width(node)
     if said.detail:
-        room = min(room, max(width(bare) + 12, room - width(said.detail) - 2))
-    name = shorten_name(name, room, namesakes(said.name, activity.stack, ctx.snapshot))
+        room = min(room, max(width(bare) + _STACK, room - width(said.detail) - 2))
+    others = namesakes(said.name, activity.stack, ctx.snapshot)
+    if name == activity.stack + bare and bare.startswith("_") and width(bare) + _STACK <= room < width(name):
+        room, others = width(bare) + _STACK, (stack + bare for stack in ctx.snapshot.stacks)
+    name = shorten_name(name, room, others)
     row = (
         (f"{time} ", "muted"),
         (symbol_of(said), said.severity or "muted"),

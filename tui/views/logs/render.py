@@ -41,7 +41,17 @@ class LogDisplayOptions:
 
     @cached_property
     def short_labels(self) -> dict[str, str]:
-        return shorten_names((label for label, _ in self.sources.values()), self.source_width)
+        return _short_labels(self.sources, self.source_width)
+
+
+def _short_labels(sources: Mapping[str, tuple[str, str]], cells: int) -> dict[str, str]:
+    """Leaves out the name of a single service rather than cutting it, since the title has it."""
+    parts = {label: label.partition(".") for label, _ in sources.values()}
+    if len({part[:2] for part in parts.values()}) != 1 or max(map(width, parts)) <= cells:
+        return shorten_names(parts, cells)
+    rests = {label: f"task {rest}" if rest[:1].isdigit() else rest or label for label, (_, _, rest) in parts.items()}
+    short = shorten_names(rests.values(), cells)
+    return {label: short[rest] for label, rest in rests.items()}
 
 
 def stamp(seconds: float | None, options: LogDisplayOptions) -> str:
@@ -151,4 +161,4 @@ def labels(
 
 def column(source_labels: dict[str, tuple[str, str]], columns: int) -> int:
     """Returns the width in cells of the log column that names each line's task or container."""
-    return min(max((width(name) for name, _ in source_labels.values()), default=0), max(14, columns // 4 - 6))
+    return max(map(width, _short_labels(source_labels, max(14, columns // 4 - 6)).values()), default=0)

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping
 
+from msgspec.structs import replace
+
 from backends.model import Changes, Key, Kind, LinkState, Node, Snapshot
 from backends.model.load import NEAR_LIMIT
 from backends.state.grouping import Memo
@@ -78,9 +80,15 @@ def _reserved(node: Node, ctx: RenderContext) -> Line:
     return metric_line(percent(100 * share), share >= NEAR_LIMIT, not share)
 
 
-def _engine(node: Node, ctx: RenderContext) -> Line:
+def _brief_access(node: Node, ctx: RenderContext) -> str:
+    link, status = ctx.snapshot.links.get(node.id), ctx.access_status.get(node.id)
+    via = "none" if not link or link.state is not LinkState.LIVE else "relay" if status and status.relay else "ssh"
+    return "direct" if node.id == ctx.snapshot.node_id else via
+
+
+def _engine(node: Node, ctx: RenderContext, parts: int | None = None) -> Line:
     differs = node.engine_version != most_common_version(ctx.snapshot)
-    return ((node.engine_version, "warn" if differs else ""),)
+    return ((".".join(node.engine_version.split(".")[:parts]), "warn" if differs else ""),)
 
 
 def _task_count(node: Node, ctx: RenderContext) -> int:
@@ -164,10 +172,12 @@ def _record(n: Node, ctx: RenderContext) -> Record:
     }
 
 
+_ENGINE = Column("engine", "ENGINE", 7, _engine, lambda r, ctx: r.engine_version, drop_order=2, sort_key="P")
+_ACCESS = Column("reached", "ACCESS", 24, access_line, lambda r, ctx: plain(access_line(r, ctx)), drop_order=4)
 _COLUMNS: tuple[Column[Node], ...] = (
-    name_column("name", "NAME", 10, lambda r, ctx: r.name),
+    name_column("name", "NAME", 10, lambda r, ctx: r.name, narrow=4),
     Column("role", "ROLE", 8, lambda r, ctx: role_line(r), lambda r, ctx: node_order(r), keep=True, sort_key="O"),
-    state_column(10, _state, lambda r, ctx: node_health(r).state),
+    state_column(10, _state, lambda r, ctx: node_health(r).state, narrow=7),
     Column(
         "availability",
         "AVAIL",
@@ -181,9 +191,9 @@ _COLUMNS: tuple[Column[Node], ...] = (
     *metric_columns(lambda r: r.key, shown=2, drop_order=2, ids=("cpu-used", "memory-used", "net")),
     count_column("reserved", "RESERVED", 8, reserved_memory, _reserved, drop_order=6),
     Column("disk", "FREE DISK", 11, _disk_free, _disk_left, align="r", drop_order=1, wide=True, group=LOAD),
-    Column("engine", "ENGINE", 7, _engine, lambda r, ctx: r.engine_version, drop_order=2, sort_key="P"),
+    replace(_ENGINE, brief=replace(_ENGINE, width=6, cell=lambda r, ctx: _engine(r, ctx, parts=2))),
     text_column("address", "ADDRESS", 15, lambda r, ctx: r.address, "muted", drop_order=1, sort_key="I"),
-    Column("reached", "ACCESS", 24, access_line, lambda r, ctx: plain(access_line(r, ctx)), drop_order=4),
+    replace(_ACCESS, brief=replace(_ACCESS, width=6, cell=_brief_access)),
     count_column("cpu", "CORES", 5, lambda r, ctx: r.nano_cpus, _cores, wide=True, sort_key="U"),
     count_column(
         "memory", "RAM", 9, lambda r, ctx: r.memory, lambda r, _: size(r.memory or None), wide=True, sort_key="Y"
