@@ -52,7 +52,7 @@ class Recorder:
 
     def select(self, view: str, name: str) -> None:
         """Opens a list and filters it by name."""
-        self.press(view, "/", until="esc", seconds=0.4)
+        self.press(view, "/", "C-u", until="esc", seconds=0.4)
         self.type(name)
         self.press("Enter", until=f"/{name}", seconds=0.5)
 
@@ -64,11 +64,24 @@ class Recorder:
 def tour(film: Recorder) -> None:
     film.caption = "The Overview shows the whole Swarm live, problems first"
     film.press(until="shop_worker", seconds=4)
-    film.caption = "5: networks and what is attached to them"
-    film.press("5", "g", "j", "j", until="━━ Networks", seconds=3)
-    film.caption = "3: services"
-    film.press("3", until="━━ [Services]", seconds=2.5)
-    film.caption = "/ filters, and T traces why webapp1 cannot reach its database"
+    film.caption = "3: services, grouped by stack"
+    film.press("3", until="━━ [Services]", seconds=3)
+    film.caption = "/ filters, and ^p lists everything that you can do"
+    film.select("3", "production_sub")
+    film.press("C-p", until="Actions for", seconds=4)
+    film.caption = "Change one variable"
+    film.type("env")
+    film.press("Enter", until="a add", seconds=1.2)
+    film.press("4", until="back to list", seconds=0.8)
+    film.type("debug")
+    film.caption = "A risky change shows its effects first"
+    film.press("Enter", until="details and command", seconds=4)
+    film.app.answer("y")
+    film.app.gone("details and command")
+    time.sleep(3)  # lets the rollout replace a task
+    film.caption = "9: one line for each thing that happened"
+    film.press("9", until="━━ [Events]", seconds=3.5)
+    film.caption = "T traces why webapp1 cannot reach its database"
     film.select("3", "webapp1")
     film.press("T", until="mysql", seconds=1.2)
     film.press("Enter", until="vxlan-blocked", seconds=4.5)
@@ -84,11 +97,6 @@ def tour(film: Recorder) -> None:
     film.caption = "^] keeps it in the dock, and _ adds a log that follows the cursor"
     film.app.wait("━━ [Services]")
     film.press("_", until="lines buffered", seconds=3.5)
-    film.app.keys("C-]", "C-]", "_")
-    film.caption = "Every change shows its plan first: a drains a node"
-    film.select("2", "worker-3")
-    film.press("a", until="drain", seconds=1.2)
-    film.press("Enter", until="Drain worker-3", seconds=4.5)
 
 
 def main() -> None:
