@@ -194,7 +194,7 @@ STORAGE: tuple[ActionSpec, ...] = (
         kinds=frozenset({Kind.IMAGE, Kind.VOLUME, Kind.NODE}),
         multi_target=True,
         views=frozenset({"volumes", "images", "disk"}),
-        footer=2,
+        footer=1,
         changes=True,
         run=_clean,
     ),

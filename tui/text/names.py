@@ -150,14 +150,14 @@ def _by_parts(texts: Sequence[str], cells: int) -> list[str]:
         instance = _abbreviate(instance, room - width(base), forks[2][instance])
         return (owner + base + instance).replace(ELLIPSIS * 2, ELLIPSIS)
 
-    return [cut_text(" ".join(shorten(*one) for one in row), cells, "w" if len(row) > 2 else "m") for row in rows]
+    return [cut_text(" ".join(shorten(*one) for one in row), cells, "r" if row[1:] else "m") for row in rows]
 
 
 def _word_widths(text: str, cells: int) -> list[int]:
     """Shares ``cells`` among the names in ``text``. Ordinary words stay whole and names legible, even if too wide."""
-    words, is_list = text.split(" "), _LIST.fullmatch(re.sub(r" \+\d+$", "", text))
+    words, is_list = text.split(" "), _LIST.fullmatch(re.sub(r" \+\d+$", "", text).strip())
     sizes = [0 if not is_list and _ORDINARY.fullmatch(word) else width(word) for word in words]
-    least = 2 if len(words) == 1 else _LEGIBLE if sizes.count(0) < 3 else 2 * _LEGIBLE
+    least = 2 if len(text.split()) == 1 else _LEGIBLE if sizes.count(0) - words.count("") < 3 else 2 * _LEGIBLE
     shares = share_width(sizes, cells - width(text) + sum(sizes))
     return [max(share, least) if size else width(word) for word, size, share in zip(words, sizes, shares, strict=True)]
 

@@ -76,7 +76,7 @@ def measure(
             widths[column.id] = max([widths.get(column.id, 0), *map(width, texts)])
             if 2 * texts.count("") <= len(texts):
                 filled.add(column.id)
-            if column.truncate == "l":
+            if column.truncate == "l" and widths[column.id] > column.width:
                 sizes = (width(text.rpartition("/")[2]) for text in texts)
                 essential[column.id] = max([essential.get(column.id, 0), *sizes])
     return ColumnMeasurements(widths, frozenset(filled), essential)

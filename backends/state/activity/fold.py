@@ -31,7 +31,7 @@ STEPS = {"create": "new", "created": "new", "start": "up", "running": "up"}
 STEPS |= dict.fromkeys(("die", "complete", "shutdown", "failed", "rejected", "orphaned"), "end")
 UNHEALTHY = "health_status: unhealthy"
 #: Actions that may turn out to be part of a start or an exit.
-_SIGNS = frozenset({"kill", "oom", UNHEALTHY, "connect", "disconnect", "mount", "unmount", "attach"})
+_SIGNS = frozenset({"kill", "stop", "oom", UNHEALTHY, "connect", "disconnect", "mount", "unmount", "attach"})
 _AFTERMATH = frozenset({"stop", "restart", "destroy", "disconnect", "unmount", "oom"})
 _ROLLING = ("updating", "rollback_started")
 Topic = Literal["life", "change", "node", "exec", "other"]

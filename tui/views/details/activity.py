@@ -91,10 +91,12 @@ def _line(activity: Activity, ctx: RenderContext, cells: int) -> Line:
     if name == activity.stack + bare and bare.startswith("_") and width(bare) + _STACK <= room < width(name):
         room, others = width(bare) + _STACK, (stack + bare for stack in ctx.snapshot.stacks)
     name = shorten_name(name, room, others)
+    # "data volume was removed on w1", but "web.1 on w1 started"
+    what = f" {said.what}{node}" if activity.topic == "other" else f"{node} {said.what}"
     row = (
         (f"{time} ", "muted"),
         (symbol_of(said), said.severity or "muted"),
-        (clean(f" {name}{node} {said.what}"), ""),
+        (clean(f" {name}{what}"), ""),
         (clean(f": {said.detail}") if said.detail else "", "muted"),
     )
     return cut_line(row if width(time + row[2][0]) + 6 < cells else row[:3], cells)

@@ -146,7 +146,7 @@ def load_row(ctx: RenderContext, key: Key, cells: int) -> Line:
     disk = f"disk {rate(load.disk)}"
     if node is not None:
         disk = f"{size(node.disk_free)} disk free" if node.disk else ""
-    limited = (" throttled" if load.throttled >= 0.01 else " near its limit") if load.cpu_pressure else ""
+    limited = (" throttled" if load.throttled >= 0.01 else " near its limit") if load.cpu_pressure and not node else ""
     rest = line((_PARTIAL, "muted")) if load.partial else spaced(f"net {rate(load.network)}", disk, gap=2)
     parts = spaced(line(*graph, *cpu_line(load), (limited, "warn")), line(*memory_line(load), of), rest, gap=2)
     return one_row("load", parts, cells=cells)

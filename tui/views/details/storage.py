@@ -71,7 +71,7 @@ def _service_mount_line(key: Key, service: Service, snapshot: Snapshot) -> Line:
 def _common(key: Key, ctx: RenderContext, cells: int, *more: tuple[str, str]) -> tuple[Line, ...]:
     names = user_names(key, ctx.snapshot)
     rows = [one_row("state", used_line(key, ctx.snapshot), cells=cells)]
-    rows.append(one_row("used by", listing(names, max_items=5) or NONE, cells=cells))
+    rows.append(one_row("used by", listing(names, max_items=5) or NONE))
     rows += [one_row(label, value, cells=cells) for label, value in more if value]
     return tuple(rows[:6])
 
@@ -80,7 +80,7 @@ def volume_detail(volume: Volume, ctx: RenderContext, cells: int, *, full: bool 
     sheet = Sheet(ctx, cells, full=full)
     sheet.fact("state", used_line(volume.key, ctx.snapshot))
     sheet.fact("node", host_name(volume.node_id, ctx.snapshot))
-    sheet.fact("driver", volume.driver, f", {volume.scope}" if volume.scope else "")
+    sheet.fact("driver", volume.driver, f", {volume.scope} scope" if volume.scope else "")
     sheet.fact("size", size(volume.size) if volume.size >= 0 else ("unknown; docker system df -v shows it", "muted"))
     sheet.fact("created", ago(volume.created, ctx.now))
     sheet.fact("mountpoint", volume.mountpoint)

@@ -85,7 +85,7 @@ def _detail(alarm: Alarm, alarms: Alarms, ctx: RenderContext, cells: int) -> Det
     sheet.section("For external monitoring", command, right=ctx.key_hint("c", "copy"))
     compact = (
         *wrap_line(line(alarm.reason, (f"   {alarm.error}" if alarm.error else "", "muted")), cells)[:4],
-        one_row("rule", f"{rule.id}: {_condition(rule)}", cells=cells),
+        one_row("rule", f"{rule.id}: {_condition(rule)}"),
         one_row("fired", fired, cells=cells),
     )
     return Detail(alarm.name, sheet.lines, compact, command)
@@ -144,9 +144,11 @@ def alarms_table(alarms: Callable[[], Alarms]) -> TableSpec[Alarm]:
             time_column("rang", "FIRED", _fired, lambda a, ctx: a.fired_at or a.since, narrow=8),
             Column("state", "STATE", 10, state, state_name, keep=True, sort_key="S"),
             name_column("what", "NAME", 20, lambda a, ctx: a.name, narrow=16),
-            text_column("why", "REASON", 0, lambda a, ctx: a.reason, truncate="w", keep=True),
+            text_column("why", "REASON", 0, lambda a, ctx: a.reason, truncate="w", keep=True, wraps=True, narrow=24),
             Column("for", "FOR", 4, _elapsed_cell, _elapsed, align="r", keep=True),
         ),
+        extra_lines=lambda a, ctx, cells: (),
+        expands_on_cursor=True,
         order=("rang",),
         cursor_stays_on_top=True,
         filters={"state": state_name, "rule": lambda a, ctx: a.rule, "name": lambda a, ctx: a.name},

@@ -26,7 +26,7 @@ _FULL = 0.9
 #: (key in ``DiskUse.freed``, label, side effect) for each type of object that a prune removes. Volumes are not pruned.
 _PARTS = (
     ("cache", "build cache record", "next build is slower"),
-    ("image", "unused image", "must be pulled again"),
+    ("image", "unused image", "needs a new pull"),
     ("container", "stopped container", "logs are lost"),
 )
 
@@ -80,7 +80,7 @@ def _detail(use: DiskUse, ctx: RenderContext, cells: int) -> Detail:
         sheet.text(f"{plural(count, 'unused volume')} ({size(amount)}) {'is' if count == 1 else 'are'} not pruned: ")
         sheet.note("check the contents before removing a volume.")
     largest = [(item.what, size(item.size), item.used_by or "none") for item in use.largest[:12]]
-    sheet.grid(("Largest", "size", "used by"), largest, "lrl", "m")
+    sheet.grid(("Largest", "size", "used by"), largest, "lrl", "m m")
     retained = [(item.what, item.keep_reason) for item in use.largest if item.keep_reason]
     if retained:
         sheet.grid(("Unused, but not pruned", "reason"), retained[:6], cuts="m")

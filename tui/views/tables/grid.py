@@ -18,8 +18,6 @@ from tui.views.tables.spec import TableSpec
 
 #: Columns taken from the nodes table.
 _COLUMN_IDS = ("name", "role", "state", "availability", "tasks", "cpu", "memory")
-#: Indentation of the task symbols, in characters.
-_INDENT = 4
 
 
 def _tasks(node: Node, ctx: RenderContext, cells: int) -> Sequence[Line]:
@@ -32,12 +30,11 @@ def _tasks(node: Node, ctx: RenderContext, cells: int) -> Sequence[Line]:
             symbols.setdefault(service.name, []).append(state_of(task_word(task, node)))
     rows: list[Line] = [()]
     for name in sorted(symbols):
-        chip = (*symbols[name], (f" {name}  ", ""))
-        if rows[-1] and line_width((*rows[-1], *chip)) > cells - _INDENT:
+        chip = (*symbols[name], (f" {name}", ""), ("  ", ""))
+        if rows[-1] and line_width((*rows[-1], *chip)) > cells + 2:
             rows.append(())
         rows[-1] = (*rows[-1], *chip)
-    whole = [((" " * _INDENT, ""), *(row or (("no tasks", "muted"),))) for row in rows]
-    return [cut_line(row, cells) for row in whole]
+    return [cut_line(row[:-1] or (("no tasks", "muted"),), cells) for row in rows]
 
 
 GRID: TableSpec[Node] = replace(
@@ -45,6 +42,7 @@ GRID: TableSpec[Node] = replace(
     id="grid",
     title="Grid",
     columns=tuple(replace(column, wide=False) for column in NODES.columns if column.id in _COLUMN_IDS),
+    indent=4,
     extra_lines=_tasks,
     depends=frozenset({Kind.TASK, Kind.SERVICE}),
     record=None,

@@ -173,7 +173,7 @@ def _record(n: Node, ctx: RenderContext) -> Record:
 
 
 _ENGINE = Column("engine", "ENGINE", 7, _engine, lambda r, ctx: r.engine_version, drop_order=2, sort_key="P")
-_ACCESS = Column("reached", "ACCESS", 24, access_line, lambda r, ctx: plain(access_line(r, ctx)), drop_order=4)
+_ACCESS = Column("reached", "ACCESS", 20, access_line, lambda r, ctx: plain(access_line(r, ctx)), drop_order=4)
 _COLUMNS: tuple[Column[Node], ...] = (
     name_column("name", "NAME", 10, lambda r, ctx: r.name, narrow=4),
     Column("role", "ROLE", 8, lambda r, ctx: role_line(r), lambda r, ctx: node_order(r), keep=True, sort_key="O"),

@@ -11,7 +11,7 @@ from weakref import ref
 from backends.model import Key, Kind, Service, Snapshot
 from backends.state.grouping import Memo
 from backends.state.recent_rollouts import is_recent, recent
-from backends.util.wording import count_of
+from backends.util.wording import count_of, short_image
 from tui.text.span import Line, line
 from tui.text.symbols import gauge
 from tui.views.locations import Location
@@ -37,7 +37,7 @@ _ORDER = (
     "rolled back",
     "done",
 )
-_BAR = 12
+_BAR = 6
 
 
 _ROLLOUTS: Memo[Rollout] = Memo(per="services")
@@ -76,9 +76,13 @@ def _state_sort(service: Service, ctx: RenderContext) -> tuple[int, float]:
 
 
 def _change(service: Service, ctx: RenderContext) -> Line:
-    from tui.views.details.rollout.rollout import change_line
+    from tui.views.details.rollout.rollout import change_line, versions
 
-    return change_line(current_rollout(service, ctx))
+    run = current_rollout(service, ctx)
+    if len(short_image(service.image)) <= 24:
+        return change_line(run)
+    # The registry alone would fill the column.
+    return line(" → ".join(versions(run))) if run.sides.images_differ else change_line(run)[-1:]
 
 
 def _progress(service: Service, ctx: RenderContext) -> Line:

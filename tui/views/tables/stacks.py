@@ -111,7 +111,7 @@ STACKS: TableSpec[Stack] = TableSpec(
     depends=frozenset({Kind.SERVICE, Kind.TASK, Kind.NODE}),
     columns=(
         name_column("name", "NAME", 20, lambda r, ctx: r.name, narrow=16),
-        Column("state", "STATE", 28, stack_state_line, _worst, keep=True, sort_key="S", narrow=25),
+        Column("state", "STATE", 28, stack_state_line, _worst, keep=True, sort_key="S", narrow=14),
         Column(
             "revision",
             "REVISION",

@@ -43,7 +43,7 @@ def _users_column(width: int) -> Column[Any]:
     def cell(item: _Any, ctx: RenderContext) -> Line | str:
         return ", ".join(user_names(item.key, ctx.snapshot)) or (("none", "faint"),)
 
-    return Column("users", "USED BY", width, cell, count, keep=True, sort_key="U", truncate="m")
+    return Column("users", "USED BY", width, cell, count, drop_order=9, sort_key="U", truncate="m", narrow=22)
 
 
 def _used(item: _Any, ctx: RenderContext) -> str:

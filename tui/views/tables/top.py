@@ -151,8 +151,8 @@ def _node(name: str, node: NodeLoad) -> Line:
         parts.append((("  node metrics require Python or awk on the node", "muted"),))
     if node.disk:
         parts += [
-            fit(metric_line(size(node.disk_free), node.disk_pressure), 12, "r"),
-            line((f" of {size(node.disk)} disk free", "muted")),
+            fit(metric_line(size(node.disk_free), node.disk_pressure), 11, "r"),
+            line((" disk free", "muted")),
         ]
     return line(*parts)
 

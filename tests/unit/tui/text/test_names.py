@@ -43,7 +43,7 @@ def test_any_styled_line_fits(texts, cells):
 @pytest.mark.parametrize(
     ("cells", "expected"),
     [
-        (23, {"storefront-production_catalog-api": "…production_catalog-api", "storefront-qa_db": "storefront-qa_db"}),
+        (23, {"storefront-production_catalog-api": "sto…produc…_catalog-api", "storefront-qa_db": "storefront-qa_db"}),
         (18, {"shop-production_catalog-api": "…prod…_catalog-api", "shop-staging_catalog-api": "…stag…_catalog-api"}),
         (16, {f"identity-platform_session-cache.1.{TASK}": "…session-cache.1"}),
         (14, {f"shop_web.1.{TASK}": "shop_web.1", "shop_web.2.eo20": "shop_web.2"}),
@@ -57,6 +57,18 @@ def test_any_styled_line_fits(texts, cells):
 )
 def test_the_distinguishing_words_survive(cells, expected):
     assert shorten_names(expected, cells) == expected
+
+
+@pytest.mark.parametrize("cells", range(10, 66))
+def test_ordinary_words_are_not_abbreviated(cells):
+    text = "no suitable node (scheduling constraints not satisfied on 3 nodes)"
+    assert text.startswith(shorten_name(text, cells).removesuffix("…"))
+
+
+def test_a_stack_is_abbreviated_in_one_way():
+    services = ("catalog-api", "web-frontend", "postgres-primary")
+    short = shorten_names([f"storefront-{stack}_{one}" for stack in ("production", "staging") for one in services], 26)
+    assert {text.partition("_")[0] for text in short.values()} == {"sto…prod…", "sto…stag…"}
 
 
 def test_text_that_is_taken_is_not_used_again():

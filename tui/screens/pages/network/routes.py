@@ -38,6 +38,10 @@ class RoutesPage(ListPage):
         interest = super().interest
         return replace(interest, services=interest.services | self._proxy_ids)
 
+    @property
+    def idle_actions(self) -> frozenset[str]:
+        return super().idle_actions | ({"routes.trace"} if self.table.cursor_row is None else set())
+
     def open(self, location: Location, ctx: RenderContext) -> None:
         self._read_for = None
         self._read_files(ctx.snapshot)

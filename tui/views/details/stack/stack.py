@@ -72,7 +72,7 @@ def stack_detail(stack: Stack, ctx: RenderContext, cells: int, *, full: bool = F
     services = stack_services(stack, snapshot)
     sheet.fact("state", stack_state_line(stack, ctx))
     tasks = "task running" if max(running, desired) == 1 else "tasks running"
-    sheet.fact("services", f"{len(services)}, {count_of(running, desired, tasks)}")
+    sheet.fact("services", f"{len(services)}, with {count_of(running, desired, tasks)}")
     sheet.fact("created", ago(stack.created, ctx.now))
     current = current_revision(stack, ctx)
     sheet.fact("revision", revision_line(current, ctx))
@@ -170,6 +170,6 @@ def _compact(stack: Stack, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
         one_row("tasks", count_of(running, desired, "running")),
         one_row("services", spaced(*names)),
         one_row("networks", listing(networks, max_items=6) or NONE),
-        one_row("created", ago(stack.created, ctx.now)),
+        *([] if bad else [one_row("created", ago(stack.created, ctx.now))]),
     ]
     return tuple(rows[:6])

@@ -76,7 +76,12 @@ def test_a_crash_loop_is_counted_once_from_any_sources(sources: str, seed: int) 
 
 
 CASES = {
-    "web.1 exited with code 0": [task(0, "complete", 0), task(1, "created", 1)],
+    "web.1 exited with code 0": [replica(0, "die", 0, exitCode="0"), task(1, "complete", 0)],
+    "web.1 started": [
+        replica(0, "create", 0), event(1, "network", "connect", "net", {"container": "c0"}), replica(9, "start", 0),
+    ],
+    "box was stopped": [box(0, "kill", signal="15"), box(1, "stop"), box(1.1, "die", exitCode="0")],
+    "web.1 exited with 0 or was unhealthy": [task(0, "complete", 0), task(1, "created", 1)],
     "web.1 exited with code 137": [
         replica(0, "kill", 0, signal="9"), replica(1, "die", 0, exitCode="137"),
         task(2, "failed", 0, "task: non-zero exit (137)"),
@@ -127,6 +132,11 @@ def test_every_event_but_the_hidden_ones_is_in_exactly_one_activity(seed: int) -
     result = folded(sorted(shown + hidden, key=lambda e: e.time + dice.uniform(0, 5)), dice.randint(1, 30))
     assert Counter(identity(e) for one in result for e in one.events) == Counter(map(identity, shown))
     assert all(sentence(one, WORLD).what for one in result)
+
+
+def test_internal_execs_are_hidden(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("backends.state.activity.noise.INTERNAL_EXECS", ["own"])
+    assert not lines([box(0, action, execID="own") for action in ("exec_create: ls", "exec_start: ls", "exec_die")])
 
 
 def test_memory_is_bounded() -> None:
