@@ -32,7 +32,7 @@ async def test_any_of_nine_variables_changes_with_eight_keys(number: int) -> Non
         s.app.workspace.go(Location("services", cursor=Key(Kind.SERVICE, id)))
         await s.until(lambda: s.app.workspace.page.targets == (Key(Kind.SERVICE, id),), "the service")
         await s.pilot.press("ctrl+p", *"env", "enter")
-        await s.see("9 PASSWORD=")
+        await s.see("9  PASSWORD=")
         assert "hunter2" not in screen_text(s.app)
         await s.pilot.press(str(number), *"new", "enter")
         await s.see("details and command")

@@ -60,3 +60,12 @@ async def test_a_match_by_name_gets_the_cursor() -> None:
 def test_copied_commands_name_their_context(text: str) -> None:
     session = Session(cluster=FakeCluster(live()), context="eu", docker_options=("--context", "eu"))
     assert session.addressed(text.replace("@", "")) == text.replace("@", "--context eu ")
+
+
+@pytest.mark.parametrize(
+    "text", ["docker @rm a && docker @rm b", "docker @run x 'a; docker --context eu ps'", "docker --context eu2 ps"]
+)
+def test_pasted_commands_may_name_only_their_own_context(text: str) -> None:
+    session = Session(cluster=FakeCluster(live()), context="eu", own_option=("--context", "eu"))
+    for option in ("--context eu ", "--context=eu "):
+        assert session.unaddressed(text.replace("@", option)) == text.replace("@", "")

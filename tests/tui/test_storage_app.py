@@ -47,6 +47,9 @@ async def test_a_node_is_measured_and_cleaned_up() -> None:
         await s.pilot.pause(0.6)
         await s.pilot.press("tab", "enter")
         await s.until(lambda: unused not in host.images, "the removal")
+        # THEN the disks are measured again
+        await s.gone("1 unused image")
+        await s.see("X clean up")
 
 
 async def test_a_newer_image_is_found_on_demand() -> None:

@@ -166,6 +166,7 @@ def test_prune_keeps_networks_of_stopped_containers(lab: Lab, app: Tmux) -> None
         app.wait("walk-stopped (stopped) needs")
         # WHEN it is marked and confirmed THEN it goes, and the other stays
         app.answer("Space")
+        app.keys("d")
         app.wait("docker network rm walk_default")
         app.keys("Tab", "Enter")
         app.wait("1 network removed: walk_default", SSH_TIMEOUT)

@@ -195,7 +195,7 @@ def _value(form: Form, field: Field, text: str, focused: bool, cells: int) -> Li
         return line(bar, (fit(text, cells), "strong bold on_sel"))
     if focused:
         return line(bar, form.edit.render(cells, f"strong {tint}", pad=True))
-    return line(bar, (fit(text or default, cells), f"{'strong' if text else 'faint'} {tint}"))
+    return line(bar, (fit(text or default, cells, truncate="m"), f"{'strong' if text else 'faint'} {tint}"))
 
 
 def _hint(form: Form, field: Field, active: bool, rows: int) -> Line:

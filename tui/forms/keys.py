@@ -25,7 +25,7 @@ def modes(form: Form) -> tuple[str, ...]:
         active.append("values.row")
     elif form.one_section and form.field is not None:
         active += ["values.input", *(["values.opened"] if form.by_rows(form.field) and form.edit.text else [])]
-    return (*active, "form")
+    return (*active, *(["values.entered"] if form.entered_list else []), "form")
 
 
 def _select_match(form: Form, step: int) -> None:
@@ -57,6 +57,7 @@ HANDLERS: Mapping[str, Callable[[Form], object]] = MappingProxyType(
         "values.add": lambda form: form.focus(form.at, -1),
         "values.delete": Form.delete_row,
         "values.keep": lambda form: form.focus(form.at, form.row),
+        "values.leave": Form.leave_list,
         "form.list-down": lambda form: form.select(1),
         "form.list-up": lambda form: form.select(-1),
         "form.list-take": Form.accept_suggestion,
@@ -84,9 +85,6 @@ def type_key(form: Form, key: str, character: str | None) -> bool:
         changed = form.search.key(key, character)
         if changed is not None:
             form.search, form.search_at = changed, 0
-        return True
-    if key == "escape" and form.entered_list:
-        form.leave_list()
         return True
     field = form.field
     if field is None:

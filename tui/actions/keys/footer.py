@@ -33,6 +33,7 @@ def footer_actions(
     ranked = [action for action in keymap.actions_in(view=context.location.view, kind=kind, pane=pane) if action.footer]
     searched = bool(context.location.filter)
     # A page's own keys come before the actions on its object.
+    ranked.sort(key=lambda action: not action.needs_page)
     for action in sorted(ranked, key=lambda a: (a.heading != "Page", not (searched and a.searching), a.footer)):
         if action.keys and action.keys[0] not in by_key and (searched or not action.searching):
             by_key[action.keys[0]] = action

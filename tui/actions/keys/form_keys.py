@@ -80,6 +80,7 @@ FORM_KEYS: tuple[ActionSpec, ...] = (
     _values("values.row", "delete", "delete", "Deletes the selected value from the list.", "ctrl+d", "delete"),
     _values("values.input", "review", "update", "Submits the changes.", "enter", changes=True),
     _values("values.opened", "keep", "back to list", "Returns to the list; the typed text stays.", "escape", footer=2),
+    _values("values.entered", "leave", "back", "Returns to the essentials; the changes stay.", "escape", footer=0),
     _find("find-down", "next", "Selects the next matching field.", "down", shared=_CHOOSE, footer=1),
     _find("find-up", "previous", "Selects the previous matching field.", "up", shared=_CHOOSE, footer=1),
     _find("find-go", "go to field", "Goes to the field.", "enter", "tab", footer=2),

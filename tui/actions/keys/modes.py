@@ -49,6 +49,7 @@ MODES: Mapping[str, KeyMode] = {
         KeyMode(id="values.row", view="form", title="One section", typed=False, overlay=True),
         KeyMode(id="values.input", view="form", title="One section", overlay=True),
         KeyMode(id="values.opened", view="form", title="One section", overlay=True),
+        KeyMode(id="values.entered", view="form", title="One section", overlay=True),
         KeyMode(id="conflict", view="form", title="Edit conflict", typed=False, overlay=True, reserved=_DIALOG_KEYS),
         KeyMode(id="invite", view="join", title="Without SSH"),
         KeyMode(id="join.typing", view="join", title="Entering a machine"),

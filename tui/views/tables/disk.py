@@ -121,7 +121,7 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
     """
     disk_columns: tuple[Column[DiskUse], ...] = (
         Column("disk", "DISK", 13, lambda r, ctx: _gauge(r, 13), _fullest_first, drop_order=2),
-        Column("used", "USED", 14, lambda r, ctx: _used(r), lambda r, ctx: -_used_fraction(r), align="r", drop_order=3),
+        Column("used", "USED", 14, lambda r, ctx: _used(r), lambda r, ctx: -_used_fraction(r), align="r", drop_order=4),
     )
 
     def measured() -> list[DiskUse]:
@@ -139,7 +139,7 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
             _amount("images", "IMAGES", lambda r: r.images),
             _amount("containers", "CONTAINERS", lambda r: r.containers, 1),
             _amount("volumes", "VOLUMES", lambda r: r.volumes),
-            _amount("cache", "CACHE", lambda r: r.cache),
+            _amount("cache", "CACHE", lambda r: r.cache, 3),
             _amount("total", "TOTAL", lambda r: r.total),
             _amount("frees", "PRUNE", lambda r: r.frees),
         ),

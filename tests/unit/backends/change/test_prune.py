@@ -16,6 +16,8 @@ from msgspec.structs import replace as changed
 from backends.change.clean_up import prunable
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError
+from backends.change.container import plan as container_plan
+from backends.change.container.requests import ContainerPrune
 from backends.change.image.removal import can_be_pulled, image_removal
 from backends.change.network.prune import plan_pruning
 from backends.change.plan import Plan, plan, preview
@@ -441,3 +443,9 @@ async def test_until_keeps_an_image_with_a_recent_tag_in_the_containerd_store() 
     engine.reads["/images/json"] = [{"Id": A, "RepoTags": ["old:1"]}, {"Id": B, "RepoTags": ["both:1"]}]
     request = request_of("image prune -a --filter until=1h")
     assert deletes(await plan(request, snapshot, engine, env=CommandEnvironment(environ={}))) == ["old:1?noprune=1"]
+
+
+@pytest.mark.parametrize(("state", "task", "count"), [("created", "t", 0), ("created", "", 1), ("exited", "t", 1)])
+def test_a_waiting_task_keeps_its_container(state: str, task: str, count: int) -> None:
+    container = Container(id="c", name="c", state=state, labels={"com.docker.swarm.task.id": task})
+    assert len(container_plan.pruned(ContainerPrune(), Snapshot(containers={"c": container}))) == count

@@ -28,7 +28,8 @@ def prune_outline(pruning: NetworkPruning, ticked: Sequence[UnusedNetwork], now:
         facts.append(("undo", "open :journal for the commands that recreate them"))
     for kept in pruning.kept:
         if full or kept.at_risk:
-            facts.append(("kept", f"{commas(kept.name, kept.node)}: {kept.reason}"))
+            where = f" on {kept.node}" if kept.node not in ("", "swarm") else ""
+            facts.append(("kept", f"{kept.name}{where}: {kept.reason}"))
     return Outline((), (), rows, () if rows else ("No unused network was found.",), facts=facts)
 
 
