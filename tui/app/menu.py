@@ -38,7 +38,7 @@ class ActionMenu(Dialog):
     """Acts on the objects that were selected when it opened."""
 
     docked = names_cluster = False
-    is_menu = True
+    is_menu = fills_screen = True
     fields, width = 1, 116
 
     def __init__(self, workspace: Workspace, covered: Dialog | None) -> None:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from backends.model import Node
 from backends.util.errors import HostKeyChanged
-from tui.screens.dialog import Button, Dialog
+from tui.screens.dialog import SCROLL, Button, Dialog
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line
 from tui.views.details import ssh_prompts
@@ -60,11 +60,11 @@ class SecretDialog(QuestionDialog):
 
     def buttons(self) -> Sequence[Button]:
         verb = {"passphrase": "Unlock", "password": "Log in"}.get(self.question.kind, "Submit")
-        return (Button(verb, "answer"), Button("Later", "cancel"), Button("Skip", "decline"))
+        return (Button(verb, "answer", self.first_key), Button("Later", "cancel"), Button("Skip", "decline"))
 
     def keys(self) -> Sequence[tuple[str, str]]:
         show = () if self.question.echo else (("^v", "hide" if self._revealed else "show"),)
-        return (("enter", "submit"), ("esc", "later"), *show, ("tab", "next"))
+        return (*show, ("tab", "next"))
 
     def press(self, key: str, character: str | None) -> bool:
         """Handles a key in the input field. ``ctrl+v`` shows or hides the typed secret."""
@@ -116,10 +116,10 @@ class UnknownHostKeyDialog(QuestionDialog):
         return ssh_prompts.unknown_key_rows(self.question, ctx, cells)
 
     def buttons(self) -> Sequence[Button]:
-        return (Button("Cancel", "decline"), Button("Trust and connect", "trust"))
+        return (Button("Cancel", "cancel"), Button("Trust and connect", "trust"))
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("esc", "cancel"), ("tab", "next"), ("c", "copy fingerprint"))
+        return (("c", "copy fingerprint"), SCROLL)
 
     def press(self, key: str, character: str | None) -> bool:
         if key == "c":
@@ -163,11 +163,10 @@ class HostKeysDialog(Dialog):
     def buttons(self) -> Sequence[Button]:
         """Returns the dialog's buttons. There is deliberately none to accept a changed host key."""
         close = Button("Close", "cancel")
-        return (close, Button("Copy commands", "copy")) if self._changed is not None else (close,)
+        return (close, Button("Copy commands", "copy", "c")) if self._changed is not None else (close,)
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        copies = (("c", "copy commands"),) if self._changed is not None else (("c", "copy fingerprint"),)
-        return (("esc", "close"), *copies, ("t", "retry"))
+        return (("c", "copy fingerprint"), ("t", "retry"), SCROLL)
 
     def press(self, key: str, character: str | None) -> bool:
         if key == "c":

@@ -21,7 +21,7 @@ class ConfirmDialog(Dialog):
     ignored, so that confirmation is deliberate.
     """
 
-    docked = fills_screen = False
+    docked = False
     confirm_label = ""
     """What confirming does, such as ``roll back``."""
     details_label = ""

@@ -92,8 +92,8 @@ class Dialog:
     """Action ID of the confirm button, which the ``y`` key presses. A disabled confirm button has the ID ``"closed"``
     instead.
     """
-    fills_screen = True
-    """Whether the dialog takes all rows of a narrow screen, rather than those that it needs, at the bottom."""
+    fills_screen = False
+    """Whether the dialog takes all rows of a narrow screen, so that it does not jump when its height changes."""
     room = 18
     """The number of body rows that fit without scrolling. Set before each call of ``body``."""
     top = 0
@@ -121,6 +121,11 @@ class Dialog:
         """Returns the (key, label) pair of each button. While letters are typed into a field, they press no button."""
         keys = {"cancel": "esc", self.yes: "" if self.typing else "y"}
         return [(one.key or keys.get(one.act, ""), one.label[:1].lower() + one.label[1:]) for one in self.buttons()]
+
+    @property
+    def first_key(self) -> str:
+        """``enter`` while the first field or button has the focus; for the button that the key then presses."""
+        return "" if self.at else "enter"
 
     def other_keys(self) -> list[tuple[str, str]]:
         """Returns the key hints that no button shows."""
@@ -387,7 +392,7 @@ class DialogWidget(Widget):
         inner = max(10, cells - 6)
         foot = list(content.foot(ui.ctx, inner))
         self._tail = [*foot, BLANK, button_row(content, active=self.active)] if content.buttons() else foot
-        is_whole = content.fills_screen or content.title() in plain(titled(ui, content, cells - 4, ("─", "")))
+        is_whole = content.is_menu or content.title() in plain(titled(ui, content, cells - 4, ("─", "")))
         title = [] if is_whole else wrapped(content.title(), inner, "strong bold", limit=3)
         content.room = max_rows - 2 - len(self._tail) - len(title)
         self._rows = [*title, *content.body(ui.ctx, inner)]
@@ -404,7 +409,7 @@ class DialogWidget(Widget):
         room = rows - 2 - len(self._tail)
         self._y = y
         if content.cursor >= 0:
-            content.top = max(min(content.top, content.cursor), content.cursor - room + 1)
+            content.top = max(min(content.top, content.cursor), len(title) + content.cursor - room + 1)
         content.top = max(0, min(content.top, len(self._rows) - room))
         self.styles.width, self.styles.height, self.styles.offset = cells, rows, (x, y)
         self.refresh(layout=True)

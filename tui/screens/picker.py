@@ -56,6 +56,7 @@ class ReplicaPicker(Dialog):
         if not self._choice:
             return [BLANK, ((f"{self._why}.", "muted"),)]
         rows = picker_rows(self._choice, self._row, ctx, cells)
+        self.cursor = self._row + 2 if self._row > 0 else 0
         skipped = skipped_replicas(ctx.snapshot, self._key, self._choice, can_connect=ctx.ssh_enabled)
         more = [((text, "muted"),) for why in skipped[:_MAX_SKIPPED] for text in wrap(why, cells, limit=2)]
         if self._row < 0:
@@ -83,11 +84,11 @@ class ReplicaPicker(Dialog):
         self._missing_message = missing_message if self._row < 0 else ""
 
     def buttons(self) -> Sequence[Button]:
-        return (Button("Open shell", "open"), Button("Cancel", "cancel"))
+        return (Button("Open shell", "open", self.first_key), Button("Cancel", "cancel"))
 
     def keys(self) -> Sequence[tuple[str, str]]:
         on_all = (("X", "run on all"),) if self._request.tools is None else ()
-        return (("↑↓", "select"), ("enter", "open"), *on_all, ("esc", "cancel"))
+        return (("↑↓", "select"), *on_all)
 
     def press(self, key: str, character: str | None) -> bool:
         """Handles a key in the replica picker; returns whether it was used.

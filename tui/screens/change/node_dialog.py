@@ -45,7 +45,7 @@ class NodeDialog(Dialog):
     """Dialog that offers changes to nodes, such as drain or promote. Selecting a change shows its effects."""
 
     status = "not applied yet"
-    docked = False
+    docked, fills_screen = False, True
     confirm_act = "choose"
 
     def __init__(self, ui: ChangeDialogUi, keys: Sequence[Key], title: str, options: Sequence[NodeChange]) -> None:
@@ -84,12 +84,12 @@ class NodeDialog(Dialog):
 
     def buttons(self) -> Sequence[Button]:
         return (
-            Button(self._options[self._row].label if self._options else "Close", "choose"),
+            Button(self._options[self._row].label if self._options else "Close", "choose", self.first_key),
             Button("Cancel", "cancel"),
         )
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("↑↓", "move"), ("enter", self.button_keys()[self.at][1]))
+        return (("↑↓", "move"),)
 
     def press(self, key: str, character: str | None) -> bool:
         if key in ("down", "j", "up", "k") and self._options:
