@@ -32,7 +32,7 @@ ALLOWED = {
         headless/do.py:_show_secrets headless/completion backends/demo/""",
     "any text, to hide secrets": "util/redaction/ recording/redacting",
     "stored files": "run/journal.py:_migrated stack/revisions.py:_migrated recording/lock",
-    "our own text, only to shorten it to one row": "screens/helper_consent",
+    "our own text, only to shorten it to one row": "screens/helper_consent text/names.py",
 }
 _MESSAGE = re.compile(
     r"(^|_)(message|hint|note|title|reason|label|summary|suggestion|problem|cause|warning|detail|what|why|origin|fix"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from textual.events import MouseScrollDown
 
 from tests.tui.stage import make_app, screen_text
 from tests.tui.test_app_start import shows, until
@@ -34,7 +35,7 @@ async def test_a_right_click_selects_the_row_and_a_click_runs_an_entry() -> None
             y = next(y for y, row in enumerate(screen_text(app).splitlines()) if image in row[:100])
             await pilot.click(offset=(5, y), button=3)
             await until(pilot, shows(app, f"Actions for service {name}"))
-        app.workspace.dialog.on_mouse_scroll_down()
+        app.workspace.dialog.post_message(MouseScrollDown(None, 0, 0, 0, 0, 0, False, False, False))
         await until(pilot, shows(app, "▌w  why"))
         await pilot.click(offset=position(app, "b  tree"))
         await until(pilot, lambda: (app.workspace.location.view, app.workspace.location.scope) == ("tree", (DB,)))

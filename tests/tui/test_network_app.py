@@ -306,7 +306,7 @@ async def test_prune_in_production_requires_typed_confirmation() -> None:
         await s.press("tab", "enter")
         await s.see('type "prune" to confirm')
         await s.type("prune")
-        await s.press("enter", "tab", "enter")
+        await s.press("enter")
         await s.see("1 network removed: build_default.")
 
 

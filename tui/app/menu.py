@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from backends.model import Kind
 from tui.actions.keys.modes import is_typed
 from tui.actions.line.context import NAMED, as_sentence
-from tui.actions.menu.entries import Distance, Entry, all_entries, first_page, subject
+from tui.actions.menu.entries import Distance, MenuEntry, all_entries, first_page, subject
 from tui.actions.menu.layout import Column, as_results, column_width, in_sections
 from tui.actions.menu.search import find_actions, find_commands, search
 from tui.screens.dialog import Dialog
@@ -51,13 +51,13 @@ class ActionMenu(Dialog):
         self._edit = LineEdit()
         self._columns: list[Column] = []
         self._widths: list[int] = []
-        self._places: list[tuple[int, int, Entry]] = []
+        self._places: list[tuple[int, int, MenuEntry]] = []
         """Column, row and entry, in reading order."""
         self._arranged_for: object = None
         self._index = self._top = self._room = 0
 
     @property
-    def selected(self) -> Entry | None:
+    def selected(self) -> MenuEntry | None:
         return self._places[self._index][2] if self._places else None
 
     def title(self) -> str:
@@ -101,9 +101,9 @@ class ActionMenu(Dialog):
             if is_deep and not find_actions(self._entries, text):
                 self._load(frozenset(NAMED))
             context = replace(self._context, snapshot=ctx.snapshot)
-            found = search(self._entries, self._settings if is_deep else (), context, text, ctx.stack_scope)
-            found = found or find_commands(self._workspace.keymap, context, text)
-            self._columns, self._widths = ([as_results(found, cells)], [cells]) if found else ([], [])
+            results = search(self._entries, self._settings if is_deep else (), context, text, ctx.stack_scope)
+            results = results or find_commands(self._workspace.keymap, context, text)
+            self._columns, self._widths = ([as_results(results, cells)], [cells]) if results else ([], [])
         else:
             self._columns = in_sections(first_page(self._entries), cells, self._room)
             before = before or next((entry for entry in self._entries if "enter" in entry.action.keys), None)
@@ -114,13 +114,13 @@ class ActionMenu(Dialog):
         self._index = next((at for at, (*_, e) in enumerate(self._places) if before and e.is_same(before)), 0)
 
     @cached_property
-    def _settings(self) -> list[Entry]:
+    def _settings(self) -> list[MenuEntry]:
         """The fields of the selected object's edit form."""
         from tui.forms.menu import field_actions
 
         context = self._context
         actions = field_actions(context.target.kind) if context.target and not self._workspace.page.modes else ()
-        return [Entry(action, context, Distance.SELECTION, "setting") for action in actions]
+        return [MenuEntry(action, context, Distance.SELECTION, "setting") for action in actions]
 
     def _load(self, kinds: frozenset[Kind]) -> None:
         subscriptions = self._workspace.subscriptions
@@ -169,7 +169,7 @@ class ActionMenu(Dialog):
             self._workspace.dialog.open(self._covered)
             self._workspace.dialog.activate(False)
 
-    def _run(self, entry: Entry | None) -> None:
+    def _run(self, entry: MenuEntry | None) -> None:
         if entry is not None:
             workspace = self._workspace
             self.on_button("cancel")

@@ -17,7 +17,6 @@ if TYPE_CHECKING:
     from tui.actions.keys.keymap import Keymap
     from tui.screens.dialog import Dialog
     from tui.views.locations import Location
-    from tui.views.render import RenderContext
     from tui.widgets.frame.history import History
     from tui.widgets.frame.session import Session
 
@@ -137,8 +136,6 @@ class PageUi(Protocol):
 
     @property
     def detail_size(self) -> str: ...
-
-    ctx: RenderContext
 
     def go(self, location: Location, *, replace: bool = False) -> None: ...
 

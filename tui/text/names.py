@@ -89,10 +89,10 @@ def styled_like(row: Line, short: str) -> Line:
     chars: list[tuple[str, str]] = []
     at = 0
     for piece in re.split(f"([ {ELLIPSIS}])", short):
-        found = whole.find(piece, at)
-        at = max(at, found)
+        start = whole.find(piece, at)
+        at = max(at, start)
         chars += [(char, styles[min(index, len(styles) - 1)]) for index, char in enumerate(piece, at)]
-        at += len(piece) if found >= 0 else 0
+        at += len(piece) if start >= 0 else 0
     return tuple(("".join(char for char, _ in run), style) for style, run in groupby(chars, lambda pair: pair[1]))
 
 

@@ -61,12 +61,12 @@ def scope_names(snapshot: Snapshot) -> list[str]:
 def resolve_scope(snapshot: Snapshot, text: str) -> str:
     """Returns the scope that a name or a unique part of it means; empty for ``all``. Raises ``ValueError``."""
     names = scope_names(snapshot)
-    found = [""] if text == ALL else [text] if text in names else [name for name in names if text in name]
-    if len(found) > 1:
-        raise ValueError(f"{text} matches {listing(found, max_items=3)}; type more of the name.")
-    if not found:
+    matches = [""] if text == ALL else [text] if text in names else [name for name in names if text in name]
+    if len(matches) > 1:
+        raise ValueError(f"{text} matches {listing(matches, max_items=3)}; type more of the name.")
+    if not matches:
         raise ValueError(f"There is no stack or Compose project {text}.{nearest(text, names)}")
-    return found[0]
+    return matches[0]
 
 
 def hidden_by_scope(count: int, ctx: RenderContext, *, filtered: bool, problems: bool = False) -> tuple[str, str]:

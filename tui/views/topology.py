@@ -36,7 +36,7 @@ _NAMED = 4
 _STEPS = {"up": -1, "down": 1, "page-up": -10, "page-down": 10}
 
 
-class _Column(NamedTuple):
+class _NetworkColumn(NamedTuple):
     network: Network
     title: list[str]
     size: int
@@ -189,7 +189,7 @@ class TopologyModel:
                 out.append(self._row(entry, short[labels[entry.id]], shown, cells, near))
         return tuple(cut_line(row, cells) for row in out)
 
-    def _columns(self, room: int) -> list[_Column]:
+    def _columns(self, room: int) -> list[_NetworkColumn]:
         """Returns the networks that fit around the cursor. Their names are wrapped unless all of them fit."""
         names = shorten_names((network.name for network in self.networks), max(room - GAP, _MIN_COLUMN))
         for rows in range(1, _NAME_ROWS + 1):
@@ -197,11 +197,11 @@ class TopologyModel:
             for network in self.networks:
                 title = _stacked(names[network.name], rows)
                 size = max(map(width, (*title, _kind(network)))) + GAP
-                columns.append(_Column(network, title, max(size, COLUMN if rows == 1 else _MIN_COLUMN)))
+                columns.append(_NetworkColumn(network, title, max(size, COLUMN if rows == 1 else _MIN_COLUMN)))
             if sum(column.size for column in columns) <= room:
                 break
 
-        def fitting(some: Sequence[_Column]) -> int:
+        def fitting(some: Sequence[_NetworkColumn]) -> int:
             return max(1, sum(end <= room for end in accumulate(column.size for column in some)))
 
         self._left = min(self._left, self.column, len(columns) - fitting(columns[::-1]))
@@ -212,7 +212,7 @@ class TopologyModel:
         assert self.ctx is not None
         return relations(self.ctx.snapshot).networks_of(service) if service else ()
 
-    def _head(self, shown: Sequence[_Column], names: int) -> list[Line]:
+    def _head(self, shown: Sequence[_NetworkColumn], names: int) -> list[Line]:
         whole = f"{sym('ok')} .5 = VIP x.x.x.5"
         legend = whole if width(whole) <= names - GAP else f"{sym('ok')} .5 = VIP"
         height = max([2, *(len(column.title) + bool(_kind(column.network)) for column in shown)])
@@ -238,7 +238,7 @@ class TopologyModel:
             return (fit("SERVICE", names), "muted")
         return (fit(shorten_name(f"gone: {self.removed.name}", names - GAP), names), "warn")
 
-    def _row(self, service: Service, name: str, shown: Sequence[_Column], cells: int, near: set[str]) -> Line:
+    def _row(self, service: Service, name: str, shown: Sequence[_NetworkColumn], cells: int, near: set[str]) -> Line:
         selected = service is self.service
         on = {n.id for n in self._networks_of(service)}
         vips = {v.network_id: host(v.address) for v in service.virtual_ips}

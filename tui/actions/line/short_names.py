@@ -20,10 +20,10 @@ def with_full_names(
     services = line_ctx.snapshot.services.values()
 
     def full_names(short: str) -> list[str]:
-        found = [one for one in services if one.name.endswith(short) and one.name in (short, f"{one.stack}_{short}")]
-        if any(one.name == short for one in found):
+        named = [one for one in services if one.name.endswith(short) and one.name in (short, f"{one.stack}_{short}")]
+        if any(one.name == short for one in named):
             return []
-        return sorted(one.name for one in [one for one in found if one.stack == line_ctx.ui.stack_scope] or found)
+        return sorted(one.name for one in [one for one in named if one.stack == line_ctx.ui.stack_scope] or named)
 
     words = list(_NAME.finditer(line.partition(" -- ")[0]))
     shorts = {word: names for word in words[" " in line :] if (names := full_names(word[0]))}

@@ -38,7 +38,7 @@ class Distance(IntEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class MenuEntry:
     """An action, with the title and keys that it has in the menu, and what it would run on."""
 
     action: ActionSpec
@@ -51,7 +51,7 @@ class Entry:
     def key(self) -> str:
         return display(self.action.keys[0]) if self.action.keys else ""
 
-    def is_same(self, other: Entry) -> bool:
+    def is_same(self, other: MenuEntry) -> bool:
         return len({(one.action.id, one.action.title, one.note, one.context.targets) for one in (self, other)}) == 1
 
     @property
@@ -77,7 +77,9 @@ def subject(context: ActionContext) -> str:
     return plural(count, key.kind.value) if count > 1 else f"{key.kind.value} {short_name(context.snapshot, key)}"
 
 
-def all_entries(keymap: Keymap, context: ActionContext, pane: str = "list", modes: Sequence[str] = ()) -> list[Entry]:
+def all_entries(
+    keymap: Keymap, context: ActionContext, pane: str = "list", modes: Sequence[str] = ()
+) -> list[MenuEntry]:
     view, kind = context.location.view, context.target.kind if context.target else None
     actions = keymap.actions_in(view=view, kind=kind, pane=pane)
     keys = {action.id: action.keys for action in unshadowed(keymap, view, actions)}
@@ -95,9 +97,9 @@ def all_entries(keymap: Keymap, context: ActionContext, pane: str = "list", mode
     ]
 
 
-def first_page(entries: Sequence[Entry]) -> list[list[Entry]]:
+def first_page(entries: Sequence[MenuEntry]) -> list[list[MenuEntry]]:
     """Returns the sections of the entries that apply, each with its most common actions first."""
-    sections: dict[str, list[Entry]] = {name: [] for name in _SECTIONS}
+    sections: dict[str, list[MenuEntry]] = {name: [] for name in _SECTIONS}
     for entry in sorted(entries, key=lambda entry: (entry.key != "enter", entry.action.rank)):
         action = entry.action
         if not entry.section or action.id in _MINOR or (action.searching and not entry.context.location.filter):
@@ -107,7 +109,7 @@ def first_page(entries: Sequence[Entry]) -> list[list[Entry]]:
     return [section for section in sections.values() if section]
 
 
-def _entries_of(action: ActionSpec, context: ActionContext) -> Iterator[Entry]:
+def _entries_of(action: ActionSpec, context: ActionContext) -> Iterator[MenuEntry]:
     if action.id == "palette" or action.id.startswith("move."):
         return
     is_near = action.kinds or action.section or action.heading == "Page" or (action.views and action.footer)
@@ -119,14 +121,16 @@ def _entries_of(action: ActionSpec, context: ActionContext) -> Iterator[Entry]:
     if action.choices is not None and (needs_argument or action.kinds):
         for at, choice in enumerate(action.choices(context)):
             variant = replace(action, title=f"{action.title} {choice}", keys=() if at else action.keys)
-            yield Entry(variant, replace(context, arguments=(choice,)), distance, note)
+            yield MenuEntry(variant, replace(context, arguments=(choice,)), distance, note)
     elif needs_argument:
-        yield Entry(replace(action, run=lambda _: context.ui.edit_command(f"{action.verb} ")), context, distance, note)
+        yield MenuEntry(
+            replace(action, run=lambda _: context.ui.edit_command(f"{action.verb} ")), context, distance, note
+        )
     else:
-        yield Entry(action, context, distance, note)
+        yield MenuEntry(action, context, distance, note)
 
 
-def _of_service(keymap: Keymap, context: ActionContext) -> Iterator[Entry]:
+def _of_service(keymap: Keymap, context: ActionContext) -> Iterator[MenuEntry]:
     """Yields the changes to the service of the selected task or container."""
     service = context.snapshot.services.get(getattr(selected(context), "service_id", ""))
     if service is None or len(context.targets) > 1:
@@ -136,14 +140,14 @@ def _of_service(keymap: Keymap, context: ActionContext) -> Iterator[Entry]:
             yield entry
 
 
-def entries_for(key: Key, keymap: Keymap, context: ActionContext) -> list[Entry]:
+def entries_for(key: Key, keymap: Keymap, context: ActionContext) -> list[MenuEntry]:
     """Returns the actions of an object other than the selected one."""
     context = replace(context, targets=(key,), location=Location(list_of(key.kind)))
     actions = (action for action in keymap.actions if is_object_action(action, key.kind))
-    return [Entry(replace(action, keys=()), context, Distance.OTHER_OBJECT, subject(context)) for action in actions]
+    return [MenuEntry(replace(action, keys=()), context, Distance.OTHER_OBJECT, subject(context)) for action in actions]
 
 
-def _in_other_lists(action: ActionSpec, context: ActionContext) -> Iterator[Entry]:
+def _in_other_lists(action: ActionSpec, context: ActionContext) -> Iterator[MenuEntry]:
     """Yields entries that lead to the lists that have ``action``. One that needs no row, such as "new", just runs."""
     if action.heading == "Page" or "enter" in action.keys or not (action.kinds or action.changes):
         return
@@ -154,7 +158,7 @@ def _in_other_lists(action: ActionSpec, context: ActionContext) -> Iterator[Entr
             if action.kinds:
                 shown = replace(shown, kinds=frozenset(), when=always, run=partial(_lead_to, action))
             there = replace(context, location=Location(view), targets=())
-            yield Entry(shown, there, Distance.OTHER_LIST, f"in {title(view)}")
+            yield MenuEntry(shown, there, Distance.OTHER_LIST, f"in {title(view)}")
 
 
 def _lead_to(action: ActionSpec, context: ActionContext) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from tui.actions.menu.entries import Distance, Entry
+from tui.actions.menu.entries import Distance, MenuEntry
 from tui.text.clean import clean
 from tui.text.columns import GAP
 from tui.text.fit import cut_text, fit, line_width, width
@@ -12,7 +12,7 @@ from tui.text.names import shorten_line, shorten_names
 from tui.text.span import BLANK, Line
 
 #: The rows of a column. A heading or gap has no entry.
-Column = list[tuple[Line, Entry | None]]
+Column = list[tuple[Line, MenuEntry | None]]
 _VALUE_WIDTH = 8
 #: If space is short, a longer entry loses its value.
 _TERSE_WIDTH = 18
@@ -22,7 +22,9 @@ def column_width(column: Column) -> int:
     return max((line_width(row) for row, _ in column), default=0) + GAP
 
 
-def in_sections(sections: Sequence[Sequence[Entry]], cells: int, height: int, *, terse: bool = False) -> list[Column]:
+def in_sections(
+    sections: Sequence[Sequence[MenuEntry]], cells: int, height: int, *, terse: bool = False
+) -> list[Column]:
     """Packs the sections into columns, which exceed ``height`` only if there is no other way to fit in ``cells``."""
     blocks = [_block(section, terse) for section in sections]
     widths = [min(cells, column_width(block)) for block in blocks]
@@ -45,7 +47,7 @@ def in_sections(sections: Sequence[Sequence[Entry]], cells: int, height: int, *,
     return [[row for block in column for row in ((BLANK, None), *blocks[block])][1:] for column in packed]
 
 
-def _block(entries: Sequence[Entry], terse: bool) -> Column:
+def _block(entries: Sequence[MenuEntry], terse: bool) -> Column:
     key_width = min(2, max(len(entry.key) for entry in entries))
     rows: Column = [(((entries[0].section.upper(), "accent bold"),), None)]
     for entry in entries:
@@ -56,14 +58,14 @@ def _block(entries: Sequence[Entry], terse: bool) -> Column:
     return rows
 
 
-def _value(entry: Entry) -> str:
+def _value(entry: MenuEntry) -> str:
     action = entry.action
     if action.value is None or entry.distance is Distance.OTHER_LIST or (action.kinds and entry.context.targets[1:]):
         return ""
     return f" {cut_text(clean(action.value(entry.context)), _VALUE_WIDTH)}".rstrip()
 
 
-def as_results(entries: Sequence[Entry], cells: int) -> Column:
+def as_results(entries: Sequence[MenuEntry], cells: int) -> Column:
     key_width = max(len(entry.key) for entry in entries)
     note_width = min(cells // 2, max(width(entry.note) for entry in entries))
     titles = shorten_names([entry.action.title for entry in entries], cells - key_width - note_width - 2 * GAP)

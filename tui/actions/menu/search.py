@@ -10,7 +10,7 @@ from dataclasses import replace
 from backends.model import Container, Key, Kind, Node, Service, Snapshot, Task, Value
 from tui.actions.keys.keymap import Keymap
 from tui.actions.line.context import NAMED
-from tui.actions.menu.entries import Distance, Entry, entries_for
+from tui.actions.menu.entries import Distance, MenuEntry, entries_for
 from tui.actions.opening import in_its_list
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.views.details.objects import get, names
@@ -49,11 +49,11 @@ _THESAURUS = {
 }
 
 
-def find_actions(entries: Sequence[Entry], text: str) -> list[Entry]:
+def find_actions(entries: Sequence[MenuEntry], text: str) -> list[MenuEntry]:
     """Returns the entries that ``text`` is the key of, or names, best first."""
     typed = _words(text)
 
-    def rank(entry: Entry) -> tuple[int, ...]:
+    def rank(entry: MenuEntry) -> tuple[int, ...]:
         title = _words(entry.action.title)
         return (
             not _has_key(entry, text),
@@ -70,8 +70,8 @@ def find_actions(entries: Sequence[Entry], text: str) -> list[Entry]:
 
 
 def search(
-    entries: Sequence[Entry], settings: Sequence[Entry], context: ActionContext, text: str, scope: str = ""
-) -> list[Entry]:
+    entries: Sequence[MenuEntry], settings: Sequence[MenuEntry], context: ActionContext, text: str, scope: str = ""
+) -> list[MenuEntry]:
     """Returns actions, objects, ``settings``, and last the actions that only their help text matches."""
     actions = find_actions(entries, text)
     found = find_objects(context.snapshot, text) if len(text) > 1 else ()  # one character is a key
@@ -86,7 +86,7 @@ def search(
     return [*results, *find_actions(settings, text), *described]
 
 
-def find_commands(keymap: Keymap, context: ActionContext, text: str) -> list[Entry]:
+def find_commands(keymap: Keymap, context: ActionContext, text: str) -> list[MenuEntry]:
     """Returns the entries for an action and a name, such as ``drain w1`` or ``catalog logs``."""
     words = text.split()
     readings = ((words[0], words[1:]), (words[-1], words[:-1])) if words[1:] else ()
@@ -103,11 +103,11 @@ def _on_node(snapshot: Snapshot, key: Key) -> str:
     return f" on {snapshot.node_name(node_id)}" if node_id else ""
 
 
-def _has_key(entry: Entry, text: str) -> bool:
+def _has_key(entry: MenuEntry, text: str) -> bool:
     return entry.key == text or (len(text) == 1 and text in entry.action.keys)
 
 
-def _is_named(entry: Entry, typed: Sequence[str]) -> bool:
+def _is_named(entry: MenuEntry, typed: Sequence[str]) -> bool:
     action = entry.action
     synonyms = (_THESAURUS.get(word, "") for word in _words(action.title) if action.group != "List")
     words = _words(" ".join((action.title, action.verb, *action.aliases, action.synonyms, *synonyms)))
@@ -128,17 +128,17 @@ def find_objects(snapshot: Snapshot, text: str) -> list[tuple[str, Key, str]]:
     text = text.lower().removeprefix("sha256:")
     words, is_address = text.split(), text[:1].isdigit() or ":" in text
     number = text.removeprefix(":")
-    found = []
+    hits = []
     for name, key in names(snapshot, NAMED):
         addresses = [one for one in _addresses(get(snapshot, key)) if one.startswith(number)] if is_address else ()
         if addresses:
-            found.append((name, key, min(addresses, key=len)))
+            hits.append((name, key, min(addresses, key=len)))
         elif all(map(name.lower().__contains__, words)):
-            found.append((name, key, ""))
+            hits.append((name, key, ""))
         elif len(text) >= _SHORTEST_ID and key.id.rpartition("/")[2].removeprefix("sha256:").startswith(text):
-            found.append((name, key, f"ID {text[:12]}"))
+            hits.append((name, key, f"ID {text[:12]}"))
     return heapq.nsmallest(
-        _MAX_OBJECTS, found, key=lambda f: (number not in (f[0].lower(), f[2]), NAMED.index(f[1].kind), len(f[0]))
+        _MAX_OBJECTS, hits, key=lambda f: (number not in (f[0].lower(), f[2]), NAMED.index(f[1].kind), len(f[0]))
     )
 
 
@@ -157,9 +157,9 @@ def _addresses(obj: Value | None) -> Iterator[str]:
     return (str(value).partition("/")[0] for value in values if value)
 
 
-def _go_to(name: str, key: Key, matched: str, context: ActionContext, scope: str) -> Entry:
+def _go_to(name: str, key: Key, matched: str, context: ActionContext, scope: str) -> MenuEntry:
     snapshot = context.snapshot
     note = key.kind.value + _on_node(snapshot, key) + (matched and f", {matched}")
     place = in_its_list(snapshot, key) if in_scope(snapshot, key, scope) else Location("describe", (key,))
     action = ActionSpec(id="menu.go", title=name, help=f"Goes to {name}.", run=lambda context: context.ui.go(place))
-    return Entry(action, replace(context, targets=(key,)), Distance.OTHER_LIST, note)
+    return MenuEntry(action, replace(context, targets=(key,)), Distance.OTHER_LIST, note)

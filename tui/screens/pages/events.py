@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 from itertools import islice
-from typing import Any
+from typing import Any, Protocol
 
 from backends.state.activity.wording import sentence
 from tui.screens.pages.list import ListPage
+from tui.screens.protocol import PageUi
 from tui.text.line_edit import LineEdit
 from tui.views.details.activity import happened
 from tui.views.locations import Location
@@ -17,7 +18,13 @@ from tui.views.tables.spec import TableSpec
 from tui.widgets.frame.dock import News
 
 
+class EventsUi(PageUi, Protocol):
+    stack_scope: str
+
+
 class EventsPage(ListPage):
+    ui: EventsUi
+
     def __init__(self, location: Location) -> None:
         super().__init__(location, EVENTS)
         self._tables: EventTables | None = None
@@ -25,8 +32,8 @@ class EventsPage(ListPage):
         self._page_actions |= {"events-expand": self._expand, "events-raw": self._toggle_raw}
 
     def table_for(self, location: Location) -> TableSpec[Any]:
-        if self._tables is None or self._tables.stack != self.ui.ctx.stack_scope:
-            self._tables = EventTables(self.ui.cluster.events, self.ui.ctx.stack_scope)
+        if self._tables is None or self._tables.stack != self.ui.stack_scope:
+            self._tables = EventTables(self.ui.cluster.events, self.ui.stack_scope)
         return self._tables.raw if is_raw(location) else self._tables.folded
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
@@ -41,7 +48,7 @@ class EventsPage(ListPage):
 
     def news(self) -> News:
         snapshot, subject = self.ui.cluster.snapshot, next(reversed(self.location.scope), None)
-        latest = list(islice(happened(self.ui.cluster.events, snapshot, subject, self.ui.ctx.stack_scope), 100))
+        latest = list(islice(happened(self.ui.cluster.events, snapshot, subject, self.ui.stack_scope), 100))
         fresh = [one for one in latest if self._seen_events.get(one.id) != one.lead.order]
         self._seen_events = {one.id: one.lead.order for one in latest}
         if any(sentence(one, snapshot).severity == "err" for one in fresh):

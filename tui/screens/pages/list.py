@@ -428,7 +428,7 @@ class ListPage(Page):
     @property
     def _on_unknown_heading(self) -> bool:
         key = self.table.cursor_key
-        return bool(key and key in self.table.groups and not self.marked and get(self.ui.ctx.snapshot, key) is None)
+        return bool(key and key in self.table.groups and not self.marked and get(self.ui.cluster.snapshot, key) is None)
 
     @property
     def candidates(self) -> Sequence[Key]:

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from backends.model import Changes, Key, Kind, Snapshot, Value
 from backends.state.findings import Finding, findings
 from tui.text.ago import clock, plural
-from tui.text.fit import wrapped
+from tui.text.fit import wrap_line, wrapped
 from tui.text.span import Line
 from tui.text.symbols import health_state
 from tui.views.details.container import container_detail
@@ -69,7 +69,7 @@ def _under(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
     rows = wrapped(reason or f.message, cells)
     if cells >= _ROOMY:
         rows += wrapped(f.message if reason else f.error, cells, "muted")
-    return [*rows, suggestion_line(f, ctx)] if {"rollback", "nodes"}.intersection(f.suggestions) else rows
+    return rows + wrap_line(suggestion_line(f, ctx), cells) if {"rollback", "nodes"} & {*f.suggestions} else rows
 
 
 def problem_counts(ctx: RenderContext, shown: int, total: int) -> Line:

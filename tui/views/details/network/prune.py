@@ -15,10 +15,10 @@ from tui.views.details.sheet import commas
 def prune_outline(pruning: NetworkPruning, ticked: Sequence[UnusedNetwork], now: float, *, full: bool) -> Outline:
     """With ``full``, the result also has the commands, and the reason why each other network is kept."""
     rows, facts = [], []
-    for one in pruning.unused:
-        network, chosen = one.network, one in ticked
-        where = "" if network.is_swarm else f" on {one.node}"
-        rows.append(Row(network.name + where, "unused", "removed" if chosen else "kept", one.reason, chosen=chosen))
+    for entry in pruning.unused:
+        network, chosen = entry.network, entry in ticked
+        where = "" if network.is_swarm else f" on {entry.node}"
+        rows.append(Row(network.name + where, "unused", "removed" if chosen else "kept", entry.reason, chosen=chosen))
         if full:
             about = commas(network.driver, *network.subnets, ago(network.created, now))
             facts.append(("unused", f"{network.name}{where}: {about}"))
