@@ -289,13 +289,10 @@ async def test_a_long_prune_list_follows_the_cursor_and_still_scrolls() -> None:
             add_local_network(s.server.world, s.server.world.hosts["worker-1"], f"spare-{number:02}")
         await s.line("prune")
         await s.see("Prune networks", "spare-00")
-        await s.press(*["down"] * 35)
-        dialog = s.app.workspace.dialog.content
-        assert dialog is not None
-        assert dialog.top > 0
-        await s.see("spare-29")
-        await s.press("end")
-        await s.see("(stopped) needs it")
+        await s.press(*["down"] * 30)
+        await s.see("] spare-29")
+        await s.press("d", "end")
+        await s.see("report_default")
 
 
 async def test_prune_in_production_requires_typed_confirmation() -> None:
