@@ -71,7 +71,7 @@ class PruneDialog(ConfirmDialog):
         self._allowed = default_matcher(result.snapshot)
         self._typing_label = False
         self._edit = LineEdit.of(label)
-        self._row = self._revealed = 0
+        self._row = 0
         self._update_candidates()
         self._marked = {candidate.network.id for candidate in self._pruning.unused if candidate.marked}
         # Focus the list first, so that in production the user reviews it before typing the confirmation word.

@@ -30,6 +30,7 @@ class ColumnOptions(TypedDict, total=False):
     descending: bool
     narrow: int
     group: str
+    wraps: bool
     brief: Column[Any]
 
 
