@@ -51,3 +51,9 @@ async def test_the_users_own_later_change_is_no_overwrite() -> None:
         await s.pilot.pause()
         assert first.superseded
         assert "overwrote" not in screen_text(s.app)
+
+
+async def test_prune_in_containers_means_containers() -> None:
+    async with stage("containers") as s:
+        await s.pilot.press("ctrl+p", *"prune")
+        await s.see("▌ prune stopped")

@@ -50,7 +50,8 @@ def test_every_action_can_be_reached(action: object) -> None:
     ]
     # THEN each press resolves to this action, and an action without a key has a verb or is in the menu
     assert all(reached)
-    assert reached or spec.verb or any(is_object_action(spec, kind) for kind in spec.kinds)
+    in_menu = any(is_object_action(spec, kind) for kind in spec.kinds) if spec.kinds else spec.section and spec.views
+    assert reached or spec.verb or in_menu
 
 
 def test_ids_are_unique() -> None:
