@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from tui.screens.change.protocol import ChangeDialogUi
 from tui.screens.picker_rows import cursor_table
 from tui.screens.prompt import Prompt
-from tui.screens.protocol import PageUi
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line, line, muted
 from tui.views.render import RenderContext
@@ -16,7 +16,9 @@ from tui.views.scope import ALL
 class NamePicker(Prompt):
     headings: tuple[str, ...]
 
-    def __init__(self, ui: PageUi, names: Sequence[str], choose: Callable[[str], None], selected: str = "") -> None:
+    def __init__(
+        self, ui: ChangeDialogUi, names: Sequence[str], choose: Callable[[str], None], selected: str = ""
+    ) -> None:
         """An empty name stands for "all"."""
         self._ui, self._edit, self._choose = ui, LineEdit(""), choose
         self._all, self._names, self._selected = names, names, selected

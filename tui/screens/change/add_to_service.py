@@ -5,7 +5,7 @@ from __future__ import annotations
 from backends.model import Key
 from backends.state.relations import relations
 from backends.util.quoting import command_line
-from tui.screens.change.prompts import ServicePromptUi
+from tui.screens.change.protocol import ChangeDialogUi
 from tui.screens.name_picker import NamePicker
 from tui.views.details.objects import name_of
 from tui.views.scope import in_scope
@@ -14,11 +14,11 @@ from tui.views.scope import in_scope
 class AddToService(NamePicker):
     headings = ("SERVICE",)
 
-    def __init__(self, ui: ServicePromptUi, key: Key) -> None:
+    def __init__(self, ui: ChangeDialogUi, key: Key) -> None:
         snapshot = ui.cluster.snapshot
         self._kind, self._name = key.kind, name_of(snapshot, key)
         self._services = {
-            s.name: s.key for s in snapshot.services.values() if in_scope(snapshot, s.key, ui.stack_scope)
+            s.name: s.key for s in snapshot.services.values() if in_scope(snapshot, s.key, ui.ctx.stack_scope)
         }
         users = {service.name for service in relations(snapshot).users(key).services}
         super().__init__(ui, sorted(self._services.keys() - users), self._add)
