@@ -19,7 +19,7 @@ class ScreenError(AssertionError):
 
 
 #: Default timeout in seconds, generous for busy machines. Only a failing test waits that long.
-TIMEOUT = 90.0
+TIMEOUT = float(os.environ.get("DNET_WAIT", "90"))
 #: Seconds that a user takes to read a prompt, at least.
 READING_TIME = 0.7
 #: Seconds to wait for a program to read its input; one that is still starting reads none.
