@@ -27,16 +27,12 @@ rm -r /home/ops/.ssh
 
 class KeylessWalk(Walk):
     def join(self) -> None:
-        app, one, two = self.app, self.lab.nodes["one"], self.lab.nodes["two"]
-        token = one.docker("swarm", "join-token", "-q", "worker").strip()
-        app.keys(":")
-        app.type("tokens")
-        app.keys("Enter")
-        app.wait("SWMTKN")
-        app.answer("w")
-        app.wait(token[:40])
-        two.docker("swarm", "join", "--token", token, one.address)
-        app.keys("2")
+        app = self.app
+        app.keys("n")
+        app.wait("SWMTKN-1-")
+        self.lab.nodes["two"].run("sh", "-c", app.copy("C-y"))
+        app.wait("two has joined as a worker: ready")
+        app.keys("Escape")
         self.row(r"two +worker +● ready")
 
     def list_containers(self) -> None:

@@ -69,7 +69,7 @@ def test_create_edit_with_conflict_and_duplicate_a_service(app: Tmux, lab: Lab, 
     # WHEN it is edited, and another client changes the same variable meanwhile
     app.keys("E")
     app.wait("formed › edit › Essentials")
-    app.wait("Press ^f for the other flags of docker service update")
+    app.wait("^f go to a section or field")
     for _ in range(5):
         app.keys("Tab")
     app.type("COLOUR=red")
@@ -100,3 +100,44 @@ def test_create_edit_with_conflict_and_duplicate_a_service(app: Tmux, lab: Lab, 
     # THEN the copy has the settings of the original
     app.until(lambda screen: bool(re.search(r"^▌ formed2\b", screen, re.M)), "the cursor on formed2")
     assert spec(lab, "formed2")["TaskTemplate"]["ContainerSpec"]["Env"] == ["COLOUR=red"]
+
+
+def test_change_a_variable_from_the_menu_within_a_scope(app: Tmux, lab: Lab, formed: str) -> None:
+    # GIVEN a service in the stack shop
+    options = ("--label=com.docker.stack.namespace=shop", "--env=COLOUR=blue", "--env=SIZE=1", "--stop-grace-period=0s")
+    create = ("service", "create", "-q", "--no-resolve-image", "--update-monitor=1s", "--constraint=node.role==manager")
+    lab.manager.docker(*create, "--name", formed, *options, "lab/box:1")
+    # WHEN that stack becomes the scope THEN other services are hidden
+    app.keys("#")
+    app.wait("Limit all views to one stack")
+    app.type("shop")
+    app.wait("> shop")
+    app.answer("Enter")
+    app.wait("# stack: shop")
+    app.until(lambda _: formed in app.listed() and "agent" not in app.listed(), "only the services of shop")
+    # WHEN a variable is changed from the menu THEN the other one is kept
+    app.select(formed)
+    app.keys("C-p")
+    app.wait("Actions for service formed")
+    app.type("env")
+    app.wait("▌ environment")
+    app.keys("Enter")
+    app.wait("COLOUR=blue")
+    app.keys("1")
+    app.type("red")
+    app.wait("--env-add COLOUR=red")
+    app.keys("Enter")
+    app.wait("Update formed?")
+    app.answer("y")
+    app.wait("formed updated in")
+    assert sorted(spec(lab, formed)["TaskTemplate"]["ContainerSpec"]["Env"]) == ["COLOUR=red", "SIZE=1"]
+    # AND the update is one line in Events, which expands to the engine's events
+    app.keys("9", "/")
+    app.wait("enter apply")
+    app.type("formed updated")
+    app.wait("/formed updated")
+    app.keys("Enter")
+    app.until(lambda _: bool(re.search(r"▌.*formed .*was updated", app.listed())), "the folded update")
+    assert "formed.1" not in app.listed()
+    app.keys("z")
+    app.until(lambda _: bool(re.search(r"formed\.1.* start", app.listed())), "the start of the new container")

@@ -30,7 +30,7 @@ def app(lab: Lab, tmp_path: Path) -> Iterator[Tmux]:
     command = lab.manager.enter(["sh", "-c", program])
     with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as tmux:
         tmux.wait("labnet", 40)
-        tmux.wait("ssh 2/2", SSH_TIMEOUT)
+        tmux.wait("12 local", SSH_TIMEOUT)  # four on each node
         yield tmux
 
 

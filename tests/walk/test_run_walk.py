@@ -28,7 +28,7 @@ def app(lab: Lab, tmp_path: Path) -> Iterator[Tmux]:
     program = f"cd {ROOT} && XDG_STATE_HOME={tmp_path} exec {sys.executable} -m tui.app.cli -v containers"
     command = lab.manager.enter(["sh", "-c", program])
     with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as tmux:
-        tmux.wait("ssh 2/2", SSH_TIMEOUT)
+        tmux.wait("on 3 of 3 nodes", SSH_TIMEOUT)
         yield tmux
 
 

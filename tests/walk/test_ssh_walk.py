@@ -140,7 +140,8 @@ def test_shell_on_a_service_prompts_for_the_replica(start: Start) -> None:
 def test_login_shell_on_a_node(start: Start) -> None:
     with start("nodes") as app:
         app.until(lambda screen: bool(re.search(r"worker1 .*● ssh root", screen)), "worker1 over ssh")
-        app.keys("j", "s")
+        app.select("worker1")
+        app.keys("s")
         app.wait("exit or ctrl+] to return")
         app.type("hostname; exit 3")
         app.keys("Enter")
@@ -150,7 +151,8 @@ def test_login_shell_on_a_node(start: Start) -> None:
 def test_ssh_settings_are_tested_before_they_are_saved(start: Start) -> None:
     with start("nodes") as app:
         app.until(lambda screen: bool(re.search(r"worker1 .*● ssh root", screen)), "worker1 over ssh")
-        app.keys("j", "M")
+        app.select("worker1")
+        app.keys("M")
         app.wait("SSH settings of worker1")
         # WHEN the port is no number THEN its field says so
         app.keys("Tab")
@@ -194,7 +196,8 @@ def test_changed_host_key_cannot_be_trusted(swarm: Lab, start: Start, tmp_path: 
     with start("nodes", 120, 36) as app:
         app.until(lambda screen: bool(re.search(r"worker3 .*✗ host key changed", screen)), "the refusal")
         # WHEN its keys are shown THEN both fingerprints are complete, and there is no override
-        app.keys("G", "K")
+        app.select("worker3")
+        app.keys("K")
         screen = app.wait("Host key of worker3 has changed")
         assert len(re.findall(r"SHA256:[A-Za-z0-9+/]{43}", screen)) == 2
         assert "Trust" not in screen
@@ -210,7 +213,8 @@ def test_changed_host_key_cannot_be_trusted(swarm: Lab, start: Start, tmp_path: 
     # AND while no attempt is running, the dialog gives the reason and no override
     with start("nodes", 120, 36) as app:
         app.until(lambda screen: bool(re.search(r"worker3 .*✗ host key changed", screen)), "the refusal")
-        app.keys("G", "s")
+        app.select("worker3")
+        app.keys("s")
         screen = app.wait("SSH does not reach worker3")
         assert "host key has changed" in screen
         assert "Trust" not in screen

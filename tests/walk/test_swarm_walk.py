@@ -126,6 +126,18 @@ def test_init_join_over_ssh_and_rotate_token(standalone: Lab, app: Tmux, state: 
     assert not TOKEN.search(journal(one, state))
 
 
+def test_join_with_the_copied_command(standalone: Lab, app: Tmux) -> None:
+    init_swarm(app)
+    # WHEN the command is copied THEN its token stays off the screen
+    app.keys("n")
+    app.wait("SWMTKN-1-•")
+    command = app.copy("C-y")
+    assert TOKEN.findall(command)[0][-10:] not in app.wait("copied the worker join command")
+    # WHEN it is run on another machine THEN the page reports the new node
+    run_on(standalone.nodes["two"], "sh", "-c", command)
+    app.wait("two has joined as a worker: ready")
+
+
 def test_firewall_is_detected_and_pending_join_can_be_aborted(standalone: Lab, app: Tmux, state: Path) -> None:
     one, three = standalone.nodes["one"], standalone.nodes["three"]
     init_swarm(app)

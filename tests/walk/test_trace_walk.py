@@ -166,7 +166,8 @@ def test_overview_to_copied_fix_in_few_keystrokes(shop: Lab) -> None:
         # WHEN a trace is started from web, with the first suggested target
         screen.keys("3")
         screen.wait("1/1")
-        screen.keys("j", "T")
+        screen.select("web")
+        screen.keys("T")
         screen.wait("from env var DB_HOST")
         screen.keys("Enter")
         # THEN the cause and the fix are shown

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import fcntl
 import os
@@ -103,6 +104,26 @@ class Tmux:
         self._tmux("load-buffer", "-b", "walk", "-", stdin=text)
         self._tmux("paste-buffer", "-p", "-d", "-b", "walk", "-t", "walk")
         self.keystrokes += 1
+
+    def select(self, name: str) -> None:
+        """Filters the list by a name, and waits until the cursor is on its row."""
+        self.keys("/")
+        self.wait("enter apply")
+        self.type(name)
+        self.wait(f"/{name}")
+        self.keys("Enter")
+        self.gone("enter apply")
+        self.until(lambda screen: bool(re.search(rf"^▌ +{name}\b", screen, re.M)), f"the cursor on {name}")
+
+    def copy(self, key: str) -> str:
+        """Presses a key, and returns the text that the program sends to the clipboard. Ends any recording."""
+        sequence = re.compile(rb"\x1b\]52;c;([\w+/=]+)\a")
+        with tempfile.NamedTemporaryFile() as file:
+            self.record(drawn := Path(file.name))
+            self.keys(key)
+            self.until(lambda _: bool(sequence.search(drawn.read_bytes())), "the copied text")
+            self._tmux("pipe-pane", "-t", "walk")
+            return base64.b64decode(sequence.findall(drawn.read_bytes())[0]).decode()
 
     def resize(self, columns: int, rows: int) -> None:
         """Resizes the window."""
