@@ -116,7 +116,7 @@ def test_debug_shell_on_a_node_is_not_the_login_shell(lab: Lab, tmp_path: Path) 
     line = [sys.executable, "-m", "tui.app.cli", "--view", "nodes"]
     env = {"XDG_STATE_HOME": str(tmp_path), "XDG_CONFIG_HOME": str(tmp_path)}
     with Tmux(lab.manager.enter(line, cwd=ROOT, environment=env)) as app:
-        app.wait("● ssh")
+        app.until(lambda _: " ssh" in app.listed(), "the worker over SSH")
         # WHEN it is opened on the manager, and on the worker, whose login is not root
         for name, note in (("manager1", "as root on"), ("worker1", "binaries from")):
             app.keys("X")
