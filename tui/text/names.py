@@ -76,7 +76,7 @@ def fit_names(names: Iterable[str], cells: int) -> dict[str, str]:
 
 
 def shorten_line(row: Line, cells: int) -> Line:
-    """Shortens the names in a styled line, such as a title. Only if that is not enough, its end is cut."""
+    """Shortens the names in a styled line, such as a title. Only if that is not enough, it is cut."""
     return styled_like(row, shorten_name(plain(row), cells))
 
 
@@ -141,7 +141,9 @@ def _by_parts(texts: Sequence[str], cells: int) -> list[str]:
                 ends = (ELLIPSIS + owner[at:] for at, char in enumerate(owner) if char == "/")
                 owner = next((end for end in ends if width(end) <= spare), "")
             elif 4 < (size := agreed.get(owner, spare)) <= spare:
-                owner = _abbreviate(owner[:-1], size - 1, forks[0][owner], 3 if size > 9 else 0) + owner[-1]
+                # With no other stack to compare it with, its last word most likely sets it apart: shop-staging.
+                fork = forks[0][owner] if forks[0].keys() - {"", owner} else owner.rfind("-") + 1
+                owner = _abbreviate(owner[:-1], size - 1, fork, 3 if size > 9 else 0) + owner[-1]
             else:
                 owner = ELLIPSIS
         room -= width(owner)
@@ -150,7 +152,8 @@ def _by_parts(texts: Sequence[str], cells: int) -> list[str]:
         instance = _abbreviate(instance, room - width(base), forks[2][instance])
         return (owner + base + instance).replace(ELLIPSIS * 2, ELLIPSIS)
 
-    return [cut_text(" ".join(shorten(*one) for one in row), cells, "r" if row[1:] else "m") for row in rows]
+    joined = (" ".join(shorten(*one) for one in row) for row in rows)
+    return [cut_text(text, cells, "l" if " › " in text else "r") for text in joined]
 
 
 def _word_widths(text: str, cells: int) -> list[int]:

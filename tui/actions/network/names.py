@@ -27,7 +27,7 @@ NAMES: tuple[ActionSpec, ...] = (
     page_key("names.ask", "re-query", "Resolves all names again.", "r", footer=3),
     page_key(
         "names.copy",
-        "copy fix",
+        "copy",
         "Copies the fix command to the clipboard, even over SSH; if there is no problem, copies the DNS name.",
         "c",
         panes=frozenset({"list"}),

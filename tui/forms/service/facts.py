@@ -22,6 +22,7 @@ from backends.util.wording import listing, plural
 from tui.forms.lines import alert, and_more, good, heading, pair, quiet
 from tui.forms.spec import FieldOffer, FormView, cached
 from tui.text.ago import number, size
+from tui.text.fit import wrap_line
 from tui.text.span import Line, line
 from tui.text.symbols import sym
 
@@ -334,7 +335,7 @@ def side(view: FormView, cells: int) -> list[Line]:
         for network in peer.networks:
             by_network.setdefault(network.name, []).append(peer.service.name)
     for name, others in by_network.items():
-        rows.append(line((listing(others, 4), ""), (f"   on {name}", "muted")))
+        rows += wrap_line(line(listing(others, 4), (f"   on {name}", "muted")), cells)
     if not by_network:
         rows.append(quiet("no service" if svc.networks else "no service: it is on no network"))
     return rows

@@ -124,7 +124,7 @@ class FilesPage(ListPage):
             return [*notes, f"{mount.destination} is {source}" + (", read-only here." if mount.read_only else ".")]
         if container.task_id:
             name = short_name(ctx.snapshot, container.key)
-            notes.append(f"{sym('look')} Changes are lost when the swarm replaces {name}. Use a config or volume.")
+            notes.append(f"{sym('look')} Changes are lost when the task is replaced. Use a config or volume.")
         return notes
 
     def show_state(self) -> None:

@@ -29,7 +29,7 @@ from tui.views.locations import Location
 from tui.views.render import Detail, RenderContext
 from tui.views.tables.groups import heading_detail
 from tui.views.tables.interest import ADDRESS_COUNT_VIEWS, interest_of, services_without_tasks_read
-from tui.views.tables.spec import TableSpec
+from tui.views.tables.spec import TableSpec, never
 from tui.views.tables.unconnected import coverage_gaps, coverage_note
 from tui.widgets.events import EventStrip
 from tui.widgets.frame import states, titles
@@ -112,6 +112,10 @@ class ListPage(Page):
         yield self.detail
         yield self.events_rule
         yield self.strip
+
+    @property
+    def idle_actions(self) -> frozenset[str]:
+        return frozenset({"list.faults"} if self.table.spec.fault is never else ())
 
     @property
     def has_events(self) -> bool:

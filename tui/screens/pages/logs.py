@@ -168,6 +168,9 @@ class LogsPage(TextPage):
                 self._feeds[key] = feed
                 feed.start()
 
+    def on_resize(self) -> None:
+        self._paint_soon()
+
     def _paint_soon(self) -> None:
         if not self._due and self.is_mounted:
             self._due = True

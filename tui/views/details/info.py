@@ -14,7 +14,7 @@ from backends.util.redaction import redacted
 from backends.util.wording import listing
 from tui.text.ago import duration, number, plural, size
 from tui.text.fit import fit, width, wrap_line
-from tui.text.span import BLANK, Line, line, muted
+from tui.text.span import BLANK, Line, line
 from tui.text.symbols import bullet, state, sym
 from tui.views.details.blocks import Block, equal_widths, side_by_side, text_cells
 from tui.views.details.sheet import Sheet, labelled, spaced
@@ -89,7 +89,7 @@ def _engine(ctx: RenderContext, e: EngineInfo, cells: int) -> Block:
     down = f", minimum {e.min_api_version}" if e.min_api_version else ""
     s.fact("version", f"{e.version or 'unknown'}, API {e.api_version or '?'}{down}")
     s.fact("name", e.name)
-    s.fact("id", e.id[: max(cells - 13, 12)])
+    s.fact("id", e.id)
     kernel = f", kernel {e.kernel}" if e.kernel else ""
     s.fact("system", f"{e.os or e.os_type}, {e.os_type}/{e.architecture or '?'}{kernel}")
     s.fact("size", f"{e.cpus} cpu, {size(e.memory)}" if e.memory else "")
@@ -219,7 +219,6 @@ def _node_differences(ctx: RenderContext, cells: int) -> Block:
     if len(nodes) < 2:
         s.text(("Only one node: nothing to compare.", "muted") if nodes else ("Only managers can list nodes.", "muted"))
         return Block("Differences between nodes", s.lines)
-    rows: list[tuple[Line, ...]] = []
     same: list[str] = []
     versions: list[tuple[str, list[str]]] = []
     for name, read in _COMPARED:
@@ -232,15 +231,10 @@ def _node_differences(ctx: RenderContext, cells: int) -> Block:
         others = [(value, [n for n, v in values.items() if v == value]) for value, _ in counts[1:]]
         if name == "version":
             versions = others
-        outliers = [
-            line((value, "warn" if name == "version" else ""), ("  " + listing(who, max_items=2), "muted"))
-            for value, who in others[:3]
-        ]
-        rows.append((muted(name), line(majority, (f", {count}", "muted")), outliers[0]))
-        rows += [(BLANK, BLANK, row) for row in outliers[1:]]
-    if rows:
-        s.grid((), [(muted("VALUE"), muted("MOST NODES"), muted("OTHERS")), *rows], cuts="mmm")
-    else:
+        s.fact(name, majority, (f"  on {plural(count, 'node')}", "muted"))
+        for value, who in others[:3]:
+            s.fact("", (value, "warn" if name == "version" else ""), (f"  on {listing(who, max_items=2)}", "muted"))
+    if not s.lines:
         s.text((sym("check"), "ok"), " No differences.")
     if versions:
         s.head("Consequences")

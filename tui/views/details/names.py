@@ -93,7 +93,7 @@ def detail(row: NameComparison, names: DnsReport, ctx: RenderContext, cells: int
     for lookup in row.answers:
         source = muted("/etc/hosts" if lookup.by == "hosts" else lookup.by)
         rows.append((lookup.name, listing(lookup.addresses, 3) or lookup.result, source, f"{lookup.ms:.0f} ms"))
-    sheet.grid(("Query", "answer", "source", "time"), rows, "lllr")
+    sheet.grid(("Query", "answer", "source", "time"), rows, "lllr", "m")
     inside = names.inside
     if inside is not None:
         sheet.head("Resolver")

@@ -49,7 +49,7 @@ def _short_labels(sources: Mapping[str, tuple[str, str]], cells: int) -> dict[st
     parts = {label: label.partition(".") for label, _ in sources.values()}
     if len({part[:2] for part in parts.values()}) != 1 or max(map(width, parts)) <= cells:
         return shorten_names(parts, cells)
-    rests = {label: f"task {rest}" if rest[:1].isdigit() else rest or label for label, (_, _, rest) in parts.items()}
+    rests = {label: f"task {rest}" if rest else label for label, (_, _, rest) in parts.items()}
     short = shorten_names(rests.values(), cells)
     return {label: short[rest] for label, rest in rests.items()}
 

@@ -29,6 +29,10 @@ SortKey = str | float | int | tuple["SortKey", ...]
 Affected = Callable[[Snapshot, Location, Changes], Iterable[Key] | None]
 
 
+def never(row: object, ctx: RenderContext) -> bool:
+    return False
+
+
 class Column(Struct, Generic[R], frozen=True):
     """Definition of a table column.
 
@@ -154,7 +158,7 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
 
     A script's ``--filter`` searches only this text if it is set, so that new columns do not change its results.
     """
-    fault: Callable[[R, RenderContext], bool] = lambda _, __: False
+    fault: Callable[[R, RenderContext], bool] = never
     """Returns whether a row has a problem. The ``F2`` key hides all other rows."""
     record: Callable[[R, RenderContext], Record] | None = None
     """Returns a row as JSON for scripts. The names, order and types of the fields are stable."""

@@ -45,6 +45,7 @@ def test_any_styled_line_fits(texts, cells):
     [
         (23, {"storefront-production_catalog-api": "sto…produc…_catalog-api", "storefront-qa_db": "storefront-qa_db"}),
         (18, {"shop-production_catalog-api": "…prod…_catalog-api", "shop-staging_catalog-api": "…stag…_catalog-api"}),
+        (21, {"customer-portal-staging_billing-api": "cus…stag…_billing-api"}),
         (16, {f"identity-platform_session-cache.1.{TASK}": "…session-cache.1"}),
         (14, {f"shop_web.1.{TASK}": "shop_web.1", "shop_web.2.eo20": "shop_web.2"}),
         (12, {"settlement-worker": "settl…worker", "settlement-scheduler": "…scheduler"}),

@@ -17,6 +17,7 @@ from backends.model.api import Interest
 from backends.util.wording import plural
 from tui.screens.helper_consent import prepare_node_access
 from tui.screens.pages.list import ListPage
+from tui.text.names import shorten_name
 from tui.text.span import BLANK, Line
 from tui.views.bridge import Frame
 from tui.views.locations import Location
@@ -184,7 +185,7 @@ class NamesPage(ListPage):
         if names.problem:
             return (("not checked", "warn"),)
         count, faults = sum(len(row.answers) for row in names.rows), sum(row.fault is not None for row in names.rows)
-        more = f" resolved from {names.endpoint.name} in {names.seconds:.1f} s" if self.pane_layout.detail_width else ""
+        more = f" from {shorten_name(names.endpoint.name, 18)}" if self.pane_layout.detail_width else ""
         summary = (f"{plural(count, 'name')}{more}, ", "muted")
         return (summary, (plural(faults, "fault") if faults else "no faults", "err" if faults else "ok"))
 

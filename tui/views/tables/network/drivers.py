@@ -100,8 +100,8 @@ def driver_detail(row: DriverRow, ctx: RenderContext, cells: int) -> Detail:
     where = f"on {len(nodes)} of {plural(len(snapshot.nodes), 'node')}" if nodes else "in every engine"
     sheet.fact("state", state("ready", where if not row.plugin or nodes else "on this node"))
     sheet.fact("scope", _SCOPES.get(fact.scope, fact.scope))
-    names = [n.name for n in networks]
-    sheet.fact("networks", f"{len(names)}   " if names else NONE, (listing(names, max_items=4), "muted"))
+    names = list(dict.fromkeys(n.name for n in networks))
+    sheet.fact("networks", f"{len(networks)}   " if names else NONE, (listing(names, max_items=4), "muted"))
     related = relations(snapshot)
     services = {s.id for n in networks for s in related.services_on(n)}
     containers = {c.id for n in networks for c in related.containers_in(n)}
