@@ -248,6 +248,7 @@ async def test_a_toast_leaves_the_buttons_of_a_dialog_visible() -> None:
         await s.pilot.resize_terminal(70, 24)
         await s.until(lambda: s.app.main.toast.region.right <= 70, "the toast on screen")
         await s.see("a long warning")
+        await s.until(lambda: not s.app.main.toast.region.overlaps(s.app.workspace.dialog.region), "a free dialog")
         await s.see(" esc cancel  ")
 
 

@@ -123,7 +123,6 @@ class FilesPage(ListPage):
             source = f"volume {mount.name}" if mount.name else f"{mount.source} on the node"
             return [*notes, f"{mount.destination} is {source}" + (", read-only here." if mount.read_only else ".")]
         if container.task_id:
-            name = short_name(ctx.snapshot, container.key)
             notes.append(f"{sym('look')} Changes are lost when the task is replaced. Use a config or volume.")
         return notes
 

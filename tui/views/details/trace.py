@@ -8,7 +8,7 @@ from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.trace.report import HopResult, TracedPath, TraceHop, TraceReport, TraceVerdict
 from backends.util.wording import listing, plural
 from tui.text.fit import cut_line, fit, line_width, width, wrap
-from tui.text.names import shorten_names
+from tui.text.names import shorten_line, shorten_names
 from tui.text.span import Line, line
 from tui.text.symbols import sym
 from tui.views.details.sheet import Sheet, commas, spaced
@@ -114,7 +114,7 @@ def _hop(number: int, hop: TraceHop, names: int, cells: int) -> list[Line]:
     room = cells - line_width(head)
     if hop.result is HopResult.PASS:
         time = f"{hop.ms:.1f} ms" if hop.ms and width(hop.evidence) + 10 <= room else ""
-        return [line(head, *cut_line(spaced(hop.evidence, (time, "muted")), room))]
+        return [line(head, *shorten_line(spaced(hop.evidence, (time, "muted")), room))]
     pad = " " * line_width(head)
     rows = [(text, "") for text in wrap(hop.evidence, room)]
     rows += [(text, "muted") for more in hop.details if more != hop.evidence for text in wrap(more, room)]

@@ -42,7 +42,8 @@ def outcome_line(entry: JournalEntry) -> Line:
 
 
 def _change(entry: JournalEntry, _: RenderContext) -> str:
-    return entry.line.removeprefix("docker ")
+    command = entry.line.removeprefix("docker ")
+    return command.replace(entry.name, "…") if len(entry.name) > 20 else command  # the name has its own column
 
 
 def _took(entry: JournalEntry) -> str:
@@ -88,8 +89,8 @@ def _detail(entry: JournalEntry, ctx: RenderContext, cells: int) -> Detail:
         cut_line(line(outcome_line(entry), (f"   {clock(entry.time, ctx.now)}   {entry.context}", "muted")), cells),
         # Show the whole command, because the table truncates it. The pane can be scrolled.
         *command_lines(entry.line, cells, "strong"),
-        one_row("result", entry.detail, cells=cells),
-        one_row("undo", (entry.undo if sent else "") or entry.lost or "none", cells=cells),
+        one_row("result", entry.detail),
+        one_row("undo", (entry.undo if sent else "") or entry.lost or "none"),
     )
     return sheet.detail(entry.what or "change", compact, entry.line)
 

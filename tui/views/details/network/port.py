@@ -45,10 +45,10 @@ def port_detail(port: PublishedAt, ctx: RenderContext, cells: int) -> Detail:
     sheet.section("How it works", muted(_HOW.get(port.mode, "Unknown publish mode.")))
     command = command_line("docker service inspect" if port.service_id else "docker port", port.name)
     compact = (
-        one_row("target", f"{owner_kind} {port.name}, port {port.target}/{port.protocol}", cells=cells),
-        one_row("mode", port.mode, cells=cells),
+        one_row("target", f"{owner_kind} {port.name}, port {port.target}/{port.protocol}"),
+        one_row("mode", port.mode),
         one_row("nodes", listing(nodes, max_items=6) if nodes else port_nodes_text(port, ctx), cells=cells),
-        one_row("conflict", port.conflict or NONE, cells=cells),
+        one_row("conflict", port.conflict or NONE),
     )
     return sheet.detail(f"{port.port}/{port.protocol}", compact, command)
 

@@ -47,9 +47,9 @@ def _detail(forward: Forward, ctx: RenderContext, cells: int) -> Detail:
     args = ["dnet-tui", "forward", forward.name, "--port", str(forward.port), "--local", str(forward.local)]
     command = quoting.join([*args, *(["--all-users"] if forward.users is None else [])])
     compact = (
-        one_row("state", spaced(_state(forward, ctx), (forward.problem, "err")), cells=cells),
-        one_row("route", f"{forward.route or 'unknown'}; open to {forward.access}", cells=cells),
-        one_row("traffic", traffic, cells=cells),
+        one_row("state", spaced(_state(forward, ctx), (forward.problem, "err"))),
+        one_row("route", f"{forward.route or 'unknown'}; open to {forward.access}"),
+        one_row("traffic", traffic),
     )
     return sheet.detail(f"{forward.name} port {forward.port}", compact, command)
 

@@ -157,11 +157,9 @@ def _detail(row: RouteRow, ctx: RenderContext, cells: int) -> Detail:
     sheet.note("The state is based only on labels and settings. Run a trace to test the route with a real request.")
     fault = route.problems[0].fault if route.problems else None
     compact = (
-        one_row("rule", rule, cells=cells),
-        one_row("problem", fault.message, cells=cells) if fault else one_row("target", target, cells=cells),
-        one_row("fix", str(fault.fix), cells=cells)
-        if fault and fault.fix
-        else one_row("proxy", route.proxy.name, cells=cells),
+        one_row("rule", rule),
+        one_row("problem", fault.message) if fault else one_row("target", target),
+        one_row("fix", str(fault.fix)) if fault and fault.fix else one_row("proxy", route.proxy.name),
     )
     return sheet.detail(redacted_text(row.place), compact, command_line("dnet-tui trace", row.url) if row.url else "")
 
