@@ -141,10 +141,9 @@ def test_login_shell_on_a_node(start: Start) -> None:
     with start("nodes") as app:
         app.until(lambda screen: bool(re.search(r"worker1 .* ssh\b", screen)), "worker1 over ssh")
         app.select("worker1")
-        app.wait("ssh root")
         app.keys("s")
         app.wait("exit or ctrl+] to return")
-        app.type("hostname; exit 3")
+        app.type("test $(id -un)@$(hostname) = root@worker1 && exit 3")
         app.keys("Enter")
         app.wait("the login shell on worker1 exited with code 3")
 
@@ -153,7 +152,6 @@ def test_ssh_settings_are_tested_before_they_are_saved(start: Start) -> None:
     with start("nodes") as app:
         app.until(lambda screen: bool(re.search(r"worker1 .* ssh\b", screen)), "worker1 over ssh")
         app.select("worker1")
-        app.wait("ssh root")
         app.keys("M")
         app.wait("SSH settings of worker1")
         # WHEN the port is no number THEN its field says so

@@ -102,6 +102,7 @@ def files_table(
         ),
         order=("name",),
         filters={"name": lambda e, ctx: e.name, "owner": lambda e, ctx: e.owner},
+        haystack=lambda e, ctx: e.name,  # without the / or @ that its cell adds
         detail=lambda e, ctx, cells: _detail(e, ctx, cells, content(e)),
         footer=lambda ctx, _, cells: footer(ctx, cells),
         empty=("This directory is empty.", "Press i to copy a file into it."),

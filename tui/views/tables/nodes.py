@@ -11,6 +11,7 @@ from backends.model import Changes, Key, Kind, LinkState, Node, Snapshot
 from backends.model.load import NEAR_LIMIT
 from backends.state.grouping import Memo
 from backends.state.health import node_health
+from backends.util.errors import HostKeyChanged, HostKeyRevoked
 from tui.text.ago import size
 from tui.text.span import Line, plain
 from tui.text.symbols import health_state
@@ -80,8 +81,11 @@ def _reserved(node: Node, ctx: RenderContext) -> Line:
     return metric_line(percent(100 * share), share >= NEAR_LIMIT, not share)
 
 
-def _brief_access(node: Node, ctx: RenderContext) -> str:
+def _brief_access(node: Node, ctx: RenderContext) -> Line | str:
+    """One word, unless the host key suggests an attack."""
     link, status = ctx.snapshot.links.get(node.id), ctx.access_status.get(node.id)
+    if status and isinstance(status.problem, HostKeyChanged | HostKeyRevoked):
+        return access_line(node, ctx)
     via = "none" if not link or link.state is not LinkState.LIVE else "relay" if status and status.relay else "ssh"
     return "direct" if node.id == ctx.snapshot.node_id else via
 
@@ -193,7 +197,7 @@ _COLUMNS: tuple[Column[Node], ...] = (
     Column("disk", "FREE DISK", 11, _disk_free, _disk_left, align="r", drop_order=1, wide=True, group=LOAD),
     replace(_ENGINE, brief=replace(_ENGINE, width=6, cell=lambda r, ctx: _engine(r, ctx, parts=2))),
     text_column("address", "ADDRESS", 15, lambda r, ctx: r.address, "muted", drop_order=1, sort_key="I"),
-    replace(_ACCESS, brief=replace(_ACCESS, width=6, cell=_brief_access)),
+    replace(_ACCESS, brief=replace(_ACCESS, narrow=6, keep=True, cell=_brief_access)),
     count_column("cpu", "CORES", 5, lambda r, ctx: r.nano_cpus, _cores, wide=True, sort_key="U"),
     count_column(
         "memory", "RAM", 9, lambda r, ctx: r.memory, lambda r, _: size(r.memory or None), wide=True, sort_key="Y"
