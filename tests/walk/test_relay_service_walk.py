@@ -60,7 +60,9 @@ def test_one_dialog_leads_to_a_shell_on_a_worker(swarm: Lab) -> None:
         assert "dnet-tui-relay" not in app.listed()
         # AND the Nodes view shows the link, and a node shell is root's
         app.answer("2")
-        app.until(lambda screen: len(re.findall(r"worker\d .*● ready .* relay\b", screen)) == 2, "both workers on the link")
+        app.until(
+            lambda screen: len(re.findall(r"worker\d .*● ready .* relay\b", screen)) == 2, "both workers on the link"
+        )
         app.select("worker1")
         app.keys("s")
         app.wait("exit or ctrl+] to return")
