@@ -19,7 +19,7 @@ from tui.forms.model import Form, Suggestions
 from tui.forms.registry import sent_as
 from tui.text import hints
 from tui.text.clean import clean
-from tui.text.fit import cut_line, cut_text, fit, line_width, width, wrap_line
+from tui.text.fit import cut_line, cut_text, fit, line_width, width, wrap, wrap_line
 from tui.text.line_edit import LineEdit
 from tui.text.names import fit_names
 from tui.text.span import BLANK, Line, Span, line
@@ -34,6 +34,7 @@ _TWO_IN_ONE = re.compile(r"[A-Z_][A-Z0-9_]*=[^, ]*[, ][A-Z_][A-Z0-9_]*=").match
 MAX_SUGGESTIONS = 6
 #: Width in terminal cells to which a long value is truncated when an error message quotes it.
 _QUOTED_VALUE = 16
+_MIN_VALUE = 16
 #: Number of dots shown in place of a secret value, whatever its length.
 _DOTS = 12
 #: Visible lines of a multi-line field, normally and on a tall screen.
@@ -78,13 +79,17 @@ class _Size:
         return 1 + self.label + 1 + self.value + 2 + self.hint
 
 
-def _size(form: Form, field: Field, cells: int) -> _Size:
+def _size(form: Form, field: Field, cells: int, hint_cells: int) -> _Size:
+    """Divides a row. A long value or hint takes the cells that the other does not need."""
     longest = max((width(clean(other.label)) + 2 for other in form.group.fields), default=10)
     label = max(12, min(longest, cells // 3, 27)) + 2 * form.one_section
     room = max(14, cells - label - 4)
     hint = max(8, min(30, room * 2 // 5))
-    if (form.by_rows(field) or form.one_section) and max(map(width, form.rows_of(field))) >= room - hint:
-        hint = 0
+    spare = room - max(_MIN_VALUE, *map(width, form.rows_of(field))) - 1
+    if spare >= hint:
+        hint = max(hint, min(hint_cells, spare))
+    else:
+        hint = 0 if form.by_rows(field) or form.one_section else min(hint, hint_cells)
     return _Size(label, room - hint, hint)
 
 
@@ -97,10 +102,11 @@ def field_rows(form: Form, cells: int, *, roomy: bool, focused: bool = True) -> 
     positions: list[FieldPosition] = []
     focus_range = (0, 0)
     for at, field in enumerate(form.group.fields):
-        size = _size(form, field, cells)
         active = focused and at == form.at
+        hint = _hint(form, field, active, len(form.rows_of(field)))
+        size = _size(form, field, cells, line_width(hint))
         parts = [_text_rows(form, field, active, size, roomy)] if field.input_type is InputType.LINES else None
-        for number, part in enumerate(parts or _parts(form, field, active, size)):
+        for number, part in enumerate(parts or _parts(form, field, active, size, hint, roomy)):
             positions.append(FieldPosition(len(rows), at, number))
             if active and number == form.row:
                 focus_range = (len(rows), len(rows))
@@ -115,7 +121,7 @@ def field_rows(form: Form, cells: int, *, roomy: bool, focused: bool = True) -> 
     return RenderedFields(tuple(rows), tuple(positions), focus_range)
 
 
-def _parts(form: Form, field: Field, active: bool, size: _Size) -> Iterator[list[Line]]:
+def _parts(form: Form, field: Field, active: bool, size: _Size, hint: Line, roomy: bool) -> Iterator[list[Line]]:
     """Yields the screen lines for each input row of a form field: its value, then any suggestions and error."""
     texts, at = form.rows_of(field), form.group.fields.index(field)
     digits = {place: str(digit) for digit, place in enumerate(form.numbered, 1)}
@@ -131,10 +137,14 @@ def _parts(form: Form, field: Field, active: bool, size: _Size) -> Iterator[list
             *fit(((label, "strong bold" if active else "muted"),), size.label - 2 * len(digit)),
             (digit and f"{digit} ", "strong bold" if form.picking else "faint"),
         )
-        hint = _hint(form, field, active, len(texts)) if number == 0 else ()
         visible = redacted_text(secrets.text(text)) if secrets is not None else text
-        value = _value(form, field, visible, focused, size.value)
-        rows = [line(shown, value, "  ", cut_line(hint, size.hint))]
+        wraps = (
+            (roomy or form.by_rows(field)) and (form.picking or not focused) and not (field.flag and field.flag.secret)
+        )
+        pieces = wrap(visible, size.value, limit=3) if wraps and width(visible) > size.value else []
+        value, *rest = (_value(form, field, piece, focused, size.value) for piece in pieces or [visible])
+        rows = [line(shown, value, "  ", () if number else cut_line(hint, size.hint))]
+        rows += [line(" " * (1 + size.label), piece) for piece in rest]
         if focused and form.suggestions is not None:
             rows += _suggestion_rows(form.suggestions, size)
         problem = _row_problem(form, field, number, texts)
@@ -267,7 +277,7 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
     if active and not findings and field.input_type is InputType.LIST and any(map(_TWO_IN_ONE, values)):
         rows += _text(size, "this counts as one value; separate values with a comma and a space", "muted", 2)
     if active and form.one_section and form.by_rows(field) and not form.edit.text and field.flag is not None:
-        rows += _text(size, f"type to add ({field.flag.type.hint or field.help})", "muted", 2)
+        rows += _text(size, f"type to add ({field.flag.type.hint or field.spec.extra_help or field.help})", "muted", 2)
     if active and form.enters_list and form.suggestions is None:
         rows += _text(size, f"{form.keys.shown('form.enter')} opens the list to add, change or delete", "muted", 1)
     if form.by_rows(field):
@@ -351,6 +361,10 @@ def help_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Lin
     return [row for text, style in texts for row in wrapped(text, cells, style, indent=indent)]
 
 
+def side_rows(form: Form, cells: int) -> list[Line]:
+    return [part for row in form.spec.side(form.view, cells) for part in wrap_line(row, cells, indent=2)]
+
+
 def foot_row(form: Form) -> Line:
     """Renders the note below a form's fields: what ``*`` means, and how to find the other docker flags."""
     star = "* required. " if any(field.required for field in form.group.fields) else ""
@@ -382,8 +396,8 @@ def one_section_notes(form: Form, cells: int) -> list[Line]:
     return [*also, *wrapped(note, cells - 1, "muted", indent=1)]
 
 
-def section_rows(form: Form, cells: int) -> list[Line]:
-    """Renders the list of a form's sections, followed by key hints.
+def section_rows(form: Form, cells: int, height: int = 99) -> list[Line]:
+    """Renders the list of a form's sections, followed by the key hints that fit into ``height``.
 
     Each section shows how many values, changes or errors it has.
     """
@@ -406,8 +420,8 @@ def section_rows(form: Form, cells: int) -> list[Line]:
         keys += [(key("form.as-read"), "reset field"), (key("form.changed"), "show changed")]
     rows += [line("  ", (shown, "strong bold"), (f" {word}", "muted")) for shown, word in keys if shown]
     rows.append(BLANK)
-    rows += wrapped("Paste a docker command to fill in the form", cells - 1, "faint", indent=2)
-    return rows
+    whole = rows + wrapped("Paste a docker command to fill in the form", cells - 1, "faint", indent=2)
+    return whole if len(whole) <= height else rows[: max(height, len(form.groups) + 1)]
 
 
 def _count(form: Form, group: FieldGroup) -> Line:

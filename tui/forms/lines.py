@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from backends.util.wording import plural
 from tui.forms.spec import FieldHint, FormView
-from tui.text.fit import cut_line, fit, line_width, wrap
-from tui.text.names import shorten_name
+from tui.text.fit import fit, line_width, width, wrap
 from tui.text.span import Line, line
 from tui.text.symbols import sym
 
@@ -78,4 +77,4 @@ def heading(title: str, right: Line, cells: int) -> Line:
 def pair(name: str, text: Line, cells: int, label: int = 12) -> Line:
     """Returns a label and its value in two columns."""
     wide = max(label, min(18, cells // 3))
-    return cut_line(line(fit(shorten_name(name, wide - 1), wide), text), cells)
+    return line(fit(name, max(wide, width(name) + 1)), text)

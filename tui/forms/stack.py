@@ -18,7 +18,6 @@ from backends.util.wording import listing, plural
 from tui.actions.line.pasted_file import save_pasted_compose
 from tui.forms.lines import and_more, good, heading, quiet, wrapped
 from tui.forms.spec import FieldSpec, FormSpec, FormView, Values, cached
-from tui.text.fit import cut_line
 from tui.text.span import BLANK, Line
 from tui.views.locations import Location
 
@@ -86,7 +85,7 @@ def _side(view: FormView, cells: int) -> list[Line]:
     rows = wrapped("Nothing is sent until you confirm the plan.", cells)
     if services:
         rows += [BLANK, heading(f"Currently in {view.text('STACK')}", quiet(plural(len(services), "service")), cells)]
-        rows += [cut_line(((name, ""),), cells) for name in services[:_MAX_SERVICES]]
+        rows += [((name, ""),) for name in services[:_MAX_SERVICES]]
         return [*rows, *and_more(len(services), _MAX_SERVICES)]
     if stacks := sorted(view.snapshot.stacks):
         rows += [BLANK, heading("Stacks", (), cells), *wrapped(listing(stacks, _MAX_SERVICES), cells, "")]

@@ -29,7 +29,7 @@ from tui.widgets.paint import painter_of
 WIDTH = 104
 #: Below this screen width, a dialog fills the screen.
 FULL_SCREEN_BELOW = 120
-#: This key hint is shown only if the dialog does not fit.
+#: A key hint with this label is shown only if the dialog does not fit.
 SCROLL = ("↑↓", "scroll")
 
 
@@ -236,7 +236,7 @@ def handle_key(
             guard.interrupt()
 
 
-def titled(ui: OverlayUi, dialog: Dialog, cells: int, border: Span) -> Line:
+def titled(ui: OverlayUi, dialog: Dialog, cells: int, border: Span, *, only_cluster: bool = False) -> Line:
     """Renders a dialog's title followed by the cluster's name, at most ``cells`` columns wide.
 
     If space is short, the title is truncated so that the cluster's name stays visible.
@@ -246,6 +246,8 @@ def titled(ui: OverlayUi, dialog: Dialog, cells: int, border: Span) -> Line:
         style = {"production": "strong on_prodbg bold", "staging": "strong on_stagebg bold"}.get(ui.session.mark)
         name = shorten_name(ui.session.context, max(8, cells // 2 - 10))
         cluster = (border, (" cluster ", "muted"), (name, style or "strong"), (" ", ""))
+    if only_cluster:
+        return cluster[1:]
     return line(" ", shorten_line(((dialog.title(), "strong bold"),), cells - line_width(cluster) - 2), " ", cluster)
 
 
@@ -272,6 +274,8 @@ class DialogWidget(Widget):
         self.active = False
         self._rows: list[Line] = []
         self._tail: list[Line] = []
+        self._title: list[Line] = []
+        """The first rows, if the title is too long for the border."""
         self._y = self._message_rows = 0
         self._keys: list[tuple[str, str]] = []
         self._spilled: list[tuple[str, str]] = []
@@ -392,14 +396,18 @@ class DialogWidget(Widget):
         inner = max(10, cells - 6)
         foot = list(content.foot(ui.ctx, inner))
         self._tail = [*foot, BLANK, button_row(content, active=self.active)] if content.buttons() else foot
-        is_whole = content.is_menu or content.title() in plain(titled(ui, content, cells - 4, ("─", "")))
-        title = [] if is_whole else wrapped(content.title(), inner, "strong bold", limit=3)
+        is_whole = content.fills_screen or content.title() in plain(titled(ui, content, cells - 4, ("─", "")))
+        title = self._title = [] if is_whole else wrapped(content.title(), inner, "strong bold", limit=3)
         content.room = max_rows - 2 - len(self._tail) - len(title)
         self._rows = [*title, *content.body(ui.ctx, inner)]
+        excess = len(self._rows) - len(title) - content.room
+        if content.cursor < 0 and not content.is_menu and excess <= self._rows.count(BLANK):
+            for _ in range(excess):
+                self._rows.remove(BLANK)
         needed = len(self._rows) + len(self._tail) + 2
         rows = max_rows if self._full_screen and content.fills_screen else min(max_rows, needed)
         y = top + max_rows - rows if self._full_screen else top if content.docked else max(top, (height - rows) // 2)
-        self._keys = [pair for pair in content.other_keys() if pair != SCROLL or needed > rows]
+        self._keys = [pair for pair in content.other_keys() if pair[1] != SCROLL[1] or needed > rows]
         spilled: list[tuple[str, str]] = []
         while self._keys and line_width(key_line(*self._keys)) > cells - 6:
             spilled.insert(0, self._keys.pop())
@@ -422,7 +430,9 @@ class DialogWidget(Widget):
         color = content.border_color if self.active or content.border_color == "err" else "line"
         base = "on_raised"
         if y == 0:
-            title = titled(self._ui, content, width - 4, ("─", color))
+            title = titled(
+                self._ui, content, width - 4, ("─", color), only_cluster=bool(self._title) and not content.top
+            )
             return painter.strip(_edge("╭", "╮", title, content.note(), width, color), width, base)
         if y == height - 1:
             hints = key_line(*self._keys) if self.active else (("list has focus", "muted"),)

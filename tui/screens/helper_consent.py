@@ -141,7 +141,7 @@ class HelperConsentDialog(ConfirmDialog):
 
     def buttons(self) -> Sequence[Button]:
         start, cancel = Button("Start helpers", "go"), Button("Cancel", "cancel")
-        return (Button("Skip helpers", "without"), start, cancel) if self._optional else (cancel, start)
+        return (Button("Skip helpers", "without", self.first_key), start, cancel) if self._optional else (cancel, start)
 
     def keys(self) -> Sequence[tuple[str, str]]:
         return (("tab", "next"), ("c", "copy command"))

@@ -28,7 +28,7 @@ class ShellUi(PageUi, Protocol):
 class ReplicaPicker(Dialog):
     """Dialog for choosing the replica in which to open a shell. Lists each one's slot, state, node and address."""
 
-    docked = False
+    docked, fills_screen = False, True
     confirm_act = "open"
 
     def __init__(self, ui: ShellUi, key: Key, choice: Sequence[ExecTarget], request: ExecRequest) -> None:

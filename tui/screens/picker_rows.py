@@ -40,7 +40,7 @@ def picker_rows(choice: Sequence[ExecTarget], cursor: int, ctx: RenderContext, c
 
 def cursor_table(titles: Sequence[str], rows: Sequence[Sequence[Line | str]], cursor: int, cells: int) -> list[Line]:
     """Renders a table in which the row at the index ``cursor`` is highlighted over the full width."""
-    head, *body = grid(titles, rows, cells - 2)
+    head, *body = grid(titles, rows, cells - 2, cuts="m" * len(titles))
     out = [line("  ", *(((text, "faint"),) for text, _ in head))]
     for number, row in enumerate(body):
         padded = fit(row, cells - 2)

@@ -104,6 +104,10 @@ def first_page(entries: Sequence[MenuEntry]) -> list[list[MenuEntry]]:
         action = entry.action
         if not entry.section or action.id in _MINOR or (action.searching and not entry.context.location.filter):
             continue
+        if any(
+            other.key == "enter" and other.action.title == action.title for other in sections.get(entry.section, ())
+        ):
+            continue
         if entry.applies is True or keeps_place(action, entry.context):
             sections.setdefault(entry.section, []).append(entry)
     return [section for section in sections.values() if section]

@@ -118,7 +118,7 @@ def _side(view: FormView, cells: int) -> Sequence[Line]:
         rows += wrapped(f"No service {'is updated' if stored.by_service else 'uses it'}.", cells)
     steps = [f"create {new}", *(f"update {name}" for name in chosen), f"ask before removing {stored.name}"]
     rows += [BLANK, heading("Steps", quiet("stops at the first failure"), cells)]
-    rows += [cut_line(line((f"{number}  ", "muted"), text), cells) for number, text in enumerate(steps, 1)]
+    rows += [line((f"{number}  ", "muted"), text) for number, text in enumerate(steps, 1)]
     if noun == "config":
         rows += [BLANK, *_difference(view, cells)]
     if chosen:

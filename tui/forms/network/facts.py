@@ -21,7 +21,7 @@ from backends.util.wording import listing, plural
 from tui.forms.lines import good, heading, quiet, wrapped
 from tui.forms.spec import FieldOffer, FormView, cached
 from tui.text.ago import number
-from tui.text.fit import cut_line, wrap_line
+from tui.text.fit import wrap_line
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import gauge, sym
 from tui.views.details.network.driver_facts import DRIVERS
@@ -448,7 +448,7 @@ def _row(subnet: Subnet, what: str, entry: UsedSubnet, chosen: Subnet | None, vi
     if chosen is not None:
         mark = ((f"{sym('fail')} ", "err"),) if clash and not of_parent else ((f"{sym('check')} ", "ok"),)
     style = "err" if clash and not of_parent else ""
-    return cut_line(line(mark, (f"{subnet!s:<17} ", style), (what, "muted")), cells)
+    return line(mark, (f"{subnet!s:<17} ", style), (what, "muted"))
 
 
 def _groups(taken: Iterable[UsedSubnet], snapshot: Snapshot) -> list[tuple[Subnet, str, UsedSubnet]]:

@@ -259,7 +259,7 @@ def _machine(view: FormView, cells: int) -> list[Line]:
     engine, facts = view.snapshot.engine, machine(view).facts
     out: list[Line] = [heading("This machine", quiet("requirements"), cells)]
     if engine is not None:
-        out.append(cut_line(line(good(f"engine {engine.version}"), (f"   API {engine.api_version}", "muted")), cells))
+        out.append(line(good(f"engine {engine.version}"), (f"   API {engine.api_version}", "muted")))
         if engine.live_restore:
             out += [
                 bad("live-restore is on: incompatible with swarm mode"),
@@ -270,7 +270,7 @@ def _machine(view: FormView, cells: int) -> list[Line]:
     if facts is None:
         return [*out, quiet("? kernel and ports not checked")]
     if facts.missing:
-        out += [cut_line(caution(f"the kernel lacks {listing(facts.missing, 3)}"), cells)]
+        out += [caution(f"the kernel lacks {listing(facts.missing, 3)}")]
     else:
         out.append(good(listing(MODULES, 3)))
     busy = [
@@ -314,7 +314,7 @@ def _changes(view: FormView, cells: int) -> list[Line]:
 
 def _next_steps(cells: int) -> list[Line]:
     steps = ("Nodes: join machines over SSH", "Networks: create an overlay network", "Services: create a service")
-    rows = [cut_line(line(("n", "strong bold"), (f" in {text}", "muted")), cells) for text in steps]
+    rows = [line(("n", "strong bold"), (f" in {text}", "muted")) for text in steps]
     return [(("Next", "strong bold"),), *rows]
 
 

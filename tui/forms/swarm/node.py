@@ -23,7 +23,6 @@ from backends.state.constraints import matching_nodes, parse_constraint
 from backends.util.wording import listing, plural
 from tui.forms.lines import caution, good, heading, quiet, wrapped
 from tui.forms.spec import EditCallbacks, ExtraFields, FieldSpec, FormData, FormSpec, FormView, Original, Values
-from tui.text.fit import cut_line
 from tui.text.names import fit_names
 from tui.text.span import BLANK, Line, line
 
@@ -159,7 +158,7 @@ def _availability(view: FormView, node: Node, cells: int) -> list[Line]:
     for move in moved[:8]:
         to = listing(move.destinations, 2) or move.pending_reason or "no suitable node"
         style = "" if move.destinations else "err"
-        out.append(cut_line(line((names[move.service.name], style), (f" {to}", "muted")), cells))
+        out.append(line((names[move.service.name], style), (f" {to}", "muted")))
         if move.volumes:
             out += wrapped(f"data in {listing(move.volumes, 2)} stays on this node", cells, indent=2)
     return out

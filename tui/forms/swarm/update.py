@@ -23,7 +23,6 @@ from tui.forms.lines import caution, heading, quiet, wrapped
 from tui.forms.spec import EditCallbacks, FormData, FormSpec, FormView, Original
 from tui.forms.swarm.init import SETTINGS
 from tui.text.ago import duration
-from tui.text.fit import cut_line
 from tui.text.span import BLANK, Line
 from tui.views.locations import Location
 
@@ -105,9 +104,7 @@ def side(view: FormView, cells: int) -> Sequence[Line]:
     swarm, nodes = view.snapshot.swarm, view.snapshot.nodes
     out: list[Line] = [heading("This swarm", quiet(plural(len(nodes), "node")), cells)]
     if swarm is not None:
-        out.append(
-            cut_line(quiet(f"address pools {listing(swarm.default_pools, 2)}, /{swarm.subnet_size} subnets"), cells)
-        )
+        out.append(quiet(f"address pools {listing(swarm.default_pools, 2)}, /{swarm.subnet_size} subnets"))
         out.append(quiet(f"data path port {swarm.data_path_port or 4789}/udp"))
     texts = (
         "None of these settings restarts a task.",

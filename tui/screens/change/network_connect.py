@@ -17,7 +17,7 @@ from backends.model import Endpoint, Key, Kind, Snapshot
 from backends.state.relations import relations
 from backends.util.errors import BackendError
 from backends.util.quoting import command_line
-from tui.forms.draw import field_rows
+from tui.forms.draw import field_rows, side_rows
 from tui.forms.keys import modes, press
 from tui.forms.model import Form, new_form
 from tui.forms.network.connect import container_of, container_text, network_of, spec_for
@@ -43,7 +43,7 @@ _SPACIOUS_HEIGHT = 40
 class ConnectDialog(Dialog):
     """Dialog for ``docker network connect``. It can be opened from a container or from a network."""
 
-    docked = False
+    docked, fills_screen = False, True
     width = 122
     fields = 1
 
@@ -165,7 +165,7 @@ class ConnectDialog(Dialog):
         if not spacious:
             left = [BLANK, *left, BLANK]
         left.append(self._sections(room))
-        side = list(form.spec.side(form.view, _PREVIEW_WIDTH if beside else cells))
+        side = side_rows(form, _PREVIEW_WIDTH if beside else cells)
         if not beside:
             rows = [*top, *left]
             left_over = height - 2 - len(rows) - 4
@@ -207,12 +207,14 @@ class ConnectDialog(Dialog):
         return [((("─" * cells), "line"),), *out]
 
     def buttons(self) -> Sequence[Button]:
-        return (Button("Connect", "go"), Button("Cancel", "cancel"))
+        return (
+            Button("Connect", "go", "" if self.at else self._form.keys.shown("form.enter")),
+            Button("Cancel", "cancel"),
+        )
 
     def keys(self) -> Sequence[tuple[str, str]]:
         key = self._form.keys.shown
-        pairs = ((key("form.next"), "next"), (key("form.enter"), "connect"), (key("form.values"), "suggestions"))
-        return (*pairs, (key("form.section"), "more"), ("esc", "cancel"))
+        return ((key("form.next"), "next"), (key("form.values"), "suggestions"))
 
     # Keys
 

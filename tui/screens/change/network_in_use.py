@@ -25,7 +25,7 @@ from backends.util.wording import plural
 from tui.actions.changing import request_of
 from tui.screens.change.flow import ChangeCallbacks
 from tui.screens.change.protocol import ChangeDialogUi
-from tui.screens.dialog import Button, Dialog
+from tui.screens.dialog import SCROLL, Button, Dialog
 from tui.text.span import Line
 from tui.views.details.network.blockers import blocker_rows
 from tui.views.locations import Location
@@ -129,14 +129,13 @@ class NetworkInUseDialog(Dialog):
     def buttons(self) -> Sequence[Button]:
         buttons = [Button("Close", "cancel")]
         if self._detachable:
-            buttons.append(Button(f"{self._row + 1}  {_verb(self._detachable[self._row])}", "go"))
+            buttons.append(Button(_verb(self._detachable[self._row]), "go"))
         return buttons
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        count = len(self._detachable)
-        pairs = [("↓ ↑", "select")] if count > 1 else []
-        pairs += [(f"1 to {count}", "pick row")] if count > 1 else []
-        return (*pairs, ("o", "go to"), ("N", "new network"), ("esc", "close"))
+        pairs = [("↑↓", "select")] if len(self._detachable) > 1 else []
+        pairs += [("o", "go to")] if self._detachable else []
+        return (*pairs, ("N", "new network"), ("pgdn", SCROLL[1]))
 
     def press(self, key: str, character: str | None) -> bool:
         if key in ("down", "up", "j", "k") and self._detachable:

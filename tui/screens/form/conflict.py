@@ -15,9 +15,11 @@ from tui.forms.model import Form
 from tui.screens.dialog import Button, Dialog
 from tui.screens.own_keys import OwnKeysUi
 from tui.text.fit import cut_line, fit
+from tui.text.names import shorten_name
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
 from tui.views.details.command import command_lines
+from tui.views.details.sheet import hanging_rows
 from tui.views.render import RenderContext
 
 #: Maximum number of times that a form is resubmitted automatically after someone else changed the same object.
@@ -103,6 +105,8 @@ class ConflictDialog(Dialog):
             ]
             for number, row in enumerate(self._rows[: self._conflicts]):
                 rows += self._conflict(number, row, widths, cells)
+                if number == self._row:
+                    self.cursor = -1 if self.at else len(rows) - 1
         others = self._rows[self._conflicts :]
         if others:
             rows += [BLANK, _heading("Changed on one side only", "merged automatically", cells)]
@@ -132,9 +136,11 @@ class ConflictDialog(Dialog):
         shown = _row((*self._cells(row), decision), widths, "strong bold" if selected else "")
         base = line((sym("cursor") if selected else " ", "accent"), " ", shown)
         lines = [tuple((t, f"{s} on_sel") for t, s in cut_line(base, cells)) if selected else base]
+        for label, value in zip((f"{theirs} theirs", f"{yours} yours"), self._cells(row)[2:], strict=True):
+            lines += hanging_rows((f"    {label:<10}", "muted"), value, cells, limit=3) if selected else []
         if row.renamed:
             text = f"both edits use {row.key}; press {self._key('both')} to keep both, yours as {row.renamed}"
-            lines.append(cut_line(((" " * (2 + widths[0]) + text, "muted"),), cells))
+            lines += hanging_rows(("    ", ""), text, cells, "muted")
         return lines
 
     def _cells(self, row: MergeRow) -> tuple[str, str, str, str]:
@@ -147,7 +153,7 @@ class ConflictDialog(Dialog):
         resolved = self._unresolved == 0
         return (
             Button("Keep as draft", "cancel"),
-            Button(f"Update {self._name}" if resolved else f"({plural(self._unresolved, 'choice')} left)", "go"),
+            Button("Update" if resolved else f"({plural(self._unresolved, 'choice')} left)", "go"),
         )
 
     def keys(self) -> Sequence[tuple[str, str]]:
@@ -225,7 +231,7 @@ def _row(texts: Sequence[str], widths: Sequence[int], style: str) -> Line:
     out: list[Line] = []
     for number, (text, width) in enumerate(zip(texts, widths, strict=True)):
         own = style or ("" if number in (0, 4) else "muted")
-        out.append((*fit(((text, own),), width - 1, truncate="m" if number else "r"), (" ", "")))
+        out.append(fit(((shorten_name(text, width - 1, texts[1:4]), own),), width))
     return line(*out) if style != "faint" else line("  ", *out)
 
 

@@ -36,6 +36,7 @@ from tui.forms.draw import (
     one_section_notes,
     section_index,
     section_rows,
+    side_rows,
 )
 from tui.forms.fields import all_fields
 from tui.forms.keys import HANDLERS, modes, type_key
@@ -638,7 +639,7 @@ class FormPage(OwnKeysPage):
             self._show_fields(current)
             self._show_command(current)
             if self.wide:
-                self.sections.show(section_rows(current, _SECTIONS))
+                self.sections.show(section_rows(current, _SECTIONS, regions(*self.size)["form-sections"].height))
                 self._show_side(current, self.side)
         self.ui.redraw_footer()
 
@@ -651,8 +652,7 @@ class FormPage(OwnKeysPage):
         if self.wide:
             steps.insert(0, tabs.title(spec.view))
             note = f"draft from {clock(since, ctx.now)}  {self._key_of('anew')} discard   " if since else ""
-            keys = f"{self._key_of('send')} {spec.button.lower()}   {self.ui.keymap.key('back')} leave"
-            right = line((note, "accent"), f"{keys} (keeps draft)")
+            right = line((note, "accent"), "leaving keeps a draft")
         else:
             steps.append(current.group.title)
             note = f"draft  {self._key_of('anew')} discard   " if since else ""
@@ -684,7 +684,7 @@ class FormPage(OwnKeysPage):
     def _show_side(self, current: Form, view: LinesView) -> None:
         cells = max(20, view.size.width - 4)
         rows: list[Line] = [BLANK] if self.wide else []
-        rows += current.spec.side(current.view, cells)
+        rows += side_rows(current, cells)
         field = current.field
         if field is not None:
             rows += [BLANK, ((field.label, "strong bold"),), *help_rows(current, field, cells)]

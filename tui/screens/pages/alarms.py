@@ -17,6 +17,7 @@ from tui.screens.prompt import Prompt
 from tui.screens.protocol import PageUi
 from tui.text.span import Line, line
 from tui.views.bridge import Frame
+from tui.views.details.sheet import hanging_rows
 from tui.views.locations import Location
 from tui.views.render import RenderContext
 from tui.views.tables.alarms import alarms_table, rules_lines
@@ -172,13 +173,13 @@ class MutePrompt(Prompt):
         return f"Mute {self._alarm.name}"
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        always = f"always: turn off rule {self._alarm.rule} for {self._alarm.name} in the config file"
+        choices = (
+            *_MUTE_DURATIONS,
+            f"always: turn off rule {self._alarm.rule} for {self._alarm.name} in the config file",
+        )
         return [
-            line((key, "strong bold"), f"  {text}") for key, text in zip("123", (*_MUTE_DURATIONS, always), strict=True)
+            row for n, text in enumerate(choices, 1) for row in hanging_rows((f"{n}  ", "strong bold"), text, cells)
         ]
-
-    def keys(self) -> Sequence[tuple[str, str]]:
-        return (("1", _MUTE_DURATIONS[0]), ("2", _MUTE_DURATIONS[1]), ("3", "always"))
 
     def press(self, key: str, character: str | None) -> None:
         page, alarm = self._page, self._alarm

@@ -186,8 +186,8 @@ def request_rows(steps: Sequence[ApiCall], cells: int) -> list[Line]:
         out += [cut_line(line(("GET    ", "muted"), step.path), cells) for step in reads]
     out += section("Requests to send, in order" if writes else "No requests to send", "", cells)
     for step in writes:
-        out.append(cut_line(line((f"{step.method:<7}", "muted"), step.path), cells))
+        out += wrap_line(line((f"{step.method:<7}", "muted"), step.path), cells, indent=7)
         if step.body is not None:
             text = json.dumps(redacted(step.body), indent=2, ensure_ascii=False)
-            out += [line(("       ", ""), (row, "")) for row in text.splitlines()]
+            out += [part for row in text.splitlines() for part in wrap_line(line(" " * 7, row), cells, indent=15)]
     return out
