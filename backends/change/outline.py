@@ -188,7 +188,7 @@ def _downtime(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> str:
     updated = {e.id for e in effects if (e.action, e.kind) == (Action.CHANGE, "service")}
     stopped, interrupted, affected = list[str](), list[str](), False
     for id in {snapshot.tasks[id].service_id for id in ending} & snapshot.services.keys():
-        running = [task.id for task in relations(snapshot).tasks_of(id) if task.state == "running"]
+        running = [task.id for task in relations(snapshot).tasks_of(id) if task.is_up]
         service, own = snapshot.services[id], [ending[task] for task in running if task in ending]
         if service.is_job or not own:
             continue

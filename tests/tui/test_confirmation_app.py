@@ -29,6 +29,7 @@ PLANS = {
     f"{UPDATE} --mount-rm /data {DB}": ("✗", "no longer mounts", "NOW AFTER", f"downtime {DB} is down until"),
     f"docker service scale {API}=0": ("replicas 2 0", "down indefinitely", "y scale"),
     f"docker service rm {API} {DB}": (f"Remove {API} and {DB}?", "Permanently", "2 running removed", "y remove"),
+    "docker service rm observe_node-exporter": ("down indefinitely",),  # has a task on a node that is down
     f"docker stack rm {STACK}": ("Permanently", "NOW AFTER", "2 services are down indefinitely"),
     f"dnet-tui stop {STACK}": ("NOW AFTER", "replicas 2 0", "y stop"),
     "docker node update --availability drain worker-1": ("not move", "AFTER", "no node", "downtime", "y drain"),

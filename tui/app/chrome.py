@@ -78,7 +78,7 @@ class Chrome:
         workspace = self._app.workspace
         place = workspace.nav.location
         active = _tab_of(place.view, place.scope[0].kind if place.scope else None)
-        if place.view == "form" and not place.scope:
+        if place.view == "form":
             active = _list_of(place.argument)
         self.tab_bar.show(tab_items(active, workspace.size.width))
 

@@ -10,7 +10,7 @@ from itertools import takewhile
 from backends.change.candidates import Candidate
 from backends.change.diagnostic import Diagnostic, DiagnosticLevel
 from backends.change.request import OWN_PROGRAM
-from backends.util.redaction import redacted_text
+from backends.util.redaction import SecretValues, redacted_text
 from backends.util.wording import listing, plural
 from tui.forms.drafts import form_secrets
 from tui.forms.fields import Field, FieldGroup, InputType, all_fields, groups_of
@@ -21,7 +21,7 @@ from tui.text import hints
 from tui.text.clean import clean
 from tui.text.fit import cut_line, cut_text, fit, line_width, width, wrap, wrap_line
 from tui.text.line_edit import LineEdit
-from tui.text.names import fit_names
+from tui.text.names import fit_names, shorten_name
 from tui.text.span import BLANK, Line, Span, line
 from tui.text.symbols import sym
 from tui.views.details.command import command_lines
@@ -100,13 +100,13 @@ def field_rows(form: Form, cells: int, *, roomy: bool, focused: bool = True) -> 
     """
     rows: list[Line] = [BLANK] if roomy else []
     positions: list[FieldPosition] = []
-    focus_range = (0, 0)
+    focus_range, secrets = (0, 0), form_secrets(form)
     for at, field in enumerate(form.group.fields):
         active = focused and at == form.at
         hint = _hint(form, field, active, len(form.rows_of(field)))
         size = _size(form, field, cells, line_width(hint))
         parts = [_text_rows(form, field, active, size, roomy)] if field.input_type is InputType.LINES else None
-        for number, part in enumerate(parts or _parts(form, field, active, size, hint, roomy)):
+        for number, part in enumerate(parts or _parts(form, field, active, size, hint, secrets, roomy)):
             positions.append(FieldPosition(len(rows), at, number))
             if active and number == form.row:
                 focus_range = (len(rows), len(rows))
@@ -121,12 +121,14 @@ def field_rows(form: Form, cells: int, *, roomy: bool, focused: bool = True) -> 
     return RenderedFields(tuple(rows), tuple(positions), focus_range)
 
 
-def _parts(form: Form, field: Field, active: bool, size: _Size, hint: Line, roomy: bool) -> Iterator[list[Line]]:
+def _parts(
+    form: Form, field: Field, active: bool, size: _Size, hint: Line, secrets: SecretValues, roomy: bool
+) -> Iterator[list[Line]]:
     """Yields the screen lines for each input row of a form field: its value, then any suggestions and error."""
     texts, at = form.rows_of(field), form.group.fields.index(field)
     digits = {place: str(digit) for digit, place in enumerate(form.numbered, 1)}
     saved = {field.syntax.join([value]) for value in form.saved.get(field.name, ()) if form.by_rows(field)}
-    secrets = form_secrets(form) if saved else None
+    is_secret = field.flag is not None and field.flag.secret
     for number, text in enumerate(texts):
         focused = active and number == form.row
         label = field.label + ("*" if field.required else "") if number == 0 else ""
@@ -137,11 +139,9 @@ def _parts(form: Form, field: Field, active: bool, size: _Size, hint: Line, room
             *fit(((label, "strong bold" if active else "muted"),), size.label - 2 * len(digit)),
             (digit and f"{digit} ", "strong bold" if form.picking else "faint"),
         )
-        visible = redacted_text(secrets.text(text)) if secrets is not None else text
-        wraps = (
-            (roomy or form.by_rows(field)) and (form.picking or not focused) and not (field.flag and field.flag.secret)
-        )
-        pieces = wrap(visible, size.value, limit=3) if wraps and width(visible) > size.value else []
+        visible = text if is_secret else redacted_text(secrets.text(text))
+        wraps = (roomy or form.by_rows(field)) and (form.picking or not focused) and not is_secret
+        pieces = wrap(visible, size.value, limit=4) if wraps and width(visible) > size.value else []
         value, *rest = (_value(form, field, piece, focused, size.value) for piece in pieces or [visible])
         rows = [line(shown, value, "  ", () if number else cut_line(hint, size.hint))]
         rows += [line(" " * (1 + size.label), piece) for piece in rest]
@@ -205,7 +205,8 @@ def _value(form: Form, field: Field, text: str, focused: bool, cells: int) -> Li
         return line(bar, (fit(text, cells), "strong bold on_sel"))
     if focused:
         return line(bar, form.edit.render(cells, f"strong {tint}", pad=True))
-    return line(bar, (fit(text or default, cells, truncate="m"), f"{'strong' if text else 'faint'} {tint}"))
+    shown = shorten_name(text, cells) if field.input_type is InputType.TEXT else text
+    return line(bar, (fit(shown or default, cells), f"{'strong' if text else 'faint'} {tint}"))
 
 
 def _hint(form: Form, field: Field, active: bool, rows: int) -> Line:
@@ -267,7 +268,8 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
         findings = []  # a partly typed name is not an error yet
     rows: list[Line] = []
     key, offer = form.keys.shown("form.offer"), form.offer if active else None
-    max_rows = 3 if active or form.spec.command is None else 1  # a pasted command can cause dozens of errors
+    # A pasted command can cause dozens of errors.
+    max_rows = 3 if active or roomy or len(form.findings) <= 3 or form.spec.command is None else 1
     for number, finding in enumerate(findings[:3]):
         accept_hint = (key, f" use {offer.label}") if offer is not None and number == 0 else None
         rows += _finding_rows(finding, form.values.get(field.name, ()), size, max_rows, accept_hint)
@@ -362,7 +364,7 @@ def help_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Lin
 
 
 def side_rows(form: Form, cells: int) -> list[Line]:
-    return [part for row in form.spec.side(form.view, cells) for part in wrap_line(row, cells, indent=2)]
+    return [part for row in form.spec.side(form.view, cells) for part in wrap_line(row, cells, indent=3)]
 
 
 def foot_row(form: Form) -> Line:
@@ -499,7 +501,7 @@ def _state(form: Form) -> Line:
         return line((text, "warn"), (f"; you can {form.spec.button.lower()} anyway", "muted"))
     if form.spec.edits and not form.touched:
         return (("no changes", "muted"),)
-    return line((form.keys.shown("form.send"), "strong bold"), (f" {form.spec.button.lower()}", "muted"))
+    return ()
 
 
 def find_rows(form: Form, cells: int) -> tuple[list[Line], int]:
@@ -518,8 +520,7 @@ def find_rows(form: Form, cells: int) -> tuple[list[Line], int]:
         row = line((sym("cursor") if selected else " ", "accent"))
         for text, style, size in ((field.label, "strong bold" if selected else "", 26), (flag, "muted", 24)):
             row = line(row, *fit(((text, style),), size), " ")
-        row = cut_line(line(row, *fit(((page, "muted"),), 18), (field.help, "faint")), cells)
+        row = fit(line(row, (page, "muted")), cells)
         rows.append(tuple((t, f"{s} on_sel") for t, s in row) if selected else row)
-    if not matches:
-        rows.append(((" No field matches.", "muted"),))
+    rows += [BLANK, *wrapped(matches[at].help if matches else "No field matches.", cells, indent=1)]
     return rows, 2 + at

@@ -251,6 +251,12 @@ def titled(ui: OverlayUi, dialog: Dialog, cells: int, border: Span, *, only_clus
     return line(" ", shorten_line(((dialog.title(), "strong bold"),), cells - line_width(cluster) - 2), " ", cluster)
 
 
+def long_title(ui: OverlayUi, dialog: Dialog, cells: int) -> list[Line]:
+    """Returns the title as rows of the body; none if it fits into ``cells`` of the border."""
+    fits = dialog.title() in plain(titled(ui, dialog, cells, ("─", "")))
+    return [] if fits else wrapped(dialog.title(), cells - 2, "strong bold", limit=3)
+
+
 def button_row(dialog: Dialog, *, active: bool) -> Line:
     """Renders a dialog's buttons, each followed by a gap."""
     out: list[Span] = []
@@ -396,12 +402,11 @@ class DialogWidget(Widget):
         inner = max(10, cells - 6)
         foot = list(content.foot(ui.ctx, inner))
         self._tail = [*foot, BLANK, button_row(content, active=self.active)] if content.buttons() else foot
-        is_whole = content.fills_screen or content.title() in plain(titled(ui, content, cells - 4, ("─", "")))
-        title = self._title = [] if is_whole else wrapped(content.title(), inner, "strong bold", limit=3)
+        title = self._title = [] if content.fills_screen else long_title(ui, content, cells - 4)
         content.room = max_rows - 2 - len(self._tail) - len(title)
         self._rows = [*title, *content.body(ui.ctx, inner)]
         excess = len(self._rows) - len(title) - content.room
-        if content.cursor < 0 and not content.is_menu and excess <= self._rows.count(BLANK):
+        if not content.is_menu and excess <= self._rows.count(BLANK):
             for _ in range(excess):
                 self._rows.remove(BLANK)
         needed = len(self._rows) + len(self._tail) + 2

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 
 from textual import events
 
-from tui.screens.dialog import Dialog, OverlayUi, button_row, handle_key, titled
+from tui.screens.dialog import Dialog, OverlayUi, button_row, handle_key, long_title, titled
 from tui.screens.footer_popup import FooterPopup
 from tui.text.bar import BarItem
 from tui.text.fit import line_width
@@ -91,13 +91,14 @@ class PromptPane(FooterPopup):
         prompt = self.prompt
         if prompt is None:
             return ()
-        thick, note = sym("heavy"), prompt.note()
-        title = line((thick * 2, "accent"), titled(self._ui, prompt, cells - 2, (thick, "accent")))
+        thick, note, long = sym("heavy"), prompt.note(), long_title(self._ui, prompt, cells - 2)
+        label = titled(self._ui, prompt, cells - 2, (thick, "accent"), only_cluster=bool(long))
+        title = line((thick * 2, "accent"), label)
         fits = len(note) <= cells - line_width(title) - 6
         tail: Line = ((f" {note} ", "muted"), (thick * 2, "accent")) if note and fits else ()
         rule = line(title, (thick * max(0, cells - line_width(title) - line_width(tail)), "accent"), tail)
         buttons = [button_row(prompt, active=True)] if prompt.buttons() else []
-        body = list(prompt.body(self._ui.ctx, cells - 4))
+        body = [*long, *prompt.body(self._ui.ctx, cells - 4)]
         # The buttons stay visible on a short terminal.
         body = body[: max(1, self._ui.size.height - 5 - len(buttons))] + buttons
         return [(row, "on_raised") for row in (rule, *(line("  ", row) for row in body))]

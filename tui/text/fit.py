@@ -230,7 +230,7 @@ def _breaks(text: str, first: int, cells: int) -> list[tuple[int, int]]:
             space = piece.rfind(" ")
             if space > 0 and piece[:space].strip():
                 end = start + space
-            elif (joint := max(piece.rfind("/"), piece.rfind("_"))) > len(piece) // 3:
+            elif (joint := max(map(piece.rfind, "," if "," in piece else "/_"))) > len(piece) // 3:
                 end = start + joint + 1
         if _UNIT.match(text, end) and (space := text.rfind(" ", start, end)) > start and text[start:space].strip():
             end = space
@@ -248,7 +248,7 @@ def _breaks(text: str, first: int, cells: int) -> list[tuple[int, int]]:
 def wrap(text: str, cells: int, *, limit: int = 0) -> list[str]:
     """Wraps ``text`` into lines of at most ``cells`` terminal columns.
 
-    Existing line breaks are kept. Words longer than a line are split, preferably after ``/`` or ``_``.
+    Existing line breaks are kept. Words longer than a line are split, preferably after ``,``, ``/`` or ``_``.
     Empty text gives an empty list.
 
     A nonzero ``limit`` is the maximum number of lines. If text is cut off, the last line ends in ``…``.

@@ -448,7 +448,7 @@ def _row(subnet: Subnet, what: str, entry: UsedSubnet, chosen: Subnet | None, vi
     if chosen is not None:
         mark = ((f"{sym('fail')} ", "err"),) if clash and not of_parent else ((f"{sym('check')} ", "ok"),)
     style = "err" if clash and not of_parent else ""
-    return line(mark, (f"{subnet!s:<17} ", style), (what, "muted"))
+    return line(mark, (f"{subnet} ".ljust(min(18, cells - 2 - len(what))), style), (what, "muted"))
 
 
 def _groups(taken: Iterable[UsedSubnet], snapshot: Snapshot) -> list[tuple[Subnet, str, UsedSubnet]]:

@@ -33,6 +33,7 @@ from tui.text.ago import cpu, duration, size
 from tui.text.fit import image_text
 from tui.text.names import shorten_name
 from tui.text.span import Line, line
+from tui.views.details.sheet import hanging_rows
 from tui.views.details.spec_text import format_update_config
 
 #: Maximum width of an image reference in the side panel's list of changes.
@@ -181,13 +182,10 @@ def side(view: FormView, cells: int) -> list[Line]:
 
 def _difference(change: ServiceFieldChange, what: str, cells: int) -> list[Line]:
     before, after = _shown(change)
-    rows, label = [], what
-    if before:
-        rows.append(pair(label, (("− ", "muted"), (before, "muted")), cells, 14))
-        label = ""
-    if after or not before:
-        rows.append(pair(label, (("+ ", "bold"), (after or "empty", "bold")), cells, 14))
-    return rows
+    sides = [("− ", before, "muted")] if before else []
+    sides += [("+ ", after or "empty", "bold")] if after or not before else []
+    below = (hanging_rows((f"  {sign}", style), text, cells, style, limit=3) for sign, text, style in sides)
+    return [line(what), *(row for part in below for row in part)]
 
 
 def _shown(change: ServiceFieldChange) -> tuple[str, str]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 
 from backends.change.run.outcome import Outcome
+from backends.util.redaction import redacted_text
 from backends.util.wording import plural
 from tui.forms.fields import all_fields
 from tui.forms.merging import EditMerge, MergeRow, Side, merge
@@ -115,7 +116,7 @@ class ConflictDialog(Dialog):
             for row in others:
                 side = row.default.value if row.default is not None else ""
                 rows.append(line("  ", _row((*self._cells(row), side), widths, "")))
-        text = self._merge.line(self._choices)
+        text = redacted_text(self._merge.line(self._choices))
         if self._unresolved:
             note = f"{plural(self._unresolved, 'choice')} left"
         elif not text:
@@ -146,7 +147,9 @@ class ConflictDialog(Dialog):
     def _cells(self, row: MergeRow) -> tuple[str, str, str, str]:
         field = all_fields(self._merge.form.spec).get(row.field)
         name = f"{field.label if field is not None else row.field} {row.key}".strip()
-        read, theirs, yours = (", ".join(side) or "none" for side in (row.base, row.theirs, row.yours))
+        read, theirs, yours = (
+            ", ".join(map(redacted_text, side)) or "none" for side in (row.base, row.theirs, row.yours)
+        )
         return name, read, theirs, yours
 
     def buttons(self) -> Sequence[Button]:

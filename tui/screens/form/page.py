@@ -657,11 +657,8 @@ class FormPage(OwnKeysPage):
             steps.append(current.group.title)
             note = f"draft  {self._key_of('anew')} discard   " if since else ""
             pages = len(current.groups)
-            number = (
-                f"{current.page + 1} of {pages}   {self._key_of('section')} next"
-                if pages > 1 and not current.one_section
-                else ""
-            )
+            place = f"{current.page + 1} of {pages}   " * (len(" › ".join(steps) + note) + 26 <= self.size.width)
+            number = f"{place}{self._key_of('section')} next" if pages > 1 and not current.one_section else ""
             right = line((note, "accent"), number) if note or number else ()
         *path, last = filter(None, steps)
         left = line(*(part for step in path for part in ((step, "muted"), (" › ", "line"))), last)
