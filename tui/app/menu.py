@@ -67,7 +67,7 @@ class ActionMenu(Dialog):
         return f"more {sym('sorted')}" if any(column[self._top + self._room :] for column in self._columns) else ""
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return ("enter", "run"), ("↑↓" if self._edit.text else "↑↓←→", "move"), ("esc", "close")
+        return ("enter", "run"), ("↓↑" if self._edit.text else "↓↑←→", "move"), ("esc", "close")
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         room = self._room = max(1, min(_MAX_ROWS, self._workspace.size.height - _OTHER_ROWS))

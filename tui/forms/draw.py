@@ -206,7 +206,13 @@ def _value(form: Form, field: Field, text: str, focused: bool, cells: int) -> Li
     if focused:
         return line(bar, form.edit.render(cells, f"strong {tint}", pad=True))
     shown = shorten_name(text, cells) if field.input_type is InputType.TEXT else text
-    return line(bar, (fit(shown or default, cells), f"{'strong' if text else 'faint'} {tint}"))
+    return line(
+        bar,
+        (
+            fit(shown or default, cells, truncate="m" if form.changed(field.name) else "r"),
+            f"{'strong' if text else 'faint'} {tint}",
+        ),
+    )
 
 
 def _hint(form: Form, field: Field, active: bool, rows: int) -> Line:

@@ -69,8 +69,9 @@ def wrapped(text: str, cells: int, style: str = "muted", *, indent: int = 0, lim
 
 
 def heading(title: str, right: Line, cells: int) -> Line:
-    """Returns a heading with right-aligned text."""
-    room = max(len(title), cells - line_width(right))
+    """Returns a heading with right-aligned text. If both do not fit, the padding makes that text wrap as a whole."""
+    room = cells - line_width(right)
+    room = room if len(title) < room else max(cells, len(title) + 1)
     return line(*fit(((title, "strong bold"),), room), right)
 
 

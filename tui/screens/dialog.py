@@ -30,7 +30,7 @@ WIDTH = 104
 #: Below this screen width, a dialog fills the screen.
 FULL_SCREEN_BELOW = 120
 #: A key hint with this label is shown only if the dialog does not fit.
-SCROLL = ("↑↓", "scroll")
+SCROLL = ("↓↑", "scroll")
 
 
 class OverlayUi(Protocol):
@@ -254,7 +254,7 @@ def titled(ui: OverlayUi, dialog: Dialog, cells: int, border: Span, *, only_clus
 def long_title(ui: OverlayUi, dialog: Dialog, cells: int) -> list[Line]:
     """Returns the title as rows of the body; none if it fits into ``cells`` of the border."""
     fits = dialog.title() in plain(titled(ui, dialog, cells, ("─", "")))
-    return [] if fits else wrapped(dialog.title(), cells - 2, "strong bold", limit=3)
+    return [] if fits else wrapped(shorten_name(dialog.title(), 2 * cells - 8), cells - 2, "strong bold", limit=4)
 
 
 def button_row(dialog: Dialog, *, active: bool) -> Line:

@@ -42,7 +42,7 @@ class NamePicker(Prompt):
         return [typed, *cursor_table(self.headings, rows, self._row - top, cells)]
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("enter", "choose"), ("↑↓", "move"))
+        return (("enter", "choose"), ("↓↑", "move"))
 
     def press(self, key: str, character: str | None) -> None:
         if key == "enter" and self._names:

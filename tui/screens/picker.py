@@ -88,7 +88,7 @@ class ReplicaPicker(Dialog):
 
     def keys(self) -> Sequence[tuple[str, str]]:
         on_all = (("X", "run on all"),) if self._request.tools is None else ()
-        return (("↑↓", "select"), *on_all)
+        return (("↓↑", "select"), *on_all)
 
     def press(self, key: str, character: str | None) -> bool:
         """Handles a key in the replica picker; returns whether it was used.

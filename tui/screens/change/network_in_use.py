@@ -133,7 +133,7 @@ class NetworkInUseDialog(Dialog):
         return buttons
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        pairs = [("↑↓", "select")] if len(self._detachable) > 1 else []
+        pairs = [("↓↑", "select")] if len(self._detachable) > 1 else []
         pairs += [("o", "go to")] if self._detachable else []
         return (*pairs, ("N", "new network"), ("pgdn", SCROLL[1]))
 

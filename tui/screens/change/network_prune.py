@@ -129,7 +129,7 @@ class PruneDialog(ConfirmDialog):
         return super().buttons()
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (*(("↑↓", "move"), ("space", "toggle")) * bool(self._choices), ("t", "older than"), ("=", "label"))
+        return (*(("↓↑", "move"), ("space", "toggle")) * bool(self._choices), ("t", "older than"), ("=", "label"))
 
     # Keys
 

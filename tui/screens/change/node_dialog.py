@@ -89,7 +89,7 @@ class NodeDialog(Dialog):
         )
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("↑↓", "move"),)
+        return (("↓↑", "move"),)
 
     def press(self, key: str, character: str | None) -> bool:
         if key in ("down", "j", "up", "k") and self._options:

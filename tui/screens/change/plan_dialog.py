@@ -77,7 +77,7 @@ class PlanDialog(ConfirmDialog):
         return bool(self._choices) and not self.shows_details
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        choose = (("↑↓", "move"), ("space", "toggle")) if self._is_choosing else ()
+        choose = (("↓↑", "move"), ("space", "toggle")) if self._is_choosing else ()
         pause = (("p", f"{self._safer[0]} instead"),) if self._safer is not None and not self.typing else ()
         return (*choose, *pause, *_copy_keys(self._plan, "^y" if self.typing else "c"))
 

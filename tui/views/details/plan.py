@@ -81,6 +81,8 @@ def _table(rows: Sequence[Row], cells: int, cursor: int, *, whole: bool) -> tupl
     heads = ("", "NOW", "AFTER", "")
     texts = [(mark + row.label, row.now, row.after, row.note) for mark, row in flat if row.after]
     sizes = [max(map(width, column)) for column in zip(heads, *texts, strict=True)]
+    if not whole and all(row.risk is RiskLevel.NONE for _, row in flat):  # names matter more than harmless notes
+        sizes[3] = min(sizes[3], max(cells // 5, cells - 6 - sum(sizes[:3])))
     sizes = share_width(sizes, cells - (6 if sizes[3] else 4))
     indent = max((len(mark) for mark, _ in flat), default=0)
     names = {} if whole else shorten_names((row.label for _, row in flat if row.after), sizes[0] - indent)

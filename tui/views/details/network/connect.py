@@ -52,6 +52,6 @@ def effect_rows(
     if container.service_name:
         lifetime = f"until this task ends: the next task of {container.service_name} will not be connected"
     reach = listing(reached, 6) or "no other container yet"
-    for title, text, limit in (("Can reach", reach, 3), ("Reachable from", who, 4), ("Stays connected", lifetime, 3)):
-        rows += [BLANK, ((title, "strong bold"),), *wrapped(text, cells, limit=limit)]
+    for title, text in (("Can reach", reach), ("Reachable from", who), ("Stays connected", lifetime)):
+        rows += [BLANK, ((title, "strong bold"),), *wrapped(text, cells, limit=7)]
     return rows
