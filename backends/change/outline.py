@@ -10,7 +10,7 @@ from backends.change.diagnostic import format_diagnostic
 from backends.change.differences import json_changes
 from backends.change.effects import Action, PredictedEffect, RiskLevel
 from backends.change.plan import Plan
-from backends.change.plan_summary import ChangedValue, DeployAction, Effect
+from backends.change.plan_summary import Aside, ChangedValue, DeployAction, Effect
 from backends.change.predict import summary
 from backends.change.run.bound import Prepared
 from backends.change.service.changes import changed_values, changes
@@ -54,7 +54,7 @@ class Outline:
 
 def outline(plan: Plan, snapshot: Snapshot, *, full: bool = False) -> Outline:
     """With ``full``, the result keeps the text that repeats its rows."""
-    omitted = set() if full else {*plan.details, plan.quorum.message if plan.quorum else ""}
+    omitted = {plan.quorum.message} if plan.quorum and not full else set()
     severe = {*summary.warnings([effect for effect in plan.effects if effect.risk_level is RiskLevel.LOSES])}
     losses = [*([plan.refusal.message] if plan.refusal else ()), *map(format_diagnostic, plan.errors)]
     losses += [text for text in plan.all_warnings if text in severe]
@@ -66,14 +66,18 @@ def outline(plan: Plan, snapshot: Snapshot, *, full: bool = False) -> Outline:
     omitted |= {*losses}
     rows = [*_quorum(plan), *_moves(plan, full), *_settings(plan, snapshot), *_objects(plan, snapshot)]
     removes = plan.compiled is not None and any(step.method == "DELETE" for step in plan.compiled.writes)
+
+    def shown(text: str) -> bool:
+        return text not in omitted and (full or not isinstance(text, Aside))
+
     return Outline(
         losses,
-        [text for text in warnings if text not in omitted],
+        [text for text in warnings if shown(text)],
         sorted(rows, key=lambda row: -row.risk),
-        [text for text in (*plan.main, *plan.notes) if text not in omitted],
+        [text for text in (*plan.main, *plan.notes) if shown(text)],
         any(effect.action is Action.EXPOSE for effect in plan.effects) if plan.services else removes,
         _downtime(plan.effects, snapshot),
-        [(label, text) for label, text in plan.facts if text not in omitted],
+        [(label, text) for label, text in plan.facts if shown(text)],
     )
 
 

@@ -138,8 +138,10 @@ class PlanSummary:
     """Warnings that are shown last, so that they do not push the list of changes off the screen."""
     file_notes: tuple[FileNote, ...] = ()
     variables: tuple[Variable, ...] = ()
-    details: tuple[str, ...] = ()
-    """The sentences, warnings and facts that a confirmation shows only on request, mostly as its table repeats them."""
+
+
+class Aside(str):
+    """A sentence, warning or fact that a confirmation shows only on request, mostly as its table repeats it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -198,6 +198,8 @@ class Service(Value, frozen=True, kw_only=True):
     update: UpdateStatus | None = None
     previous_image: str = ""
     """Image of the previous spec; empty if there is none."""
+    last_changed: tuple[str, ...] = ()
+    """The settings that differ from the previous spec, such as ``environment``; without the image and replicas."""
     iteration: int = 0
     """Number of a job's current run; every update starts a new run."""
     created: float | None = None

@@ -115,6 +115,21 @@ def placement(service: Service, snapshot: Snapshot, swarm_message: str = "") -> 
     return Placement(service, summary, verdicts, swarm_message)
 
 
+def placement_after_update(service: Service, snapshot: Snapshot) -> Placement:
+    """Like ``placement``, but a task may take over what the task that it replaces holds on its node."""
+    where, index, new = placement(service, snapshot), relations(snapshot), service.resources
+    old = snapshot.services.get(service.id, service).resources
+    homes = {task.node_id for task in index.tasks_of(service.id) if task.state == "running"}
+    held = {"per node": True, "cpu": new.reserve_cpu <= old.reserve_cpu}
+    held["memory"] = new.reserve_memory <= old.reserve_memory
+
+    def freed(verdict: NodeVerdict) -> NodeVerdict:
+        own = held | {"ports": all(port.service_id == service.id for port in taken_ports(service, verdict.node, index))}
+        return NodeVerdict(verdict.node, tuple(Test(t.name, True) if own.get(t.name) else t for t in verdict.tests))
+
+    return Placement(service, where.summary, tuple(freed(v) if v.node.id in homes else v for v in where.nodes))
+
+
 def why_pending(subject: Task | Service, snapshot: Snapshot) -> Placement | None:
     """Explains why a task, or a service's newest pending task, cannot be scheduled.
 

@@ -740,3 +740,16 @@ async def test_journal_has_no_action_targets() -> None:
         await s.line("journal")
         await s.see("No changes yet.")
         assert s.app.workspace.page.targets == ()
+
+
+async def test_a_rollback_is_not_merged_with_a_later_change() -> None:
+    async with stage() as s:
+        await s.line("docker service rollback webapp1")
+        await s.see("Roll back webapp1?")
+        service = s.server.world.find("service", "webapp1")
+        service["PreviousSpec"], service["Spec"] = service["Spec"], {**service["Spec"], "Labels": {"theirs": "2"}}
+        service["Version"]["Index"] += 1
+        await s.pilot.press("y")
+        await s.see("undo their change")
+        assert s.app.workspace.dialog.content is None
+        assert s.spec("webapp1")["Labels"] == {"theirs": "2"}

@@ -8,11 +8,14 @@ from typing import Any, cast
 import pytest
 
 from backends.change.request import render
+from backends.change.service.requests import ServiceCreate
 from backends.model import Key, Kind
 from tests.tui.stage import cluster_of, screen_text
 from tests.tui.test_app_start import shows, until
 from tests.tui.test_form_app import STORED, Engine, staged
 from tests.tui.test_swarm_app import stage
+from tui.forms.fields import Field, InputType
+from tui.forms.spec import FieldSpec
 from tui.views.locations import Location
 
 ENV = [*(f"DATABASE_OPTION_{number}=a=b" for number in range(7)), "LIST=a, B=c", "PASSWORD=hunter2hunter2"]
@@ -36,6 +39,8 @@ async def test_any_of_nine_variables_changes_with_eight_keys(number: int) -> Non
         assert "hunter2" not in screen_text(s.app)
         await s.pilot.press(str(number), *"new", "enter")
         await s.see("details and command")
+        assert "PASSWORD=new" not in screen_text(s.app)
+        assert "waiting for the engine" not in screen_text(s.app)
         await s.pilot.press("y")
         expected = [*ENV[: number - 1], ENV[number - 1].partition("=")[0] + "=new", *ENV[number:]]
         await s.until(lambda: sorted(container()["Env"]) == expected, "the update")
@@ -47,6 +52,7 @@ async def test_any_of_nine_variables_changes_with_eight_keys(number: int) -> Non
         ("env", "a X = 1 enter", "--env-add X=1"),
         ("env", "down ctrl+d ctrl+s", "--env-rm DATABASE_OPTION_1"),
         ("env", "1 x escape 2 right y enter", "--env-add DATABASE_OPTION_0=x --env-add DATABASE_OPTION_1=a=by"),
+        ("labels", "a K = v enter", "--label-add K=v"),
         ("memory", "6 4 M enter", "--limit-memory 64M"),
         ("workdir", "/ a enter", "--workdir /a"),
         ("edit", "ctrl+f m e m enter 6 4 M ctrl+s", "--limit-memory 64M"),
@@ -87,3 +93,9 @@ async def test_keys_wait_for_a_slow_engine_and_a_draft_shows_in_other_sections()
         await until(pilot, shows(app, "Also changed: Environment."))
         await pilot.press("escape", "e")
         await until(pilot, shows(app, "Essentials"))
+
+
+@pytest.mark.parametrize(("name", "text"), [("publish", "target=80,mode=host"), ("mount", "src=v,volume-label=a=b")])
+def test_typing_replaces_all_options_of_a_value(name: str, text: str) -> None:
+    flag = ServiceCreate.flags[name]
+    assert Field(name, "", flag.section, InputType.LIST, FieldSpec(), flag).preselected(text).insert("x").text == "x"

@@ -60,7 +60,8 @@ async def test_folded_heading_sums_up_and_stands_for_its_stack(tmp_path):
         await pilot.press("z", "4", "3")
         assert re.fullmatch(r"▌ ▸ shop +2/3  ▲ 1 pending  ● 2 healthy", rows(app)[3])
         assert app.workspace.page.targets == (SHOP,)
-        assert "── shop ─" in screen_text(app) and "z fold" in screen_text(app)
+        assert "── shop ─" in screen_text(app)
+        assert "z fold" in screen_text(app)
         cluster_of(app).change(bigger := swarm("shop_new"), all_changed(bigger))
         app.workspace.bridge.flush()
         assert "3/4" in rows(app)[3]
@@ -108,7 +109,8 @@ async def test_heading_is_pinned_and_the_selected_row_keeps_its_line():
         app.workspace.bridge.flush()
         assert (names(app)[0], names(app)[line]) == ("  ▾ shop", "▌   queue")
         await pilot.press("pageup", "pageup")
-        assert names(app)[0] == "  ▾ shop" and names(app)[1].startswith("▌")
+        assert names(app)[0] == "  ▾ shop"
+        assert names(app)[1].startswith("▌")
 
 
 @pytest.mark.parametrize(("keys", "selected"), [((), "shop_queue"), (("colon",), "blog_api")])
@@ -160,3 +162,47 @@ async def test_every_column_can_be_reached_at_80_cells(view):
         assert {slot.column.id for page in pages for slot in page} == {column.id for column in table.spec.columns}
         await pilot.press("ctrl+w")
         assert [slot.column.id for slot in table.column_layout] == [slot.column.id for slot in pages[0]]
+
+
+async def test_no_key_changes_the_stack_of_a_heading():
+    app = make_app(swarm())
+    async with app.run_test(size=(80, 24)) as pilot:
+        for view in ("services", "tasks", "containers"):
+            for kind in (Kind.STACK, Kind.PROJECT):
+                assert app.workspace.keymap.resolve("ctrl+d", view=view, kind=kind) is None
+                actions = app.workspace.keymap.actions_in(view=view, kind=kind)
+                assert not [action.id for action in actions if action.changes and action.kinds and action.keys]
+        await pilot.press("g", "s")
+        assert "space marks its rows; ^p acts on the whole stack" in screen_text(app)
+        await pilot.press("ctrl+p")
+        assert "remove stack" in screen_text(app)
+
+
+async def test_project_is_told_from_a_stack_of_the_same_name():
+    box = Container(id="c", name="shop-db-1", state="running", labels={"com.docker.compose.project": "shop"})
+    app = make_app(replace(swarm(), containers=by_id(box)), view="containers")
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.pause()
+        assert "shop (Compose)" in rows(app)[0]
+
+
+async def test_menu_names_a_marked_row_that_has_gone():
+    base = swarm()
+    app = make_app(
+        replace(
+            base, services={**base.services, "x1": structs.replace(base.services["blog_api"], id="x1", name="blog_old")}
+        )
+    )
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.press("g", "space", "ctrl+p", *"remove")
+        cluster_of(app).change(base, all_changed(base))
+        await pilot.press("enter")
+        assert "blog_old no longer exists" in screen_text(app)
+
+
+async def test_details_that_arrive_after_shutdown_are_ignored():
+    app = make_app(swarm())
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.pause()
+        workspace = app.workspace
+    workspace.subscriptions.show_loaded(Key(Kind.SERVICE, "shop_queue"))

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from tests.tui.stage import NOW, FakeCluster, live
-from tui.text.bar import BarItem, place_items
+from tui.text.bar import BarItem, bar_line, place_items
 from tui.text.span import plain
 from tui.views.render import RenderContext
 from tui.widgets.frame.header import header
@@ -36,3 +38,13 @@ def test_count_without_faults_is_dropped_first() -> None:
     row = shown(Counts(services=(("failing", "err", 1),)), 62)
     assert "✗ 1 failing" in row
     assert "nodes" not in row
+
+
+@pytest.mark.parametrize("width", [60, 80, 100])
+def test_outages_outlast_everything_else(width: int) -> None:
+    snapshot = replace(live(), manager_problem="No leader.")
+    ctx = RenderContext(snapshot, NOW, stack_scope="storefront-staging", pending_confirmations=("Remove web",))
+    session = Session(cluster=FakeCluster(snapshot), context="production-frankfurt", readonly=True)
+    parts = header(ctx, session, Counts(nodes=BAD, services=(("failing", "err", 3),)), width)
+    row = plain(bar_line(place_items(parts.left, parts.right, width)))
+    assert all(text in row for text in ("no quorum", "1 node down", "1 prompt"))

@@ -209,7 +209,7 @@ async def test_every_suggested_key_works_on_its_row() -> None:
 
 @pytest.mark.parametrize(
     ("width", "expected"),
-    [(160, "1 pending confirmation A open"), (80, "1 pending confirmation A open"), (52, "1 pending A open")],
+    [(160, "1 pending confirmation A open"), (80, "1 pending confirmation A open"), (52, "1 prompt A open")],
 )
 def test_the_header_names_what_is_pending_where_it_fits(width: int, expected: str) -> None:
     session = Session(cluster=FakeCluster(world()), context="default")

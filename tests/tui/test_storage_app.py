@@ -63,3 +63,12 @@ async def test_a_newer_image_is_found_on_demand() -> None:
         await s.until(lambda: bool(s.app.workspace.page.targets), "a selected row")
         await s.pilot.press("V")
         await s.see("busybox:1.36: no newer image")
+
+
+async def test_clean_up_says_that_it_ignores_the_scope() -> None:
+    async with stage("images") as s:
+        await s.line("scope shop")
+        await s.line("df")
+        await s.see("1 unused image")
+        await s.pilot.press("X")
+        await s.see("This is not limited to shop.")

@@ -10,6 +10,7 @@ from itertools import accumulate
 from typing import TYPE_CHECKING
 
 from backends.model import Kind
+from backends.util.wording import listing
 from tui.actions.keys.modes import is_typed
 from tui.actions.line.context import NAMED, as_sentence
 from tui.actions.menu.entries import Distance, MenuEntry, all_entries, first_page, subject
@@ -21,6 +22,7 @@ from tui.text.fit import fit, wrapped
 from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
+from tui.views.details.objects import vanished
 from tui.views.render import RenderContext
 
 if TYPE_CHECKING:
@@ -174,4 +176,8 @@ class ActionMenu(Dialog):
             workspace = self._workspace
             self.on_button("cancel")
             workspace.prompts.set_origin()
+            gone = vanished(entry.context.targets, workspace.cluster.snapshot, self._context.snapshot)
+            if entry.action.kinds and gone:
+                workspace.show_toast(f"{entry.action.title}: {listing(gone)} no longer exist{'' if gone[1:] else 's'}")
+                return
             workspace.run_action_spec(entry.action, replace(entry.context, snapshot=workspace.cluster.snapshot))

@@ -131,5 +131,5 @@ class Subscriptions:
         """Redraws an object whose details have arrived. Only a new snapshot causes a redraw by itself."""
         workspace = self._workspace
         workspace.ctx = workspace.render_context()
-        if workspace.pages.page.ready and workspace.on_screen:
+        if workspace.pages.page.ready and workspace.pages.page.is_attached and workspace.on_screen:
             workspace.pages.page.frame(Frame(workspace.ctx, Changes(keys=frozenset({key}))))

@@ -201,7 +201,7 @@ def _value(form: Form, field: Field, text: str, focused: bool, cells: int) -> Li
         return line(bar, (fit(text or default, cells), f"{style} {tint}"))
     if field.flag is not None and field.flag.secret:
         return line(bar, (fit(sym("ok") * _DOTS if text else "", cells), tint))
-    if focused and form.picking:
+    if focused and (form.picking or form.sending):
         return line(bar, (fit(text, cells), "strong bold on_sel"))
     if focused:
         return line(bar, form.edit.render(cells, f"strong {tint}", pad=True))
@@ -285,7 +285,8 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
     if active and not findings and field.input_type is InputType.LIST and any(map(_TWO_IN_ONE, values)):
         rows += _text(size, "this counts as one value; separate values with a comma and a space", "muted", 2)
     if active and form.one_section and form.by_rows(field) and not form.edit.text and field.flag is not None:
-        rows += _text(size, f"type to add ({field.flag.type.hint or field.spec.extra_help or field.help})", "muted", 2)
+        how = f"press {form.keys.shown('values.add')}" if form.picking else "type"
+        rows += _text(size, f"{how} to add ({field.flag.type.hint or field.spec.extra_help or field.help})", "muted", 2)
     if active and form.enters_list and form.suggestions is None:
         rows += _text(size, f"{form.keys.shown('form.enter')} opens the list to add, change or delete", "muted", 1)
     if form.by_rows(field):
@@ -396,7 +397,7 @@ def one_section_notes(form: Form, cells: int) -> list[Line]:
     """Says what typing does, and which changes outside the section would be submitted with it."""
     note = "Typing replaces the marked text; an arrow key keeps it." if form.edit.selected else ""
     if form.picking:
-        note = "Press a row's number to change its value."
+        note = "Press a row's number to change its value." if form.numbered else ""
     elif form.field is None or form.field.input_type in (InputType.SWITCH, InputType.CHOICE):
         note = ""
     others = [f.label for f in all_fields(form.spec).values() if form.changed(f.name) and f not in form.group.fields]
@@ -480,7 +481,7 @@ def button_row(form: Form, mark: str, cells: int, state: Line = (), *, focused: 
 
 def _state(form: Form) -> Line:
     if form.sending:
-        return line((f"{sym('changing')} ", "chg"), "waiting for the engine")
+        return line((f"{sym('changing')} ", "chg"), f"waiting for {'your answer' if form.asking else 'the engine'}")
     if not form.ready:
         if form.fetched.problem:
             return bad(form.fetched.problem)

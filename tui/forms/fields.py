@@ -181,7 +181,9 @@ class Field:
             return LineEdit.selecting(text)
         start, end = key.end(), len(text) - text.startswith('"')
         if self.flag is None or id(self.flag.type) not in _VALUE_PATTERNS:
-            start = text.rindex("=") + 1  # a constraint, or the last option of a mount
+            if re.search(r",[\w-]+=", text):  # the options of a mount or port are one value
+                return LineEdit.selecting(text)
+            start = text.rindex("=") + 1  # a constraint has two
         return LineEdit(text, end, end - start)
 
     @property

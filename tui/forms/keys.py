@@ -54,7 +54,7 @@ HANDLERS: Mapping[str, Callable[[Form], object]] = MappingProxyType(
         "form.as-read": Form.reset_field,
         "form.changed": Form.toggle_only_changed,
         "values.change": lambda form: form.type(form.edit),
-        "values.add": lambda form: form.focus(form.at, -1),
+        "values.add": Form.add_row,
         "values.delete": Form.delete_row,
         "values.keep": lambda form: form.focus(form.at, form.row),
         "values.leave": Form.leave_list,

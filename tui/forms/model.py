@@ -87,7 +87,7 @@ class Form:
         self.fetched = FormData()
         self.ready = spec.fetch_data is None
         """True once ``spec.fetch_data`` has loaded the form's data, or if there is nothing to load."""
-        self.sending = False
+        self.sending = self.asking = False
         self.object_name = ""
         """Name of the object being edited, remembered because it may be removed while the form is open."""
         self.draft_since = 0.0
@@ -375,8 +375,12 @@ class Form:
         lists = [(at, field) for at, field in enumerate(self.group.fields) if self.one_section and self.by_rows(field)]
         return [(at, row) for at, field in lists for row in range(len(self._raw.get(field.name, ())))][:9]
 
+    def add_row(self) -> None:
+        self.focus(self.at, -1)
+        self.picking = False
+
     def delete_row(self) -> None:
-        if self.field is not None:
+        if self.field is not None and self.field.name in self._raw:
             rows, row = self._raw[self.field.name], self.row
             self.set(self.field.name, (*rows[:row], *rows[row + 1 :]))
             self._enter(min(row, len(rows) - 2))
@@ -468,7 +472,8 @@ class Form:
         self.row = len(rows) - 1 if row < 0 else min(row, len(rows) - 1)
         self.edit = LineEdit(rows[0]) if field.input_type is InputType.LINES else LineEdit.of(rows[self.row])
         if self.one_section:
-            self.edit, self.picking = field.preselected(rows[self.row]), self.by_rows(field) and bool(rows[self.row])
+            self.edit = field.preselected(rows[self.row])
+            self.picking = self.by_rows(field) and bool(rows[self.row] or not any(rows))
 
     # Typing
 
@@ -501,7 +506,7 @@ class Form:
         if field is None or field.input_type in (InputType.SWITCH, InputType.CHOICE) or self.read_only_reason:
             return
         if self.picking:
-            self._enter(-1)
+            self.add_row()
         rows = [row for row in text.replace("\r\n", "\n").replace("\r", "\n").split("\n") if row.strip()]
         if field.input_type is InputType.LIST and len(rows) > 1:
             old = [value for value in self._raw.get(field.name, ()) if value]

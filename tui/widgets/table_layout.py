@@ -371,6 +371,8 @@ class TableLayout:
             (other.id for other in model.order if other not in model.rows),
         )
         label: Line = (("▸ " if key in model.folded else "▾ ", "muted"), (name, "strong bold"))
+        if key.kind is Kind.PROJECT and key.id in ctx.snapshot.stacks:
+            label = (*label, (" (Compose)", "muted"))
         if by is None or key not in model.folded:
             return (fit(label, room),)
         members = [model.rows[member] for member in model.members(key)]

@@ -15,7 +15,7 @@ from backends.change.cli.flags import OptionSet
 from backends.change.effects import Action
 from backends.change.names import find_node, found
 from backends.change.node.requests import NodeDemote, NodePromote, NodeRemove, NodeUpdate
-from backends.change.plan_summary import PlanRefusal, PlanSummary, Undo
+from backends.change.plan_summary import Aside, PlanRefusal, PlanSummary, Undo
 from backends.change.predict.drain import drain
 from backends.change.predict.quorum import QuorumChange, demoting, is_manager, promoting, votes
 from backends.change.predict.summary import task_counts, task_summary
@@ -40,9 +40,8 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
             description = replace(description, main=(*description.main, f"{task_summary(counts)}."))
     added, removed = options.values("label-add"), options.values("label-rm")
     if added or removed:
-        lines = [f"Sets label {redacted_argument(text)}." for text in added] + [
-            f"Removes label {text}." for text in removed
-        ]
+        lines: list[str] = [Aside(f"Sets label {redacted_argument(text)}.") for text in added]
+        lines += [Aside(f"Removes label {text}.") for text in removed]
         summary = task_summary(task_counts(compiled.effects)) if compiled is not None else ""
         if compiled is None:
             lines.append("Tasks whose constraints no longer match move to other nodes.")
@@ -51,11 +50,7 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
             outdated = " or because some tasks still use an older service spec" if Action.REPLACE in actions else ""
             unaffected = "Tasks may start or be replaced." if actions else "No task is affected."
             lines.append(f"Because of placement constraints{outdated}, {summary}." if summary else unaffected)
-        description = _merge(
-            name,
-            description,
-            PlanSummary(f"Label {name}", tuple(lines), action="Label", details=tuple(lines[: len(added + removed)])),
-        )
+        description = _merge(name, description, PlanSummary(f"Label {name}", tuple(lines), action="Label"))
     return description
 
 
@@ -71,7 +66,6 @@ def _merge(name: str, first: PlanSummary, second: PlanSummary) -> PlanSummary:
         cautions=(*first.cautions, *second.cautions),
         facts=(*first.facts, *second.facts),
         drain=first.drain or second.drain,
-        details=(*first.details, *second.details),
     )
 
 
@@ -87,12 +81,11 @@ def _availability_summary(availability: str, name: str, nodes: Sequence[Node], s
     quorum = f"unchanged: {name} stays {kind}; {votes(snapshot)}"
     return PlanSummary(
         f"Drain {name}",
-        (effects.message,),
+        (Aside(effects.message),),
         drain=effects,
         cautions=tuple(effects.warnings()),
-        facts=(("quorum", quorum), *effects.facts()),
+        facts=tuple((label, Aside(text)) for label, text in (("quorum", quorum), *effects.facts())),
         action="Drain",
-        details=(effects.message, quorum, *(text for _, text in effects.facts())),
     )
 
 
@@ -165,12 +158,11 @@ def _role_summary(action: str, names: str, message: str, change: QuorumChange, c
     advice = [] if refusal is not None else [f"{step[:1].upper()}{step[1:]}." for step in change.alternatives]
     return PlanSummary(
         f"{action} {names}",
-        (message, change.message),
+        (Aside(message), change.message),
         refusal=refusal,
         quorum=change,
         cautions=(*cautions, *advice),
         action=action,
-        details=(message,),
     )
 
 

@@ -201,10 +201,9 @@ def merge_plans(parts: Sequence[Prepared]) -> Prepared:
     drains = [plan.drain for plan in plans if plan.drain is not None]
     shared = set.intersection(*(set(plan.facts) for plan in plans))
     facts = [fact for fact in first.plan.facts if fact in shared]
-    facts += [
-        (label, f"{_name(plan)}: {text}") for plan in plans for label, text in plan.facts if (label, text) not in shared
-    ]
     for plan in plans:
+        own = (fact for fact in plan.facts if fact not in shared)
+        facts += [(label, type(text)(f"{_name(plan)}: {text}")) for label, text in own]  # an ``Aside`` stays one
         request = knowing(request, plan.request.known_secrets)
     whole = Plan(
         _title(plans, _node_names(parts)),
@@ -216,7 +215,6 @@ def merge_plans(parts: Sequence[Prepared]) -> Prepared:
         tuple(facts),
         tuple(replace(value, label=f"{_name(plan)}: {value.label}") for plan in plans for value in plan.values),
         action=first.plan.action if len({plan.action for plan in plans}) == 1 else "",
-        details=tuple(each for plan in plans for text in plan.details for each in (text, f"{_name(plan)}: {text}")),
         request=request,
         command=" && ".join(plan.command for plan in plans),
         findings=tuple(dict.fromkeys(finding for plan in plans for finding in plan.findings)),

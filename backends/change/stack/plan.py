@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from backends.change.effects import Action
-from backends.change.plan_summary import ChangedValue, DeployAction, Effect, PlanSummary, ServiceChange, Undo
+from backends.change.plan_summary import Aside, ChangedValue, DeployAction, Effect, PlanSummary, ServiceChange, Undo
 from backends.change.predict.summary import may_stop, task_counts, task_summary
 from backends.change.request import Request, RequestSequence, SingleTargetRequest
 from backends.change.service.changes import FINGERPRINTS, changed_values, changes, reordered_values
@@ -85,12 +85,13 @@ def summary(
         (
             *_exposure(compiled),
             f"{plural(stops, 'task')} {verbs}.{outage}" if stops else otherwise,
-            tally := f"Services: {totals}." if totals else "No service changes.",
+            (str if counts[DeployAction.UNCHANGED] else Aside)(
+                f"Services: {totals}." if totals else "No service changes."
+            ),
         ),
         cautions=tuple(cautions),
         facts=tuple(facts),
         services=outcomes,
-        details=() if counts[DeployAction.UNCHANGED] else (tally,),
         footnotes=compiled.digest_warnings,
         file_notes=stack.notes,
         variables=stack.variables,
@@ -206,8 +207,7 @@ def remove(request: StackRemove, snapshot: Snapshot, compiled: Compiled | None =
         label: [i.name for i in getattr(snapshot, label).values() if i.stack in request.names and i.id not in kept_ids]
         for label in ("services", "networks", "secrets", "configs")
     }
-    facts = [(label, listing(sorted(object_names), 8)) for label, object_names in removed.items() if object_names]
-    details = tuple(text for _, text in facts)
+    facts: list[tuple[str, str]] = [(label, Aside(listing(sorted(of), 8))) for label, of in removed.items() if of]
     if revisions := sum(config.stack in request.names for config in snapshot.own_configs.values()):
         facts.append(("revisions", f"{revisions} removed with the stack, so it cannot be rolled back"))
     volumes = sorted({m.source for service in services for m in service.mounts if m.type == "volume"} - {""})
@@ -215,6 +215,4 @@ def remove(request: StackRemove, snapshot: Snapshot, compiled: Compiled | None =
         ("keeps", f"volume {listing(volumes)}, on the nodes" if volumes else "objects created outside this stack")
     )
     notes = ("To recreate the stack's secrets, you need their original values.",) if removed["secrets"] else ()
-    return PlanSummary(
-        f"Remove {names}", tuple(lines), cautions=notes, facts=tuple(facts), action="Remove", details=details
-    )
+    return PlanSummary(f"Remove {names}", tuple(lines), cautions=notes, facts=tuple(facts), action="Remove")

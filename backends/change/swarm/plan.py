@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from backends.change.cli.flags import OptionSet
 from backends.change.node.plan import leader_warning, quorum_refusal
-from backends.change.plan_summary import PlanRefusal, PlanSummary, Undo
+from backends.change.plan_summary import Aside, PlanRefusal, PlanSummary, Undo
 from backends.change.predict.drain import drain
 from backends.change.predict.quorum import leaving
 from backends.change.request import Request
@@ -31,7 +31,7 @@ def leave(request: SwarmLeave, snapshot: Snapshot, compiled: Compiled | None = N
     effects = drain([node], snapshot) if node is not None else None
     moved = effects if effects is not None and effects.moved else None
     if moved is not None:
-        lines.append(moved.message)
+        lines.append(Aside(moved.message))
     cautions = tuple(moved.warnings()) if moved is not None else ()
     if not snapshot.is_manager or node is None:
         return PlanSummary("Leave the swarm", tuple(lines), drain=moved, cautions=cautions)
@@ -48,7 +48,6 @@ def leave(request: SwarmLeave, snapshot: Snapshot, compiled: Compiled | None = N
     return PlanSummary(
         "Leave the swarm as a manager",
         tuple(lines),
-        details=(effects.message,) if effects else (),
         refusal=refusal,
         quorum=change,
         cautions=cautions,

@@ -18,7 +18,7 @@ _PER_NODE = (Kind.NETWORK, Kind.CONTAINER)
 _IGNORED = frozenset(
     {"id", "node_id", "version", "created", "updated", "since", "status", "has_counts", "previous_image"}
     | {"config_ids", "secret_ids", "virtual_ips", "peers", "endpoints", "inspected", "image_id"}
-    | {"update.started", "update.completed", "driver_options"}
+    | {"update.started", "update.completed", "driver_options", "last_changed"}
 )
 _ARGUMENTS = frozenset({"command", "args", "healthcheck.test"})
 _SIZES = frozenset({"memory", "size", "resources.limit_memory", "resources.reserve_memory"})

@@ -133,6 +133,24 @@ def _update(status: api.UpdateStatusWire | None) -> UpdateStatus | None:
     )
 
 
+def _settings(spec: api.ServiceSpec) -> dict[str, object]:
+    task = spec.TaskTemplate or api.TaskTemplate()
+    box = task.ContainerSpec or api.ContainerSpec()
+    return {
+        "environment": sorted(box.Env or ()),
+        "command": (box.Command, box.Args),
+        "mounts": {mount.Target: mount for mount in box.Mounts or ()},
+        "secrets": {secret.SecretID for secret in box.Secrets or ()},
+        "configs": {config.ConfigID for config in box.Configs or ()},
+        "health check": box.Healthcheck,
+        "resources": resources(task.Resources),
+        "constraints": sorted(task.Placement.Constraints or ()) if task.Placement else [],
+        "networks": {network.Target for network in task.Networks or ()},
+        "ports": sorted(map(repr, spec.EndpointSpec.Ports or ())) if spec.EndpointSpec else [],
+        "labels": ({**(spec.Labels or {}), "com.docker.stack.image": ""}, box.Labels or {}),
+    }
+
+
 def _service(s: api.ServiceWire) -> Service:
     spec = s.Spec or api.ServiceSpec()
     task = spec.TaskTemplate or api.TaskTemplate()
@@ -142,6 +160,7 @@ def _service(s: api.ServiceWire) -> Service:
     endpoint_spec = spec.EndpointSpec or endpoint.Spec or api.EndpointSpecWire()
     mode, replicas = _mode(spec.Mode)
     counts = s.ServiceStatus
+    old, new = (_settings(s.PreviousSpec), _settings(spec)) if s.PreviousSpec else ({}, {})
     return Service(
         id=s.ID,
         version=s.Version.Index if s.Version else 0,
@@ -193,6 +212,7 @@ def _service(s: api.ServiceWire) -> Service:
         driver_options=_driver_options(task, container),
         update=_update(s.UpdateStatus),
         previous_image=image_of(s.PreviousSpec.TaskTemplate) if s.PreviousSpec else "",
+        last_changed=tuple(name for name in new if new[name] != old[name]),
         iteration=s.JobStatus.JobIteration.Index if s.JobStatus and s.JobStatus.JobIteration else 0,
         created=rfc3339.parse(s.CreatedAt),
         updated=rfc3339.parse(s.UpdatedAt),

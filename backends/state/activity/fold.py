@@ -189,7 +189,8 @@ class _Fold:
     def _take_signs(self, event: Event) -> list[Event]:
         signs = self.index.pop((event.id, "signs"), None)
         slow = ("kill", "connect", "disconnect") if TASK_LABEL in event.attributes else ("kill",)
-        if signs is None or not _within(signs, event, _EFFECT if signs.lead.action in slow else _AT_ONCE):
+        setup = () if STEPS[event.action] == "end" else ("connect", "mount", "unmount", "attach")
+        if signs is None or not _within(signs, event, _EFFECT if signs.lead.action in slow + setup else _AT_ONCE):
             return []
         return self.activities.pop(signs.id).events
 

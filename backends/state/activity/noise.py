@@ -33,6 +33,8 @@ class Noise:
                 return action == "update" and not event.text
             if event.type == "network" and "container" not in values:  # a node has an overlay only while it needs it
                 return action == "update" or (event.scope == "local" and values.get("type") == "overlay")
+            if event.type == "volume" and action == "create":  # reported for every task, even if the volume exists
+                return any(mount.source == event.id for one in snapshot.services.values() for mount in one.mounts)
             service = values.get("service", event.id)
             is_relay = event.name.startswith(NAME_PREFIX) or service in snapshot.relays_seen
             return (is_relay and service not in snapshot.services) or values.get("container") in self._helpers

@@ -78,6 +78,8 @@ def _life(activity: Activity, service: Service | None) -> tuple[str, str]:
     if not ends:
         return ("started", "ok") if activity.is_up else ("was created", "chg")
     what = f"exited with code {result}" if isinstance(result, int) else _RESULTS.get(result, result)
+    if result == "stopped" and {e.attributes.get("signal") for e in activity.events if e.action == "kill"} == {"9"}:
+        what = "was killed"
     severity = "" if result in (0, "stopped") else "err"
     # Swarm reports a task that its health check stopped as complete. Only the container's events tell them apart.
     if result == 0 and service and has_health_check(service) and all(e.action != "die" for e in activity.events):
@@ -92,7 +94,7 @@ def _life(activity: Activity, service: Service | None) -> tuple[str, str]:
     return f"{what}, restarted {ends} times" if ends > 1 else f"{what} and was restarted", severity or "warn"
 
 
-def _change(events: Sequence[Event], stack: str) -> Sentence:
+def _change(events: Sequence[Event], stack: str, snapshot: Snapshot) -> Sentence:
     own = [event for event in events if event.scope == "swarm" and event.type != "task"] or events
     objects = {event.id: event for event in reversed(own) if event.type != "stack"}
     states = {event.id: event for event in own if "updatestate.new" in event.attributes}.values()
@@ -113,6 +115,9 @@ def _change(events: Sequence[Event], stack: str) -> Sentence:
     if "replicas.new" in values:
         scale = f"scaled from {values.get('replicas.old', '?')} to {values['replicas.new']}"
         what, details = f"was {scale}", [scale, *details] if rollout else details
+    service = snapshot.services.get(first.id)
+    if service and service.last_changed and first.time - 0.1 <= (service.updated or 0) <= own[-1].time + 0.1:
+        details.insert(0, ", ".join(service.last_changed))
     if "image.new" in values:
         images = values.get("image.old", ""), values["image.new"]
         old, new = (image.rpartition("/")[2] for image in images)
@@ -123,7 +128,7 @@ def _change(events: Sequence[Event], stack: str) -> Sentence:
 def sentence(activity: Activity, snapshot: Snapshot) -> Sentence:
     lead, events = activity.lead, activity.events
     if activity.topic == "change":
-        return _change(events, activity.stack)
+        return _change(events, activity.stack, snapshot)
     if activity.topic == "exec":
         lead = events[0]
     name, severity, node = _name(lead, snapshot), lead.severity, lead.node_id and snapshot.node_name(lead.node_id)

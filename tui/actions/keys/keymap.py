@@ -159,7 +159,7 @@ class Keymap:
             if not action.panes or pane in action.panes
         ]
         for action in candidates:
-            if not action.kinds or kind in action.kinds:
+            if not action.kinds or (kind in action.kinds and not (action.changes and _is_heading(view, kind))):
                 return action
         if kind is not None:
             actions = self.actions_in(view=view, kind=kind, pane=pane)
@@ -172,6 +172,10 @@ class Keymap:
 
         The hint names the views in which the key works, or a docker command to use instead.
         """
+        if _is_heading(view, kind) and any(a.changes and self.is_bound_to(key, a.id) for a in self.actions):
+            return (
+                f"on a heading, {self.key('mark.row')} marks its rows; {self.key('palette')} acts on the whole {kind}"
+            )
         groups, sorts = dict[str, list[ActionSpec]](), False
         for action in self.actions:
             if action.mode or normalize_key(key) not in map(normalize_key, action.keys):
@@ -224,8 +228,11 @@ class Keymap:
         for action in (replace(a, keys=()) if kind in a.keyless_kinds else a for a in self.actions):
             if action.mode or (action.kinds and kind is not None and kind not in action.kinds):
                 continue
-            if action.id == "groups.fold" and view in GROUPED_IDS and kind in (Kind.STACK, Kind.PROJECT):
+            if action.id == "groups.fold" and _is_heading(view, kind):
                 yield replace(action, footer=1)
+            elif kind and action.changes and action.kinds and _is_heading(view, kind):
+                if is_object_action(action, kind):  # its key would seem to act on the rows below
+                    yield replace(action, keys=(), title=f"{action.title.removesuffix(f' {kind}')} {kind}")
             elif shown_in(action, view):
                 if not action.panes or pane in action.panes:
                     yield action
@@ -260,6 +267,10 @@ class Keymap:
                     for key in action.keys:
                         table.setdefault(normalize_key(key), []).append(action)
         return self._views[view]
+
+
+def _is_heading(view: str, kind: Kind | None) -> bool:
+    return view in GROUPED_IDS and kind in (Kind.STACK, Kind.PROJECT)
 
 
 def _keyed(action: ActionSpec) -> ActionSpec:

@@ -16,7 +16,7 @@ from backends.change.service.references import CONFIG, SECRET
 from backends.change.service.requests import ServiceCreate
 from backends.model import Kind, Network, Service
 from backends.state.constraints import matching_nodes
-from backends.state.placement import Placement, placement
+from backends.state.placement import Placement, placement_after_update
 from backends.state.relations import relations
 from backends.util.wording import listing, plural
 from tui.forms.lines import alert, and_more, good, heading, pair, quiet
@@ -53,7 +53,7 @@ def placement_of(view: FormView) -> Placement | None:
     Returns ``None`` if the form's values are invalid or no nodes are known.
     """
     svc = service(view)
-    return placement(svc, view.snapshot) if svc is not None and view.snapshot.nodes else None
+    return placement_after_update(svc, view.snapshot) if svc is not None and view.snapshot.nodes else None
 
 
 def image_hint(view: FormView) -> Line | None:

@@ -32,6 +32,7 @@ from backends.change.run.overwritten import written_fields
 from backends.change.run.recovery import Recovery, prepare_recovery
 from backends.change.run.report import ChangeResult, target_noun
 from backends.change.run.watch import Goal, interest_for, is_watched
+from backends.change.service.requests import is_rollback
 from backends.change.stack.requests import StackDeploy
 from backends.change.steps import Compiled
 from backends.change.usage import help_target
@@ -72,8 +73,8 @@ class FlowUi(WaitingUi, TerminalUi, Protocol):
 class ChangeCallbacks:
     """Callbacks that notify a form or dialog of what happened to the docker command that it submitted.
 
-    At most one of them is called per attempt, except that ``ended`` can follow ``done``. A retry after an error in a
-    file uses the same callbacks.
+    Besides ``asking``, at most one is called per attempt, but ``ended`` can follow ``done``. A retry after an error in
+    a file uses the same callbacks.
     """
 
     refused: Callable[[str, str, str], None] | None = None
@@ -93,6 +94,8 @@ class ChangeCallbacks:
 
     If this callback is ``None``, the user is shown a preview of both changes merged (``Outcome.retry``).
     """
+    asking: Callable[[bool], None] = lambda _: None
+    """Called with ``True`` when the confirmation opens, and with ``False`` once the command may be sent."""
     cancelled: Callable[[], None] | None = None
     """Called if the user cancels instead of confirming the docker command."""
     ended: Callable[[], None] | None = None
@@ -200,6 +203,9 @@ class ChangeFlow:
             return  # checked here too, because applying a dry run bypasses the check in the key actions
         if change.targets:
             change = replace(change, left_out=self._ui.page.skipped_note, page=self._ui.page)
+        parts = change.request.parts if isinstance(change.request, RequestSequence) else (change.request,)
+        if any(isinstance(part, Prune) for part in parts) and (scope := self._ui.ctx.stack_scope):
+            change = replace(change, left_out=f"This is not limited to {scope}. {change.left_out}".rstrip())
         self._ui.hint("planning…")
         self._ui.start_task(self._run(change), change.title or "change")
 
@@ -336,6 +342,7 @@ class ChangeFlow:
         choices = _choices(batch, ui.page)
 
         def question(answer: Callable[[bool], None]) -> Dialog:
+            change.on.asking(True)
             if change.dialog is not None:
                 return change.dialog(whole, answer)
             return PlanDialog(ui, whole, ui.session.mark == "production", answer, change.title, choices)
@@ -353,6 +360,7 @@ class ChangeFlow:
             self._record(batch, ChangeStatus.CANCELLED)
             self._cancelled(f"cancelled, nothing was sent{_skipped_commands(change.then, '; ')}", change)
             return None
+        change.on.asking(False)
         if change.page is not None:
             change.page.unmark(change.targets)
         chosen = [bool(row.chosen) for row in choices]
@@ -566,6 +574,8 @@ class ChangeFlow:
         """Tells the user that someone else changed the object first, and offers to merge both changes."""
         if change.on.conflict is not None:
             change.on.conflict(outcome)
+        elif is_rollback(change.request):
+            self._ui.show_toast(f"{outcome.message} Nothing was rolled back: that would now undo their change.")
         elif outcome.retry is None:
             self._ui.show_message(outcome.with_hint, bad=True)
         else:

@@ -352,7 +352,8 @@ class FormPage(OwnKeysPage):
             return True
         used, shown = type_key(self.form, key, character), self.ui.keymap.key
         if not used and self.form.picking and key != "escape":
-            self.ui.hint(f"{shown('values.change')} changes this value, {shown('values.add')} adds one")
+            change = f", {shown('values.change')} changes this one" if self.form.edit.text else ""
+            self.ui.hint(f"press {shown('values.add')} to add a value{change}")
         return used or key != "escape"
 
     def after_key(self) -> None:
@@ -541,7 +542,7 @@ class FormPage(OwnKeysPage):
         else:
             from tui.screens.change.flow import ChangeCallbacks  # imported late, so that forms open faster
 
-            current.sending = True
+            current.sending, current.asking = True, False
             original = current.fetched.original
             ui.parts.change_flow.request(
                 validation.request,
@@ -552,6 +553,7 @@ class FormPage(OwnKeysPage):
                     refused=partial(self._refused, current),
                     done=partial(self._done, current),
                     conflict=partial(self._conflict, current),
+                    asking=partial(self._asking, current),
                     cancelled=partial(self._cancelled, current),
                     ended=partial(self._ended, validation.view, self.location.scope),
                 ),
@@ -565,6 +567,10 @@ class FormPage(OwnKeysPage):
         following = view.spec.follow_up(view)
         if following is not None:
             self.ui.parts.change_flow.request(following, scope)
+
+    def _asking(self, current: Form, asking: bool) -> None:
+        current.asking = asking
+        self._show()
 
     def _cancelled(self, current: Form) -> None:
         current.sending = False

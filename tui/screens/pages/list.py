@@ -443,7 +443,7 @@ class ListPage(Page):
         if self._on_unknown_heading:
             return f"press {self.ui.keymap.key('mark.row')} first to mark the containers of this group"
         if self.table.marks:
-            return f"{self.table.no_targets_reason}; {self.ui.keymap.key('mark.clear')} unmarks it"
+            return f"{self.table.no_targets_reason}; {self.ui.keymap.key('mark.clear')} clears the marks"
         return self.table.no_targets_reason
 
     @property

@@ -68,9 +68,8 @@ def _service(row: ActivityRow, ctx: RenderContext) -> str:
 
 
 def _search_text(row: ActivityRow, ctx: RenderContext) -> str:
-    # The action of an exec repeats its command, but with the service's secrets.
-    events = (replace(event, action=event.action.partition(":")[0]) for event in row.events)
-    return "\n".join((row.said.name, row.said.what, row.said.detail, *(event_search_text(e, ctx) for e in events)))
+    events = (event_search_text(event, ctx) for event in row.events)
+    return "\n".join((row.said.name, row.said.what, row.said.detail, *events))
 
 
 def _subject(row: ActivityRow) -> Key | None:
@@ -143,7 +142,8 @@ class EventTables:
         key = location.scope[-1] if location.scope else None
         for activity in islice(happened(self._log, snapshot, key, self.stack), _LIMIT):
             head, events = known.get(activity.id), tuple(activity.events)
-            if head is None or head.events != events:
+            # What an update changed is known only once its service has been read again.
+            if head is None or head.events != events or (activity.lead.type == "service" and not head.said.detail):
                 said = sentence(activity, snapshot)
                 head = ActivityRow(
                     number=activity.id, event=activity.lead, said=said, events=events, stack=activity.stack

@@ -11,7 +11,7 @@ from typing import Unpack
 from backends.model import Changes, Event, EventSource, Key, Kind, RelayService, Snapshot, Value
 from backends.model.api import EventLog, Json
 from backends.state.activity.fold import event_stack
-from backends.state.secrets import redacted_in
+from backends.state.secrets import redacted_in, service_secrets
 from backends.util.quoting import command_line
 from tui.text.ago import clock, stamp
 from tui.text.span import Line, line, muted, plain
@@ -190,9 +190,14 @@ def _group_name(event: Event) -> str:
     return event.name or event.id
 
 
+def _redacted_action(event: Event, ctx: RenderContext) -> str:
+    """The action of an exec contains its command."""
+    return service_secrets(event, ctx.snapshot).message(event.action) if ":" in event.action else event.action
+
+
 def event_search_text(event: Event, ctx: RenderContext) -> str:
     text, node = event_text(event, ctx.snapshot), event_node(event, ctx.snapshot)
-    return "\n".join((event.type, event.name, event.action, text, node, event.id[:12]))
+    return "\n".join((event.type, event.name, _redacted_action(event, ctx), text, node, event.id[:12]))
 
 
 def _precise_time(time: float, ctx: RenderContext) -> Line:
@@ -301,7 +306,7 @@ def events_table(log: EventLog, stack: str = "") -> TableSpec[EventRow]:
         objects=lambda r: (event_key(r.event),),
         filters={
             "type": lambda r, ctx: r.event.type,
-            "action": lambda r, ctx: r.event.action,
+            "action": lambda r, ctx: _redacted_action(r.event, ctx),
             "node": lambda r, ctx: event_node(r.event, ctx.snapshot),
             "object": lambda r, ctx: r.event.name,
             "name": lambda r, ctx: r.event.name,

@@ -84,7 +84,7 @@ def header(
     wide = width >= WIDE_HEADER
     gap = "   " if wide else "  "
     if session.replay is not None:
-        return _replay_header(ctx, session, counts, wide)
+        return _replay_header(ctx, session, counts, wide, width)
     left = [BarItem(line(" ", ("dnet", "accent bold"), " "), drop_order=4 if ctx.stack_scope else 0)]
     badges = [BarItem(chip) for chip in chips(session, short=not wide)]
     if session.marked_by:
@@ -111,16 +111,23 @@ def header(
         left.append(BarItem(_connection_problem(ctx, session, state)))
     base = "on_prodbar" if session.mark == "production" else "on_surf"
     is_fine = state is LinkState.LIVE and not ctx.snapshot.link.problem
-    yields = is_fine and (ctx.stack_scope or session.demo)
+    yields = is_fine and (ctx.stack_scope or session.demo or counts.nodes)
     status = BarItem(line(" ", connection_status(ctx, session, state), " "), drop_order=4 if yields else 0)
     right = [*_pending_items(ctx, wide), status]
     essential = [item for item in (*left, *right) if not 0 < item.drop_order < _PROBLEM]
     if len(right) > 1 and sum(line_width(item.row) for item in essential) > width:
         right = [*_pending_items(ctx, wide, short=True), status]
-    return Header(tuple(left), tuple(right), base)
+    return _keeping_outages(left, right, base, width)
 
 
-def _replay_header(ctx: RenderContext, session: Session | Banner, counts: Counts, wide: bool) -> Header:
+def _keeping_outages(left: list[BarItem], right: list[BarItem], base: str, width: int) -> Header:
+    """If the left side will be cut off, moves lost quorum and down nodes to the right side."""
+    is_cut = sum(line_width(item.row) for item in (*left, *right) if not item.drop_order) > width
+    moved = [item for item in left if is_cut and not item.drop_order and item.act in ("overview", "nodes")]
+    return Header(tuple(item for item in left if item not in moved), (*moved, *right), base)
+
+
+def _replay_header(ctx: RenderContext, session: Session | Banner, counts: Counts, wide: bool, width: int) -> Header:
     """Builds the header line shown while a recording is being replayed.
 
     It starts with a highlighted ``REPLAY`` badge and the recorded time, so that the screen is not mistaken for a live
@@ -135,7 +142,7 @@ def _replay_header(ctx: RenderContext, session: Session | Banner, counts: Counts
     left += _cluster_summary(ctx, session, counts, wide)
     source = shorten_name(session.endpoint, _MAX_NAME) if session.replay and session.replay.is_file else "recording"
     status = line((f" {source}, " if wide else " ", "muted"), ("not live", "chg bold"), " ")
-    return Header(tuple(left), (BarItem(status, drop_order=1),), "on_replaybar")
+    return _keeping_outages(left, [BarItem(status, drop_order=1)], "on_replaybar", width)
 
 
 def worst_state(snapshot: Snapshot, now: float) -> str:
@@ -187,7 +194,7 @@ def _pending_items(ctx: RenderContext, wide: bool, *, short: bool = False) -> li
     if any(counts.values()):
         key = ctx.hint("A")
         text = ", ".join(plural(count, f"pending {noun}") for noun, count in counts.items() if count)
-        text = f"{sum(counts.values())} pending" if short else text
+        text = plural(sum(counts.values()), "prompt") if short else text
         out.append(
             BarItem(line((f" {sym('look')} {text}", "warn bold"), " ", ctx.key_hint("A", "open"), "  "), f"key:{key}")
         )
@@ -314,7 +321,7 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
 
 def _problem(text: str, color: str, view: str, gap: str, *, elsewhere: bool = False) -> BarItem:
     """Returns a count of problems. When space runs out, the least severe one is hidden first."""
-    order = {"chg": 2, "warn": 3 if elsewhere else _PROBLEM}.get(color, _PROBLEM + 1 + (view == "services"))
+    order = {"chg": 2, "warn": 3 if elsewhere else _PROBLEM}.get(color, 0 if view == "nodes" else _PROBLEM + 1)
     return BarItem(line((f"{sym(_SYMBOLS[color])} {text}", color), gap), view, order)
 
 

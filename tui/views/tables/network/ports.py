@@ -59,7 +59,9 @@ PORTS: TableSpec[PublishedAt] = TableSpec(
         "port": lambda r, ctx: str(r.port),
         "name": lambda r, ctx: r.name,
         "mode": lambda r, ctx: r.mode,
-        "node": lambda r, ctx: " ".join(ctx.snapshot.node_name(i) for i in r.node_ids),
+        "node": lambda r, ctx: " ".join(
+            map(ctx.snapshot.node_name, ctx.snapshot.nodes if r.mode == "ingress" else r.node_ids)
+        ),
         "protocol": lambda r, ctx: r.protocol,
     },
     haystack=lambda r, ctx: f"{r.port}/{r.protocol}\n{r.name}:{r.target}\n{r.mode}\n{port_nodes_text(r, ctx)}",

@@ -1,16 +1,19 @@
 """Events are folded into one line for each thing that happened."""
 
+import json
 import random
 from collections import Counter
 from dataclasses import replace
 
 import pytest
 
-from backends.model import Event, EventSource, Healthcheck, Service, Snapshot, Task
+from backends.model import Event, EventSource, Healthcheck, MountSpec, Service, Snapshot, Task
 from backends.model.container import TASK_LABEL
 from backends.model.relay import HELPER
 from backends.model.snapshot import Caches
+from backends.model.wire.service import services
 from backends.state.activity.fold import LIMIT, STEPS, UNHEALTHY, Activity, activities
+from backends.state.activity.noise import Noise
 from backends.state.activity.wording import sentence
 from backends.state.describe import describe
 from backends.state.store import EventRing, identity
@@ -76,6 +79,8 @@ def test_a_crash_loop_is_counted_once_from_any_sources(sources: str, seed: int) 
 
 
 CASES = {
+    "box was killed": [box(0, "kill", signal="9"), box(1, "die", exitCode="137")],
+    "box started": [box(0, "create"), event(1, "volume", "mount", "v", {"container": "box"}), box(9, "start")],
     "web.1 exited with code 0": [replica(0, "die", 0, exitCode="0"), task(1, "complete", 0)],
     "web.1 started": [
         replica(0, "create", 0), event(1, "network", "connect", "net", {"container": "c0"}), replica(9, "start", 0),
@@ -149,3 +154,18 @@ def test_a_glance_at_a_storm_only_postpones_the_older_events() -> None:
     log.add(event(n / 1000, "container", "start", f"c{n}", {}) for n in range(2000))
     assert len(activities(log, snapshot, glance=True)) == 100
     assert len(activities(log, snapshot)) == 2000
+
+
+def test_only_the_latest_update_names_what_differs_from_the_previous_spec() -> None:
+    old, new = ({"TaskTemplate": {"ContainerSpec": {"Env": [text]}}} for text in ("A=1", "A=2"))
+    stored = {"ID": "web", "Spec": new, "PreviousSpec": old, "UpdatedAt": "1970-01-01T00:17:00Z"}
+    snapshot = Snapshot(services={"web": services(json.dumps([stored]).encode())[0]})
+    updates = folded([event(at, "service", "update", "web", {}) for at in (0, 20, 40)])
+    assert [sentence(one, snapshot).detail for one in updates] == ["", "environment", ""]
+
+
+def test_a_task_does_not_create_its_volume_again() -> None:
+    snapshot = Snapshot(
+        services={"s": Service(id="s", name="s", mounts=(MountSpec(type="volume", source="v", target="/d"),))}
+    )
+    assert [Noise().hides(event(0, "volume", "create", name, {}), snapshot) for name in "vw"] == [True, False]
