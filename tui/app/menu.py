@@ -28,8 +28,6 @@ from tui.views.render import RenderContext
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace
 
-#: Screen rows that entries cannot use: header, footer, borders, input and help.
-_OTHER_ROWS = 7
 _MAX_ROWS = 18
 #: Number of typed characters from which form fields and unlisted objects are searched too.
 _DEEP_SEARCH = 3
@@ -72,7 +70,7 @@ class ActionMenu(Dialog):
         return ("enter", "run"), ("↓↑" if self._edit.text else "↓↑←→", "move"), ("esc", "close")
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
-        room = self._room = max(1, min(_MAX_ROWS, self._workspace.size.height - _OTHER_ROWS))
+        room = self._room = max(1, min(_MAX_ROWS, self.room - 1))
         state = (self._edit.text, cells, room, len(ctx.snapshot.listed), len(ctx.snapshot.listed_on))
         if state != self._arranged_for:
             self._arranged_for = state

@@ -56,7 +56,7 @@ class _Popup(Widget):
         width, dialog = self._main.size.width, self._main.workspace.dialog
         if dialog.content is not None:
             rows = [row for row in rows if row] or rows
-            bottom = min(bottom, dialog.make_room_above(len(rows) + 1))
+            bottom = min(bottom, dialog.make_room_above(len(rows) + isinstance(self, Toast)))  # a status may follow
         cells = min(width, max(map(line_width, rows)) + 4)
         self._rows, self.area = rows, Region(max(0, width - cells - 1), max(0, bottom - len(rows)), cells, len(rows))
         self.styles.width, self.styles.height = self.area.size

@@ -157,7 +157,7 @@ def sentence(activity: Activity, snapshot: Snapshot) -> Sentence:
         if "_shell" in lead.action.split()[4:5]:  # the loop with which dnet-tui starts the best shell
             what, detail = "had a shell opened", ""
     elif not lead.type or lead.is_marker:
-        return Sentence(node, detail, severity)
+        return Sentence(node, f"was reconnected {detail}" if lead.action == "back" else detail, severity)
     elif lead.action in _PHRASES:
         what, detail = _PHRASES[lead.action], detail if lead.action in ("kill", "pending", "extract-to-dir") else ""
     else:

@@ -85,8 +85,7 @@ def mark_text(event: Event, snapshot: Snapshot) -> str:
     The message names the affected node, unless that is the node that the user connected to.
     """
     node = event_node(event, snapshot) if event.node_id != snapshot.node_id else ""
-    text = f"reconnected {event.text}" if event.source is EventSource.STREAM and event.severity == "ok" else event.text
-    return f"{node}: {text}" if node and node not in text else text
+    return f"{node}: {event.text}" if node and node not in event.text else event.text
 
 
 def event_action(event: Event) -> Line:

@@ -155,7 +155,7 @@ class Sheet:
         ``compact`` is the short version of the text, for small terminals.
         """
         self.command(command)
-        return Detail(title, self.lines, _filled(compact, self.cells), command)
+        return Detail(title, self.lines, filled(compact, self.cells), command)
 
     def recreating_detail(self, title: str, compact: Iterable[Line], key: Key, start: str) -> Detail:
         """Adds the docker command that would recreate an object, and returns the finished detail pane.
@@ -173,7 +173,7 @@ class Sheet:
             self.text(self.ctx.key_hint("^y", "copy including secrets"))
         elif not self.full:
             self.text(self.ctx.key_hint("d", "show full command"))
-        return Detail(title, self.lines, _filled(compact, self.cells), command, key)
+        return Detail(title, self.lines, filled(compact, self.cells), command, key)
 
 
 def grid(
@@ -287,12 +287,15 @@ def _squeezed(row: Line, cells: int) -> Line:
     return cut_line(row, cells)
 
 
-def _filled(compact: Iterable[Line], cells: int) -> tuple[Line, ...]:
+def filled(compact: Iterable[Line], cells: int) -> tuple[Line, ...]:
     """Wraps the long rows of a compact detail pane while it has free rows, and shortens the others."""
     rows, out = list(compact), list[Line]()
     for at, row in enumerate(rows, 1):
         parts = wrap_line(row, cells, indent=_COMPACT_LABEL) if line_width(row) > cells else [row]
-        out += parts if len(out) + len(parts) + len(rows) - at <= _COMPACT_ROWS else [_squeezed(row, cells)]
+        free = _COMPACT_ROWS - len(out) - len(rows) + at
+        if 1 < free < len(parts):
+            parts[free - 1 :] = [cut_line(line(parts[free - 1], " …"), cells)]
+        out += parts if len(parts) <= free else [_squeezed(row, cells)]
     return tuple(out)
 
 

@@ -20,7 +20,7 @@ from tui.text.fit import cut_line
 from tui.text.names import shorten_name
 from tui.text.span import Line, line, muted
 from tui.views.details.activity import happened, namesakes, symbol_of
-from tui.views.details.events import event_action, event_key, event_object, mark_text, short_event_text
+from tui.views.details.events import event_action, event_key, event_object, short_event_text
 from tui.views.details.sheet import Sheet
 from tui.views.locations import Location
 from tui.views.render import Detail, RenderContext
@@ -57,7 +57,7 @@ def _raw(event: Event, ctx: RenderContext) -> Line:
 def _what(row: ActivityRow, ctx: RenderContext) -> Line:
     if row.part:
         return _raw(row.part, ctx)
-    said = replace(row.said, what=mark_text(row.event, ctx.snapshot)) if row.event.is_marker else row.said
+    said = row.said
     detail = muted(f": {shorten_name(said.detail, 60)}") if said.detail else ()
     return line((symbol_of(said), said.severity or "muted"), f" {said.what}", detail)
 

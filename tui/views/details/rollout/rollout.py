@@ -93,7 +93,7 @@ def change_line(run: Rollout, cells: int = 0, changed_settings: Sequence[str] = 
     parts = run.sides
     if not parts.images_differ:
         image = image_line(short_image(parts.image))
-        image = shorten_line(image, max(20, cells - 24)) if cells else image
+        image = shorten_line(image, max(34, cells - 24)) if cells else image
         if run.service.update is None:
             created, updated = run.service.created, run.service.updated
             # Swarm itself updates every new service once, after allocating its addresses.

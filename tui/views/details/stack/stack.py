@@ -170,6 +170,6 @@ def _compact(stack: Stack, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
         one_row("tasks", count_of(running, desired, "running")),
         one_row("services", spaced(*names)),
         one_row("networks", listing(networks, max_items=6) or NONE),
-        *([] if bad else [one_row("created", ago(stack.created, ctx.now))]),
+        one_row("created", ago(stack.created, ctx.now)),
     ]
-    return tuple(rows[:6])
+    return tuple(rows[:-2] if bad else rows[:6])  # a cause needs the room

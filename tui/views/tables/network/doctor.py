@@ -18,7 +18,7 @@ from tui.text.fit import wrap_line, wrapped
 from tui.text.span import Line, line, muted
 from tui.text.symbols import bullet, sym
 from tui.views.details.command import command_lines
-from tui.views.details.sheet import Sheet, grid, one_row
+from tui.views.details.sheet import Sheet, filled, grid, one_row
 from tui.views.render import Detail, RenderContext
 from tui.views.tables.spec import Column, TableSpec
 
@@ -125,10 +125,10 @@ def _detail(row: DoctorRow, result: DoctorResult, ctx: RenderContext, cells: int
         fix = f"{fault.fix}{f'   (on {fault.fix.node})' if fault.fix.node else ''}"
         compact = (
             *wrap_line(line(row.text), cells)[:2],
-            *(one_row("evidence" if at == 0 else "", text, cells=cells) for at, text in enumerate(fault.evidence[:2])),
-            *([one_row("fix", fix, cells=cells)] if fault.fix else ()),
+            *(one_row("evidence" if at == 0 else "", text) for at, text in enumerate(fault.evidence[:2])),
+            *([one_row("fix", fix)] if fault.fix else ()),
         )
-        return Detail(fault.location_text, sheet.lines, compact, str(fault.fix))
+        return Detail(fault.location_text, sheet.lines, filled(compact, cells), str(fault.fix))
     if row.topic == "ports":
         sheet.rows += matrix(result.report, cells)
     elif row.topic == "passed":

@@ -85,6 +85,7 @@ CASES = {
     "web.1 started": [
         replica(0, "create", 0), event(1, "network", "connect", "net", {"container": "c0"}), replica(9, "start", 0),
     ],
+    "w2 was reconnected after 10 s": [Event.marker(EventSource.STREAM, 1, "w2", "after 10 s", action="back")],
     "box was stopped": [box(0, "kill", signal="15"), box(1, "stop"), box(1.1, "die", exitCode="0")],
     "web.1 exited with 0 or was unhealthy": [task(0, "complete", 0), task(1, "created", 1)],
     "web.1 exited with code 137": [

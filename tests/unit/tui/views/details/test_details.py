@@ -286,7 +286,7 @@ def test_info_page_lists_warnings_first() -> None:
     assert "traffic within a bridge bypasses iptables" in output[1]
     assert "sudo modprobe br_netfilter" in output[2] or "sudo modprobe br_netfilter" in output[1]
     # AND what differs between the nodes is named
-    assert any("27.3.1  worker-2" in row for row in output)
+    assert any("27.3.1  on worker-2" in row for row in output)
 
 
 def test_unusual_engine_settings_are_detected() -> None:
