@@ -92,8 +92,8 @@ def test_demo_enters_and_leaves_the_alternate_screen_once(run: Callable[[str], P
     program = run("import sys; from tui.app.cli import main; sys.exit(main(['--demo', '--view', 'services']))")
     # THEN the skeleton is there first, and the services after it
     program.read(lambda written: b"connecting" in written)
-    program.read(lambda written: b"edge_traefik" in written)
-    assert program.written.index(b"connecting") < program.written.index(b"edge_traefik")
+    program.read(lambda written: b"prometheus" in written)
+    assert program.written.index(b"connecting") < program.written.index(b"prometheus")
     # WHEN it is quit, THEN the terminal is as it was
     program.type(b"\x11")
     assert program.end() == 0
@@ -158,7 +158,7 @@ def test_exit_is_not_blocked_by_anything_that_hangs(run: Callable[[str], Program
         f"import asyncio, sys, time\nfrom tui.app.cli import main\n{HANGS[what]}\n"
         f"sys.exit(main(['--demo', '--view', 'services', '--log-file', {str(log)!r}]))"
     )
-    program.read(lambda written: b"edge_traefik" in written)
+    program.read(lambda written: b"prometheus" in written)
     # WHEN it is quit, THEN it ends, with the terminal as it was, and the log names what was left
     program.type(b"\x11")
     assert program.end() == 0
@@ -192,7 +192,7 @@ def test_exit_is_not_blocked_by_a_stalled_terminal(run: Callable[[str], Program]
         "_TerminalWriter.flush = flush\n"
         "sys.exit(main(['--demo', '--view', 'services']))"
     )
-    program.read(lambda written: b"edge_traefik" in written)
+    program.read(lambda written: b"prometheus" in written)
     # WHEN it is quit THEN it ends
     program.type(b"\x11")
     assert program.end() == 0

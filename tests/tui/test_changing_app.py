@@ -100,6 +100,9 @@ async def stage(
             await s.see(FIRST_SEEN.get(view, "worker-1"))
             # Each kind is listed by its own request, and a typed command may name a service in any view.
             await s.until(lambda: Kind.SERVICE in app.workspace.ctx.snapshot.listed, "the services")
+            if view in ("services", "stacks"):  # the cursor moves to the worst problem when the tasks arrive
+                page = app.workspace.page
+                await s.until(lambda: not page.table._opening and bool(page.targets), "the opening cursor")
             yield s
 
 

@@ -140,7 +140,7 @@ async def test_every_dialog_takes_the_same_keys(monkeypatch: pytest.MonkeyPatch)
     async with stage() as s:
         workspace = s.app.workspace
         for name in ("copy", "call", "go", "edit_command"):
-            monkeypatch.setattr(workspace, name, lambda *_: None)
+            monkeypatch.setattr(workspace, name, lambda *_, **__: None)
         monkeypatch.setattr(workspace.input_guard, "call_if_fresh_press", lambda call: call())
         hints: list[str] = []
         monkeypatch.setattr(workspace, "hint", hints.append)

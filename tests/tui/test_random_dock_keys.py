@@ -22,7 +22,7 @@ from backends.engine.exec import HijackedExec
 from backends.model import Key
 from tests.tui.stage import screen_text
 from tests.tui.test_dock_app import PREFIX, docked, open_shell
-from tests.tui.test_random_keys import KEY_SEQUENCES, SEED, Observer
+from tests.tui.test_random_keys import KEY_SEQUENCES, SEED, Observer, with_stacks
 from tui.app.workspace import Workspace
 from tui.screens.change.flow import ChangeFlow
 from tui.screens.page import Page
@@ -112,7 +112,7 @@ class PaneObserver(Observer):
         self.page = heavy[0] if len(heavy) == 1 else None
         if len(heavy) > 1 or (self.badge in (LIVE, ENDED) and not isinstance(self.page, TerminalPage)):
             self.wrong.append(f"the footer says {self.badge!r}, and the heavy titles are those of {heavy}")
-        own = shown[self.page] if self.page is not None and self.badge == "" else []
+        own = with_stacks(shown[self.page]) if self.page is not None and self.badge == "" else []
         chosen = [row for row in own if row[1:2] == "◆"] or [row for row in own if row[:1] == "▌"]
         self.selected = self._named(re.findall("━━ .*━", "\n".join(own)) + chosen)
         if covered and not chosen:

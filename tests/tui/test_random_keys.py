@@ -51,6 +51,15 @@ KEY_SEQUENCES: Sequence[tuple[int, Sequence[str]]] = (
 )
 
 
+def with_stacks(rows: Sequence[str]) -> list[str]:
+    """Returns a list's screen rows, with each indented name prefixed by the stack in the heading above it."""
+    stack, named = "", []
+    for row in rows:
+        stack = row[4:].split()[0] if row[2:4] == "▾ " else stack
+        named.append(f"{row[:2]}{stack}_{row[4:]}" if stack and row[2:4] == "  " and row[4:5].strip() else row)
+    return named
+
+
 @dataclass
 class Observer:
     """Records what the user sees, and every change that is planned and sent."""
@@ -70,9 +79,10 @@ class Observer:
         over = workspace.command.is_open or workspace.prompt_pane.is_open or workspace.dialog.has_keys
         if over or workspace.page.page_id != "list":
             return  # an open prompt applies to the rows seen when it was opened
-        rows = [row for row in screen_text(self.s.app).splitlines() if row[:1] == "▌" or row[1:2] == "◆"]
+        rows = [row for row in with_stacks(screen_text(self.s.app).splitlines()) if row[:1] == "▌" or row[1:2] == "◆"]
         marked = [row for row in rows if row[1:2] == "◆"]
         names = {row[2:].split()[0] for row in marked or rows if row[2:].strip() and " no longer exists" not in row}
+        names |= {name.partition("_")[2] for name in names if "_new" in name}  # ``churn`` keeps a copy's stack label
         snapshot = workspace.ctx.snapshot
         objects = {"services": snapshot.services, "nodes": snapshot.nodes}.get(workspace.nav.location.view, {})
         self.selected = frozenset(obj.key for obj in objects.values() if obj.name in names)  # type: ignore[attr-defined]

@@ -497,7 +497,10 @@ async def test_views_name_the_key_and_show_the_link_until_it_has_ended() -> None
         await fake.shows(pilot, "worker-1  not connected: no SSH key or agent", "A connect")
         fake.up("n1", Route.OVERLAY)
         await pilot.press("2")
-        await fake.shows(pilot, "relay (overlay)", "no SSH key or agent", "relay 1", "D stop")
+        await fake.shows(pilot, "relay 1", "D stop")
+        await pilot.resize_terminal(200, 24)
+        await fake.shows(pilot, "relay (overlay)", "no SSH key or agent")
+        await pilot.resize_terminal(80, 24)
         # AND the details tell a colleague's link from this one
         relays = [
             RelayService(id=run, name=name, run=run, node_id="n1", user=run)

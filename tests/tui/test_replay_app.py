@@ -309,6 +309,8 @@ async def test_no_action_changes_runs_or_dials_anything(night: Night, monkeypatc
             await s.pilot.pause()
             assert workspace.location.view not in VIEWS_REFUSED, action.id
             assert not workspace.dialog.has_keys, action.id
+            if action.id == "scope":  # its picker only narrows the lists
+                await s.pilot.press("escape")
             assert not workspace.prompt_pane.is_open, action.id
             workspace.command.close()
             workspace.filter_input.end()

@@ -105,7 +105,7 @@ async def test_marked_images_are_updated():
 
 async def test_a_stack_is_stopped_and_started():
     async with stage("stacks") as s:
-        await s.pilot.press("s")
+        await s.pilot.press("home", "s")
         await confirm(s, "Stop edge")
         await s.see("edge stopped")
         await s.see("○ stopped")

@@ -174,7 +174,7 @@ async def test_key_does_nothing_after_the_cursor_row_is_removed(typed: tuple[str
         # WHEN a key comes a moment later
         await s.pilot.press(*typed)
         # THEN the removal is reported, and no neighbouring row is used instead
-        await s.see("shop_redis no longer exists; move the cursor first")
+        await s.see("redis no longer exists; move the cursor first")
         assert specs(s) == before
         assert not s.app.workspace.prompt_pane.is_open
         assert not s.app.workspace.dialog.has_keys
@@ -194,7 +194,7 @@ async def test_recovered_row_in_faults_only_leaves_no_target() -> None:
         service = s.server.world.find("service", "shop_worker")
         service["Spec"]["Mode"]["Replicated"]["Replicas"] = 0
         s.server.world.changed("service", service)
-        await s.see("shop_worker no longer matches")
+        await s.see("worker no longer matches")
         # THEN keys have no target
         before = specs(s)
         await s.pilot.press("s", "3", "enter")

@@ -18,7 +18,7 @@ _LEFT = b"\x1b[?1049l"
 
 
 def shown(data: bytes) -> bool:
-    return b"edge_traefik" in visible(data)
+    return b"prometheus" in visible(data)
 
 
 def until_stopped(terminal: TerminalProgram) -> None:
@@ -79,13 +79,13 @@ def test_screen_is_repainted_after_stop_and_continue(terminal: TerminalProgram) 
     # WHEN it is continued, THEN all is repainted, what has not changed as well
     offset = terminal.written
     terminal.process.send_signal(signal.SIGCONT)
-    assert terminal.when(lambda data: b"edge_whoami" in visible(data), offset=offset)
+    assert terminal.when(lambda data: b"grafana" in visible(data), offset=offset)
     # WHEN it is stopped by SIGSTOP and continued, THEN it keeps working with the same threads
     terminal.process.send_signal(signal.SIGSTOP)
     until_stopped(terminal)
     offset = terminal.written
     terminal.process.send_signal(signal.SIGCONT)
-    assert terminal.when(lambda data: b"edge_whoami" in visible(data), offset=offset)
+    assert terminal.when(lambda data: b"grafana" in visible(data), offset=offset)
     terminal.send(b"2")
     assert terminal.when(lambda data: "━ [Nodes]" in screen(data), offset=offset)
 
@@ -306,7 +306,7 @@ def test_pending_repaint_survives_the_busy_indicator() -> None:
         "from tui.app.cli import main; from tui.app.workspace import Workspace\n"
         "from tui.terminal.textual_internals.painting import paint_row\n"
         "def press(self, key):\n"
-        "    rule = self.page.rule; rule.show((('Another title', ''),)); self.page.show_rules = lambda: None\n"
+        "    rule = self.page.rule; rule.show((), (('Another title', ''),)); self.page.show_rules = lambda: None\n"
         "    rule._repaint_required = False; self.screen._dirty_widgets.add(rule); paint_row(self.screen, 0)\n"
         f"Workspace.press = press; main({_RUN[3:]!r})"
     )

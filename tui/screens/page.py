@@ -235,6 +235,13 @@ class Page(PlannedWidget):
         """Returns this page's own footer, or ``None`` to use the default footer, which lists the available keys."""
         return None
 
+    def note_key(self) -> None:
+        """Called before each key's action. From then on, the cursor must not move by itself."""
+
+    @property
+    def is_on_heading(self) -> bool:
+        return False
+
     def consume_key(self, event: events.Key) -> bool:
         """Offers a key press to the page before the key bindings are checked. Returns whether the page used the key.
 

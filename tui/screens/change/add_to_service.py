@@ -27,5 +27,5 @@ class AddToService(NamePicker):
         return f"Add {self._kind} {self._name} to a service"
 
     def _add(self, service: str) -> None:
-        line = command_line(f"docker service update --{self._kind}-add", self._name, service)
+        line = command_line("docker service update", f"--{self._kind}-add", self._name, service)
         self._ui.change(line, targets=(self._services[service],))

@@ -7,7 +7,6 @@ from dataclasses import replace
 from itertools import islice
 from typing import Any
 
-from textual import events
 from textual.app import ComposeResult
 from textual.geometry import Region
 
@@ -19,6 +18,7 @@ from tui.screens.page import Page
 from tui.screens.pages.equivalent import CommandReader, copy_command
 from tui.screens.panes import regions_of
 from tui.text import hints
+from tui.text.fit import wrapped
 from tui.text.line_edit import LineEdit
 from tui.text.span import BLANK, Line
 from tui.views.bridge import Frame
@@ -251,7 +251,7 @@ class ListPage(Page):
         if not self.has_detail or not self.table.total:
             return ()
         if self.table.keys:
-            return (BLANK, ((f"{self.table.no_row_reason}.", "muted"),))
+            return (BLANK, *wrapped(f"{self.table.no_row_reason}.", max(20, self.detail.text_width), "muted"))
         if self.ctx is not None and self.ctx.stack_scope:
             return ()  # the list says what the scope hides
         message = f"Nothing matches /{self.location.filter}." if self.location.filter else "No problems here."
@@ -508,10 +508,12 @@ class ListPage(Page):
             return super().act(name, arguments)
         return True
 
-    def consume_key(self, event: events.Key) -> bool:
+    def note_key(self) -> None:
         self.table.note_key()
-        on_heading = self.table.cursor_key in self.table.groups
-        return on_heading and event.key == "enter" and self.table.fold()
+
+    @property
+    def is_on_heading(self) -> bool:
+        return self.table.cursor_key in self.table.groups
 
     def _other_pane(self) -> None:
         (self.table if self.on_detail or not self.has_detail else self.detail).focus()

@@ -39,5 +39,6 @@ def test_selected_overview_row_has_the_whole_sentence():
     known = diagnose(case).known
     snapshot = replace(case.snapshot, diagnoses={"s1": known}, taken=NOW)
     row = next(one for one in FINDINGS.rows(snapshot, None) if one.key.id == "s1")
-    shown = render(FINDINGS, row, RenderContext(snapshot, NOW), place_columns(FINDINGS, 80, False), 80).expanded
+    shown = render(FINDINGS, row, RenderContext(snapshot, NOW), place_columns(FINDINGS, 80, False), 80)
+    shown = shown.expanded or shown
     assert known.sentence in " ".join(plain(part).strip() for part in (*shown.cells, *shown.extra_lines))
