@@ -153,10 +153,11 @@ async def test_every_dialog_takes_the_same_keys(monkeypatch: pytest.MonkeyPatch)
         for factory in factories:
             dialog = factory()
             name = type(dialog).__name__
-            # THEN y confirms, where there is something to confirm, and is shown
+            # THEN y confirms, where there is something to confirm, and a button shows a key that does
             confirms = not isinstance(dialog, HostKeysDialog | FixResultDialog)
             assert answers(s, dialog, "y") == ([True] if confirms else []), name
-            assert ("y" in dict(dialog.button_keys())) == confirms, name
+            shown = [key for key, _ in factory().button_keys() if key in ("y", "enter")]
+            assert any(answers(s, factory(), key) == [True] for key in shown) == confirms, name
             # AND n, esc and ^c decline
             for key in ("n", "escape", "ctrl+c"):
                 assert answers(s, factory(), key) == [False], (name, key)

@@ -30,7 +30,7 @@ def press(workspace: Workspace, key: str) -> None:
     kind = page.targets[0].kind if page.targets else None
     action = workspace.keymap.resolve(key, view=view, kind=kind, pane=page.pane)
     page.note_key()
-    if page.is_on_heading and action is not None and action.verb == "open":
+    if page.is_on_heading and (action.verb == "open" if action else key == "enter"):
         action = workspace.keymap.by_id("groups.fold")
     if action is not None:
         workspace.run_action_spec(action)
