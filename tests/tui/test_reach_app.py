@@ -487,7 +487,9 @@ async def test_marks_in_events_name_their_node() -> None:
     async with fake.running() as pilot:
         for node_id, text in (("n1", "after 3 s"), ("n2", "worker-2 is gone")):
             fake.cluster.emit(Event.marker(EventSource.STREAM, 1.0, node_id, text, type="stream", action="back"))
-        assert "worker-2: " not in await fake.shows(pilot, "worker-1: after 3 s", "worker-2 is gone")
+        screen = await fake.shows(pilot, "was reconnected after 3 s", "worker-2 is gone")
+        assert "worker-2: " not in screen
+        assert any("worker-1" in row and "after 3 s" in row for row in screen.splitlines())
         assert "worker-1: after 3 s" in plain(mark_line(fake.cluster.events.entries[0], fake.app.workspace.ctx, 80))
 
 
