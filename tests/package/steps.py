@@ -17,13 +17,13 @@ def shell_on_a_worker(app: Tmux, lab: Lab) -> None:
     app.keys("/")
     app.type(container)
     app.keys("Enter")
-    app.wait("━━ 1 of")
+    app.wait("━ 1 of")
     app.keys("x")
     app.wait("/ #")
     app.type("echo in-$(hostname)\n")
     app.wait(f"in-{container}")
     app.type("exit\n")
-    app.wait("━━ 1 of")
+    app.wait("━ 1 of")
 
 
 def shells_and_commands(app: Tmux, service: str, *, rounds: int) -> None:
