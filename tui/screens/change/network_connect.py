@@ -17,16 +17,15 @@ from backends.model import Endpoint, Key, Kind, Snapshot
 from backends.state.relations import relations
 from backends.util.errors import BackendError
 from backends.util.quoting import command_line
-from tui.forms.draw import field_rows, side_rows
+from tui.forms.draw import command_rows, field_rows, side_rows
 from tui.forms.keys import modes, press
 from tui.forms.model import Form, new_form
 from tui.forms.network.connect import container_of, container_text, network_of, spec_for
 from tui.screens.change.flow import ChangeCallbacks
 from tui.screens.change.protocol import ChangeDialogUi
 from tui.screens.dialog import Button, Dialog
-from tui.text.fit import fit, line_width, wrap
+from tui.text.fit import fit, line_width, wrap, wrap_line
 from tui.text.span import BLANK, Line, line
-from tui.views.details.command import command_lines
 from tui.views.render import RenderContext
 
 #: Minimum width for showing the preview beside the fields.
@@ -195,13 +194,11 @@ class ConnectDialog(Dialog):
 
     def foot(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         """Renders the bottom of the dialog: the equivalent docker command, and any error not tied to one field."""
-        validation = self._form.validation
-        text = validation.line or "docker network connect"
         suffix = self._remote_suffix
-        rows = command_lines(text, cells - 10)[:2]
+        rows = command_rows(self._form, cells - 10, 3)
         out = [line((f"{'command' if n == 0 else '':<10}", "muted"), row) for n, row in enumerate(rows)]
         if suffix:
-            out[-1] = line(out[-1], (f"   {suffix}", "muted"))
+            out[-1:] = wrap_line(line(out[-1], (f"   {suffix}", "muted")), cells, indent=10)
         general = [f.message for f in self._form.findings if not f.flag]
         out += [((row, "err"),) for text in general[:1] for row in wrap(text, cells, limit=2)]
         return [((("─" * cells), "line"),), *out]
