@@ -297,7 +297,7 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
         was = field.syntax.join(old) if field.input_type is InputType.LIST else (old[0] if old else "")
         if field.input_type is InputType.SWITCH:
             was = "on" if was == "true" else "off"
-        rows += _was(size, was.partition("@sha256:")[0] or "empty")
+        rows += _was(size, redacted_text(form_secrets(form).text(was)).partition("@sha256:")[0] or "empty")
     below = field.spec.below(form.view) if (roomy or active) and not findings else None
     if below is not None:
         rows.append(line((" " * (2 + size.label), ""), cut_line(below, size.value + 2 + size.hint)))
