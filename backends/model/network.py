@@ -79,6 +79,10 @@ class Network(Value, frozen=True, kw_only=True):
         return self.name == "docker_gwbridge"
 
     @property
+    def has_unknown_users(self) -> bool:
+        return self.is_gateway and not (self.inspected or self.endpoints)
+
+    @property
     def stack(self) -> str:
         return self.labels.get(STACK_LABEL, "")
 

@@ -13,6 +13,7 @@ from tui.text.fit import line_width
 from tui.text.span import Line, line
 from tui.views.bridge import Frame
 from tui.views.catalog import VIEWS
+from tui.views.details.activity import count_unseen
 from tui.widgets.bar import Bar
 from tui.widgets.frame import states
 from tui.widgets.frame.header import folded_events, header, tab_items
@@ -59,15 +60,15 @@ class Chrome:
 
     def header(self) -> None:
         workspace = self._app.workspace
-        ctx, total = workspace.ctx, workspace.cluster.events.total
+        ctx, log = workspace.ctx, workspace.cluster.events
         if workspace.page_layout.events or workspace.location.view == "events":
-            workspace.seen_events = total
+            workspace.seen_events = log.total
         content = header(
             ctx,
             workspace.session,
             workspace.tally.count(ctx.snapshot, ctx.now),
             workspace.size.width,
-            events=folded_events(total - workspace.seen_events),
+            events=folded_events(count_unseen(log, workspace.seen_events, ctx)),
             clusters=self._app.clusters.tabs(),
         )
         self.context_bar.show(content.left, content.right, base=content.base)

@@ -86,6 +86,7 @@ class TableLayout:
         """
         self._content: rows.ColumnMeasurements | None = None
         """Column measurements. ``None`` until a cell is truncated, since most lists never need measuring."""
+        self._measured_filters: object = None
         self._measure_at = inf
         """Time at which the columns are next measured."""
         self._empty_columns: list[Column[Any]] = []
@@ -386,9 +387,13 @@ class TableLayout:
         """Resizes the columns to fit their content, and returns whether the column layout changed.
 
         ``clock`` is the current time. To limit how often the content is measured, calls before ``self._measure_at`` do
-        nothing.
+        nothing, unless the filter or the scope has changed.
         """
         model = self.model
+        filters = (model.predicate, model.faults, model.stack_scope)
+        if self._content is not None and filters != self._measured_filters:
+            self._content, self._measure_at = rows.ColumnMeasurements(), -inf
+        self._measured_filters = filters
         if clock < self._measure_at or model.ctx is None:
             return False
         keys = dict.fromkeys((*model.matches[: rows.MEASURED_ROWS], *(model.order[index] for index in self.visible())))

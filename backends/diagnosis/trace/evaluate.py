@@ -193,11 +193,14 @@ def _impact(draft: TraceReport, evidence: Evidence) -> str:
         parts.append(f"probably failing too: {listing(others)}")
     if len(affected) > 1:
         parts.append(f"{listing(affected)} are all affected")
-    working += sorted(label for label, reaches in evidence.elsewhere.items() if reaches)
+    # The other containers connected straight to a task, which says nothing about the load balancer.
+    failed = {hop.name for hop in draft.first.hops if hop.result is HopResult.FAIL}
+    elsewhere = {} if path.VIRTUAL in failed or fault.module == "ip_vs" else evidence.elsewhere
+    working += sorted(label for label, reaches in elsewhere.items() if reaches)
     if working:
         parts.append(f"this connection works from {listing(working)}")
-    elif evidence.elsewhere:
-        parts.append(f"{listing(sorted(evidence.elsewhere))} cannot reach it either")
+    elif elsewhere:
+        parts.append(f"{listing(sorted(elsewhere))} cannot reach it either")
     return "; ".join(parts)
 
 

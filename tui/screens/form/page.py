@@ -388,6 +388,8 @@ class FormPage(OwnKeysPage):
         if current.one_section:
             without = frozenset({"form.next", "form.section", "form.error", "form.beside", "form.about"})
             without |= {"form.offer" if current.picking or current.field is None else "form.send"}
+        if not current.edit.text:
+            without |= {"values.change", "values.delete"}
         leave = "" if current.search is not None or "values.opened" in self.modes else "leave"
         leave = "back" if leave and current.entered_list else leave
         return self.mode_footer(width, labels={"form.send": verb}, without=without, leave=leave)

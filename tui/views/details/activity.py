@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from backends.model import Event, EventSource, Key, Kind, Snapshot
 from backends.model.api import EventLog
 from backends.model.container import TASK_LABEL
-from backends.state.activity.fold import Activity, activities, event_stack
+from backends.state.activity.fold import LIMIT, Activity, activities, event_stack
 from backends.state.activity.wording import Sentence, sentence
 from backends.state.grouping import Memo
 from backends.state.secrets import service_id_of
@@ -60,6 +60,14 @@ def happened(
                 yield activity
 
 
+def count_unseen(log: EventLog, seen: int, ctx: RenderContext) -> int:
+    """Counts the rows of the Events view that have had news since the log had ``seen`` events."""
+    if log.total <= seen:
+        return 0
+    new = set(map(id, log.tail(min(log.total - seen, LIMIT))))
+    return sum(id(one.lead) in new for one in happened(log, ctx.snapshot, stack=ctx.stack_scope, glance=True))
+
+
 def namesakes(name: str, stack: str, snapshot: Snapshot) -> Iterator[str]:
     """Yields the name in each stack that has such a service, since the others may have no line to be compared with."""
     bare = name.removeprefix(stack)
@@ -72,7 +80,7 @@ def symbol_of(said: Sentence) -> str:
 
 
 def activity_lines(shown: Iterable[Activity], ctx: RenderContext, cells: int) -> list[Line]:
-    """Renders one line each. The detail gives way first, then the node and the name, and last what happened."""
+    """Renders one line each. A long name gives up its node and stack first. What happened is cut last."""
     return [mark_line(one.lead, ctx, cells) if one.lead.is_marker else _line(one, ctx, cells) for one in shown]
 
 
@@ -86,6 +94,8 @@ def _line(activity: Activity, ctx: RenderContext, cells: int) -> Line:
     node = node if min(width(name), width(bare) + _STACK) + width(node) <= room else ""
     room -= width(node)
     if said.detail:
+        if width(name) + width(said.detail) + 2 > room and width(name) > cells // 3:
+            node, room = "", room + width(node)
         room = min(room, max(width(bare) + _STACK, room - width(said.detail) - 2))
     others = namesakes(said.name, activity.stack, ctx.snapshot)
     if name == activity.stack + bare and bare.startswith("_") and width(bare) + _STACK <= room < width(name):

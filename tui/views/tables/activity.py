@@ -98,11 +98,12 @@ class EventTables:
                 "sort": lambda r, ctx: r.said.node,
             },
             "object": {
+                "narrow": 30,
                 "cell": lambda r, ctx: muted(event_object(r.part)) if r.part else r.said.name,
                 "sort": lambda r, ctx: r.said.name,
                 "among": lambda r, ctx: namesakes(r.said.name, r.stack, ctx.snapshot),
             },
-            "what": {"title": "WHAT HAPPENED", "cell": _what, "narrow": 36, "truncate": "w", "wraps": True},
+            "what": {"title": "WHAT HAPPENED", "cell": _what, "narrow": 24, "truncate": "w", "wraps": True},
         }
         hidden = {"wide": True, "keep": False}
         self.folded = replace(

@@ -11,6 +11,7 @@ from tui.text.ago import plural, size
 from tui.text.fit import wrap
 from tui.text.span import Line, line
 from tui.text.symbols import gauge, sym
+from tui.views.details.machines.access import blocked_reason
 from tui.views.details.sheet import Sheet, one_row
 from tui.views.render import Detail, RenderContext
 from tui.views.tables.cells import count_column, name_column
@@ -94,7 +95,7 @@ def _detail(use: DiskUse, ctx: RenderContext, cells: int) -> Detail:
     return sheet.detail(use.node, compact, "docker system df -v")
 
 
-def _footer(uses: Sequence[DiskUse], cells: int) -> list[Line]:
+def _footer(uses: Sequence[DiskUse], ctx: RenderContext, cells: int) -> list[Line]:
     """Renders the lines below the disk table: total usage, and the nodes that could not be measured."""
     measured, missing = [usage for usage in uses if not usage.problem], [usage for usage in uses if usage.problem]
     out: list[Line] = []
@@ -106,8 +107,9 @@ def _footer(uses: Sequence[DiskUse], cells: int) -> list[Line]:
         out.append(line("  ", (wrap(text, max(20, cells - 4), limit=1)[0], "muted")))
     for refusal in dict.fromkeys(use.clean_up.refusal for use in measured if use.clean_up.refusal):
         out += [line("  ", (row, "warn")) for row in wrap(f"Cannot prune: {refusal}.", max(20, cells - 4), limit=2)]
-    for problem in dict.fromkeys(usage.problem for usage in missing):
-        names = listing([usage.node for usage in missing if usage.problem == problem])
+    problems = [(usage.node, blocked_reason(usage.node_id, ctx) or usage.problem) for usage in missing]
+    for problem in dict.fromkeys(why for _, why in problems):
+        names = listing([node for node, why in problems if why == problem])
         text = wrap(f"{names}  not measured: {problem}", max(20, cells - 4), limit=1)[0]
         out.append(line((f"  {sym('unknown')} ", "muted"), (text, "muted")))
     return out
@@ -148,7 +150,7 @@ def disk_table(uses: Callable[[], Sequence[DiskUse] | None], disks: bool = True)
         fault=lambda r, ctx: _used_fraction(r) >= _FULL,
         detail=_detail,
         note=lambda ctx, p: f"{plural(len(measured()), 'node')} measured",
-        footer=lambda ctx, p, cells: _footer(uses() or (), cells),
+        footer=lambda ctx, p, cells: _footer(uses() or (), ctx, cells),
         empty=("No node could be measured.", "Press r to retry."),
         empty_override=lambda ctx: (
             ("Not measured yet.", f"Press {ctx.hint('r')} to measure all nodes.") if uses() is None else None

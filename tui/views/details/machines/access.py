@@ -52,6 +52,11 @@ def is_blocked(node_id: str, ctx: RenderContext) -> bool:
     return node is not None and node.state != "down"
 
 
+def blocked_reason(node_id: str, ctx: RenderContext) -> str:
+    obstacle = ctx.access_status[node_id].obstacle if is_blocked(node_id, ctx) else None
+    return obstacle.reason if obstacle else ""
+
+
 def blocked_nodes(ctx: RenderContext) -> list[str]:
     return [node_id for node_id in ctx.access_status if is_blocked(node_id, ctx)]
 

@@ -76,7 +76,7 @@ def network_state_line(network: Network, ctx: RenderContext) -> Line:
     rows = [r for r in endpoints_of(network, ctx.snapshot) if not r.balancer]
     services = relations(ctx.snapshot).services_on(network)
     if not rows and not services:
-        return state("unused", "not in use")
+        return state("unknown", "use unknown") if network.has_unknown_users else state("unused", "not in use")
     nodes = {r.node_id for r in rows if r.node_id}
     users = commas(plural(len(services), "service") if services else "", plural(len(rows), "endpoint"))
     where = f", on {plural(len(nodes), 'node')}" if len(nodes) > 1 or (network.is_swarm and nodes) else ""
@@ -120,7 +120,7 @@ def _addresses(sheet: Sheet, network: Network) -> None:
     sheet.head("Addresses", "estimated: not all tasks are listed" if use.estimated else "usage counted by dnet-tui")
     for index, config in enumerate(configs):
         bar: Line = ()
-        if index == 0 and use.size:
+        if index == 0 and use.size and not network.has_unknown_users:
             text = f"  {number(use.used)} used, {number(use.free)} free"
             cells = max(8, min(30, sheet.cells - width(config.subnet) - 3 - width(text)))
             bar = line("   ", gauge(use.used, use.size, cells, style or "ok"), text)
@@ -216,7 +216,7 @@ def _compact(network: Network, ctx: RenderContext, cells: int) -> tuple[Line, ..
     endpoints = [r for r in endpoints_of(network, ctx.snapshot) if not r.balancer]
     ends = [f"{r.name} {host(r.ipv4)}" for r in endpoints]
     bar: Line = ()
-    if use.size:
+    if use.size and not network.has_unknown_users:
         bar = line("  ", gauge(use.used, use.size, max(8, min(24, cells - 56)), style), "  ", used_line(use, style))
     return (
         one_row("state", network_state_line(network, ctx)),

@@ -10,7 +10,7 @@ from backends.state.relations import relations
 from tui.text.ago import stamp
 from tui.text.span import Line, line, muted
 from tui.text.symbols import NEAR_FULL, sym
-from tui.views.details.network.endpoint import has_addresses
+from tui.views.details.network.endpoint import endpoints_of, has_addresses
 from tui.views.details.network.network import address_use, flags, network_detail, used_line, vni
 from tui.views.details.sheet import commas
 from tui.views.locations import Location
@@ -81,7 +81,7 @@ def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[K
 
 
 def _used(network: Network, ctx: RenderContext) -> Line:
-    return used_line(*address_use(network, ctx.snapshot))
+    return muted("unknown") if network.has_unknown_users else used_line(*address_use(network, ctx.snapshot))
 
 
 def _used_fraction(network: Network, ctx: RenderContext) -> float:
@@ -91,11 +91,13 @@ def _used_fraction(network: Network, ctx: RenderContext) -> float:
 
 def _used_count(network: Network, ctx: RenderContext) -> float:
     use = relations(ctx.snapshot).addresses(network)
-    return use.used if use.used or use.size else -1.0
+    return use.used if (use.used or use.size) and not network.has_unknown_users else -1.0
 
 
 def endpoint_count(network: Network, snapshot: Snapshot) -> int:
     """Returns the number of active tasks and containers that are attached to a network."""
+    if network.is_gateway:
+        return sum(not row.balancer for row in endpoints_of(network, snapshot))
     related = relations(snapshot)
     tasks = [t for t in related.tasks_in(network.id) if not t.is_over]
     task_ids = {t.id for t in tasks}

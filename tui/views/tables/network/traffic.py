@@ -16,7 +16,7 @@ from tui.text.ago import clock, plural
 from tui.text.fit import wrap_line
 from tui.text.span import Line, line, muted
 from tui.text.symbols import bullet, sym
-from tui.views.details.machines.access import is_blocked, link_notes
+from tui.views.details.machines.access import blocked_reason, link_notes
 from tui.views.locations import Location
 from tui.views.render import Detail, RenderContext
 from tui.views.tables.cells import count_column, name_column, text_column
@@ -65,9 +65,8 @@ def _gaps(ctx: RenderContext, _: Location, cells: int) -> Sequence[Line]:
         return ()
     nodes = defaultdict[str, list[str]](list)
     for id, reason in traffic.missing:
-        obstacle = ctx.access_status[id].obstacle if is_blocked(id, ctx) else None
         name = ctx.snapshot.node_name(id)
-        nodes[(obstacle.reason if obstacle else reason).removeprefix(f"{name}: ")].append(name)
+        nodes[(blocked_reason(id, ctx) or reason).removeprefix(f"{name}: ")].append(name)
     rows: list[Line] = []
     for reason, names in nodes.items():
         sign, style = ("", "muted") if reason == NO_RESPONSE_YET else bullet("look")
