@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from backends.model import Key, Kind
-from tui.text.span import Line
+from tui.text.span import Line, muted
 from tui.views.render import RenderContext
 from tui.views.tables.spec import Column, TableSpec
 from tui.widgets.frame.session import ContextRow
@@ -22,9 +22,10 @@ def contexts_table(contexts: Callable[[], list[ContextRow]]) -> TableSpec[Contex
         key=lambda row: Key(Kind.ENGINE, row.name),
         columns=(
             Column("name", "NAME", 30, _name, sort=lambda row, _: row.name, truncate="m", keep=True, sort_key="N"),
-            Column("url", "ENGINE", 40, lambda row, _: ((row.url, "muted"),), sort=lambda row, _: row.url, keep=True),
-            Column("about", "ABOUT", 0, _about, keep=True),
+            Column("url", "ENGINE", 40, lambda r, _: muted(r.url), lambda r, _: r.url, truncate="m", keep=True, narrow=26),
+            Column("about", "ABOUT", 0, _about, keep=True, narrow=16, truncate="w", wraps=True),
         ),
+        extra_lines=lambda row, ctx, cells: (),
         order=("name",),
         empty=("No docker contexts.", "Create one with docker context create."),
         shows_ages=False,

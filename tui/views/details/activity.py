@@ -64,7 +64,7 @@ def count_unseen(log: EventLog, seen: int, ctx: RenderContext) -> int:
     """Counts the rows of the Events view that have had news since the log had ``seen`` events."""
     if log.total <= seen:
         return 0
-    new = set(map(id, log.tail(min(log.total - seen, LIMIT))))
+    new = set(map(id, log.after(max(seen, log.total - LIMIT))))
     return sum(id(one.lead) in new for one in happened(log, ctx.snapshot, stack=ctx.stack_scope, glance=True))
 
 
