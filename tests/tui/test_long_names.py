@@ -9,7 +9,7 @@ from tests.unit.tui.views.tables.table_sample import Thing, World
 from tests.unit.tui.views.tables.tables_world import EVENTS, Log, render_context, world
 from tests.unit.tui.views.tables.test_tables import PLACES
 from tui.text.clean import clean
-from tui.text.fit import width
+from tui.text.fit import width, wrap
 from tui.text.rule import rule_line
 from tui.text.span import plain
 from tui.views.details.sheet import Sheet, excerpt, grid, one_row
@@ -65,6 +65,20 @@ def test_every_list_uses_its_room_and_keeps_names_apart(location, cells, wide):
         assert not slack
         assert table.slots[-1].x + table.slots[-1].width >= cells - rows.RIGHT
         assert not empty or all(width(text.rpartition("/")[2]) <= size for text, size in cut)
+
+
+def test_columns_follow_the_filter():
+    things = World(Thing("a", "a" * 45), Thing("b", "b", error="e" * 45))
+    columns = (things.spec().columns[0], Column("error", "Error", 12, lambda t, ctx: t.error, keep=True))
+    table = listing_of(things, columns=columns)
+    assert "…" in text(table)[1]
+    table.model.filter_by(lambda t, ctx: t.id == "a")
+    table.relayout((None, 0))
+    assert "a" * 45 in text(table)[1]
+
+
+def test_an_image_wraps_before_its_tag():
+    assert wrap("recommendation-engine:2026.08.18-4f9c2ab", 30) == ["recommendation-engine:", "2026.08.18-4f9c2ab"]
 
 
 def test_a_long_list_is_shortened_as_it_scrolls_and_never_repeats_a_text(monkeypatch):

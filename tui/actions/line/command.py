@@ -206,7 +206,8 @@ def _named(
         if general := next((action for action in actions if action.arguments == "[NAME]" and not action.kinds), None):
             context = line_ctx.context(())
             return refusal(general, context) or ParsedCommand(general, context, general.help)
-        return f":{verb} needs the name of a {format_kinds(kinds)}: :{verb} NAME."
+        nouns = format_kinds(kinds)
+        return f":{verb} needs the name of {'an' if nouns.startswith('image') else 'a'} {nouns}: :{verb} NAME."
     return vanished_error(line_ctx) or _for_targets(actions, line_ctx.targets, line_ctx)
 
 

@@ -22,8 +22,8 @@ def contexts_table(contexts: Callable[[], list[ContextRow]]) -> TableSpec[Contex
         key=lambda row: Key(Kind.ENGINE, row.name),
         columns=(
             Column("name", "NAME", 30, _name, sort=lambda row, _: row.name, truncate="m", keep=True, sort_key="N"),
-            Column("url", "ENGINE", 40, lambda r, _: muted(r.url), lambda r, _: r.url, truncate="m", keep=True, narrow=26),
-            Column("about", "ABOUT", 0, _about, keep=True, narrow=16, truncate="w", wraps=True),
+            Column("url", "ENGINE", 40, lambda r, _: muted(r.url), lambda r, _: r.url, keep=True, narrow=22),
+            Column("about", "ABOUT", 0, _about, keep=True, narrow=20, truncate="w", wraps=True),
         ),
         extra_lines=lambda row, ctx, cells: (),
         order=("name",),

@@ -13,7 +13,7 @@ from backends.model import Key, Kind, Service, Snapshot, Value
 from backends.state.grouping import Memo
 from backends.state.relations import relations
 from backends.state.traffic.flow import Flow, FlowEndpoint, ListeningPort, Traffic, Via
-from backends.state.traffic.unused import UnusedDependency, is_up, unused
+from backends.state.traffic.unused import Unused, UnusedDependency, is_up, unused
 from backends.util.quoting import command_line
 from backends.util.wording import listing
 from tui.text.ago import clock, plural
@@ -25,6 +25,7 @@ from tui.views.details.container import container_name
 from tui.views.details.load import sides_of as sides_of
 from tui.views.details.sheet import LABEL, Sheet, one_row, spaced
 from tui.views.render import Detail, RenderContext
+from tui.views.scope import any_in_scope
 
 #: Labels for how a connection reached its target.
 _VIA_LABELS = {
@@ -261,6 +262,17 @@ def _by_service(traffic: Traffic, snapshot: Snapshot) -> dict[_PeerPair, list[Fl
 _BY_SERVICE: Memo[dict[_PeerPair, list[Flow]]] = Memo()
 
 
+def _unused_in_scope(traffic: Traffic, ctx: RenderContext) -> Unused:
+    report = unused(traffic, ctx.snapshot)
+    if not ctx.stack_scope:
+        return report
+    return Unused(
+        dependencies=tuple(one for one in report.dependencies if any_in_scope((one.caller.key, one.called.key), ctx)),
+        ports=tuple(port for port in report.ports if any_in_scope((port.owner,), ctx)),
+        networks=tuple(network for network in report.networks if any_in_scope((network.key,), ctx)),
+    )
+
+
 def _unused_block(sheet: Sheet, traffic: Traffic) -> None:
     """Adds unused ports, networks and service dependencies to a detail pane.
 
@@ -268,7 +280,7 @@ def _unused_block(sheet: Sheet, traffic: Traffic) -> None:
     contacting ``db``.
     """
     related = relations(sheet.ctx.snapshot)
-    report = unused(traffic, sheet.ctx.snapshot)
+    report = _unused_in_scope(traffic, sheet.ctx)
     for unmet in report.dependencies[:_MAX_ROWS]:
         sheet.text(_unmet(unmet), hang=2)
         shared = next((network.name for network in related.networks_of(unmet.called) if not network.ingress), "")
@@ -297,7 +309,7 @@ def _unused_rows(traffic: Traffic, ctx: RenderContext, cells: int) -> tuple[Line
 
     A service depends on another if its configuration names that service, as in ``DB_HOST=db``.
     """
-    report = unused(traffic, ctx.snapshot)
+    report = _unused_in_scope(traffic, ctx)
     rows = [cut_line(_unmet(dependency), cells) for dependency in report.dependencies]
     if len(rows) > 4:
         rows[3:] = [line((f"{len(rows) - 3} more", "muted"))]

@@ -14,7 +14,7 @@ from backends.state.traffic.unused import is_up
 from tui.text.ago import plural
 from tui.text.clean import clean
 from tui.text.fit import width
-from tui.text.names import shorten_names
+from tui.text.names import shorten_name, shorten_names
 from tui.text.span import Line
 from tui.text.symbols import sym
 from tui.views.details.network.model import Canvas
@@ -273,7 +273,8 @@ def path(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height: 
         canvas.text(x, 0, name, "onaccent on_accent bold" if side == focus else "")
         x += width(name)
         if link is not None:
-            size, network = _link_width(link), clean(link.network)
+            size = _link_width(link)
+            network = shorten_name(clean(link.network), size + 2, (one.network for one in links))
             own = focus in (link.caller, link.called)
             canvas.text(x + 1, 0, sym("heavy") * (size - 3) + sym("more"), "accent" if own else "muted")
             canvas.text(x + 3, 0, f" {link.label} ", "strong bold")

@@ -34,14 +34,14 @@ from tests.unit.tui.views.tables.tables_world import (
 )
 from tui.text.fit import line_width
 from tui.text.span import ATTRIBUTES, TOKENS, Line, joined, plain
-from tui.views.details.activity import activity_lines, happened
+from tui.views.details.activity import activity_lines, count_unseen, happened
 from tui.views.details.command import check_line, command_lines
 from tui.views.details.container import container_state_line
 from tui.views.details.describe import describe
 from tui.views.details.events import event_key
 from tui.views.details.info import info
 from tui.views.details.network.model import model_lines
-from tui.views.details.network.network import network_detail
+from tui.views.details.network.network import network_detail, network_state_line
 from tui.views.details.storage import content_rows
 from tui.views.details.task import explain_error
 from tui.views.details.warnings import unusual_settings
@@ -139,6 +139,17 @@ def test_every_event_fits(cells: int) -> None:
     stream = Event(time=NOW, source=EventSource.STREAM, action="ended", text="replayed on return")
     for event in (*EVENTS, *hostile_events, stream, Event(time=0.0)):
         fits(event_lines(event, cells), cells)
+
+
+def test_unseen_events_are_counted_as_they_are_listed() -> None:
+    again = (msgspec.structs.replace(event, time=event.time + 0.1) for event in EVENTS)
+    log, ctx = Log(*EVENTS, *again), render_context(world())
+    assert 0 < count_unseen(log, 0, ctx) == len(list(happened(log, ctx.snapshot))) < log.total
+    assert count_unseen(log, log.total, ctx) == 0
+
+
+def test_the_gateway_bridge_is_not_called_unused_before_it_is_inspected() -> None:
+    assert "unknown" in plain(network_state_line(Network(id="gw", name="docker_gwbridge"), render_context(world())))
 
 
 def test_removed_object_has_no_description() -> None:
