@@ -65,7 +65,7 @@ def test_external_kill_appears_in_events(lab: Lab, app: Tmux) -> None:
         # WHEN it is killed by the plain docker CLI
         lab.manager.docker("kill", "victim")
         # THEN that is said in words, and the raw die event has the exit code
-        app.until(lambda screen: bool(re.search(r"victim.*was stopped", screen)), "victim was stopped")
+        app.until(lambda screen: bool(re.search(r"victim.*was killed", screen)), "victim was killed")
         app.keys("C-e")
         app.until(lambda screen: bool(re.search(r"victim.*die.*137", screen)), "victim die exit 137")
     finally:
