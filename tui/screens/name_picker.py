@@ -3,22 +3,25 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from typing import Protocol
 
-from tui.screens.change.protocol import ChangeDialogUi
+from tui.screens.dialog import OverlayUi
 from tui.screens.picker_rows import cursor_table
 from tui.screens.prompt import Prompt
+from tui.screens.protocol import PageUi
 from tui.text.line_edit import LineEdit
 from tui.text.span import Line, line, muted
 from tui.views.render import RenderContext
 from tui.views.scope import ALL
 
 
+class PickerUi(PageUi, OverlayUi, Protocol): ...
+
+
 class NamePicker(Prompt):
     headings: tuple[str, ...]
 
-    def __init__(
-        self, ui: ChangeDialogUi, names: Sequence[str], choose: Callable[[str], None], selected: str = ""
-    ) -> None:
+    def __init__(self, ui: PickerUi, names: Sequence[str], choose: Callable[[str], None], selected: str = "") -> None:
         """An empty name stands for "all"."""
         self._ui, self._edit, self._choose = ui, LineEdit(""), choose
         self._all, self._names, self._selected = names, names, selected

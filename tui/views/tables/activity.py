@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
+from functools import lru_cache
 from itertools import islice
 from typing import Any
 
@@ -47,7 +48,12 @@ class ActivityRow(EventRow, frozen=True, kw_only=True):
 
     @property
     def key(self) -> Key:
-        return Key(Kind.ENGINE, f"activity/{self.number}/{identity(self.part) if self.part else ''}")
+        return _key(self.number, identity(self.part) if self.part else "")
+
+
+@lru_cache(maxsize=4 * _LIMIT)
+def _key(activity: int, event: int | str) -> Key:
+    return Key(Kind.ENGINE, f"activity/{activity}/{event}")
 
 
 def _raw(event: Event, ctx: RenderContext) -> Line:
@@ -152,7 +158,8 @@ class EventTables:
             self._heads[activity.id] = self._rows[head.key] = head
             if activity.id in self._expanded:
                 self._rows |= {row.key: row for row in (replace(head, part=event) for event in events)}
-        return [key for key in old | self._rows if old.get(key) != self._rows.get(key)]
+        changed = (key for key, row in self._rows.items() if (was := old.get(key)) is not row and was != row)
+        return [*changed, *(old.keys() - self._rows.keys())]
 
     def _footer(self, ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]:
         self._raw_rows.note_gaps([one.lead for one in activities(self._log, ctx.snapshot)])
