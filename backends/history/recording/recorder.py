@@ -130,9 +130,9 @@ class ClusterRecorder:
                     linked = snapshot.nodes
                 self._sample()
                 batch, self._batch = self._batch, _Commit()
-                if notice := await asyncio.shield(loop.run_in_executor(thread, self._store, batch)):
-                    self._on_notice(notice)
                 try:
+                    if notice := await asyncio.shield(loop.run_in_executor(thread, self._store, batch)):
+                        self._on_notice(notice)
                     await asyncio.sleep(_RETRY_DELAY if self._problem else COMMIT_INTERVAL)
                 except asyncio.CancelledError:
                     self._capture()
