@@ -89,8 +89,8 @@ class Fix:
     """A risk that the effects do not tell, shown before the user confirms."""
     labels: tuple[tuple[str, str], ...] = ()
     """The service labels that ``Workload.relabel`` sets."""
-    flags: tuple[str | int, ...] = ()
-    """The arguments of ``Case.update``."""
+    adds_group: bool = False
+    """Whether it has ``--group-add``, which a stack file cannot express."""
 
     @staticmethod
     def of(effect: FixEffect, start: LiteralString, *arguments: str | int, placeholders: tuple[str, ...] = ()) -> Fix:

@@ -194,7 +194,7 @@ class Case:
         """Returns ``docker service update`` for this service."""
         arguments = (*flags, self.service.name)
         fix = Fix.of(FixEffect.REPLACE_TASKS, "docker service update", *arguments, placeholders=placeholders)
-        return replace(fix, flags=flags)
+        return replace(fix, adds_group="--group-add" in flags)
 
 
 CauseRule = Callable[[Case], Explanation | None]

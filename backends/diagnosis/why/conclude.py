@@ -75,7 +75,7 @@ def _diagnose(case: Case) -> Diagnosis:
         ):
             advice = f"Or return to the previous image: {change.rollback}"
             explanation = replace(explanation, advice=joined_advice(explanation.advice, advice))
-    if case.service.stack and "--group-add" in (fix := explanation.fix).flags:
+    if case.service.stack and (fix := explanation.fix).adds_group:
         warning = f"{fix.warning} A stack file cannot express --group-add, so the next deploy undoes this fix."
         explanation = replace(explanation, fix=fix.warned(warning.strip()))
     unchecked, inaccessible = _unchecked(case)
