@@ -7,8 +7,9 @@ from dataclasses import replace
 import pytest
 
 from backends.model import Kind
-from tests.tui.stage import NOW, FakeCluster, live, make_app
+from tests.tui.stage import NOW, FakeCluster, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
+from tests.tui.test_changing_app import stage
 from tests.unit.tui.actions.support import DB, WEB
 from tui.views.locations import Location
 from tui.widgets.frame.session import Session
@@ -69,3 +70,14 @@ def test_pasted_commands_may_name_only_their_own_context(text: str) -> None:
     session = Session(cluster=FakeCluster(live()), context="eu", own_option=("--context", "eu"))
     for option in ("--context eu ", "--context=eu "):
         assert session.unaddressed(text.replace("@", option)) == text.replace("@", "")
+
+
+@pytest.mark.parametrize("width", [80, 160])
+async def test_the_header_counts_every_problem_outside_the_scope(width: int) -> None:
+    async with stage() as s:
+        await s.pilot.resize_terminal(width, 24)
+        await s.line("scope edge")
+        await s.see("✗ 2 problems elsewhere")
+        await s.line("scope shop")
+        await s.see("▲ 1 elsewhere" if width == 80 else "▲ 1 problem elsewhere")
+        assert "✗ 1 failing" in screen_text(s.app).splitlines()[0]

@@ -312,16 +312,18 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
     if (snapshot.services or Kind.SERVICE in snapshot.listed) and (wide or not counts.services):
         out.append(BarItem(line(("services ", "muted"), f"{len(snapshot.services):,}", gap), "services", 2))
     elsewhere = [state for state, stack in counts.stacks if ctx.stack_scope not in ("", stack)]
-    for state, color, count in counts.services if wide else by_class(counts.services):
-        outside = sum(other == state if wide else severity(other) == color for other in elsewhere)
-        where = " elsewhere" if outside == count else f" ({outside:,} elsewhere)" if outside else ""
-        out.append(_problem(f"{count:,} {state}{where}", color, "services", gap, elsewhere=outside == count))
+    inside = tuple((s, color, n) for s, color, count in counts.services if (n := count - elsewhere.count(s)))
+    for state, color, count in inside if wide else by_class(inside):
+        out.append(_problem(f"{count:,} {state}", color, "services", gap))
+    if colors := [color for color in map(severity, elsewhere) if color in ("err", "warn")]:
+        text = plural(len(colors), "problem") if wide or not inside else f"{len(colors):,}"
+        out.append(_problem(f"{text} elsewhere", "err" if "err" in colors else "warn", "services", gap))
     return out
 
 
-def _problem(text: str, color: str, view: str, gap: str, *, elsewhere: bool = False) -> BarItem:
+def _problem(text: str, color: str, view: str, gap: str) -> BarItem:
     """Returns a count of problems. When space runs out, the least severe one is hidden first."""
-    order = {"chg": 2, "warn": 3 if elsewhere else _PROBLEM}.get(color, 0 if view == "nodes" else _PROBLEM + 1)
+    order = {"chg": 2, "warn": _PROBLEM}.get(color, 0 if view == "nodes" else _PROBLEM + 1)
     return BarItem(line((f"{sym(_SYMBOLS[color])} {text}", color), gap), view, order)
 
 
