@@ -30,6 +30,7 @@ from backends.model.access.relay_service import RelayPlan
 from backends.nodes.probe.probes import PrivilegeMethod
 from backends.operations.files.writing import Overwrite
 from tests.tui.test_changing_app import Stage, stage
+from tui.app.menu import ActionMenu
 from tui.app.questions import HostKeysDialog, SecretDialog, UnknownHostKeyDialog
 from tui.app.quitting import LeavePrompt
 from tui.screens.change.file_error import FileErrorDialog
@@ -58,8 +59,8 @@ OTHER_KEYS = [
     "space",
     "delete",
 ]
-#: Base classes, and a panel beside the log that has no buttons and asks nothing.
-NO_DIALOGS = {"QuestionDialog", "ConfirmDialog", "LogSourcesDialog"}
+#: Base classes, and the two that have no buttons and ask nothing.
+NO_DIALOGS = {"QuestionDialog", "ConfirmDialog", "LogSourcesDialog", ActionMenu.__name__}
 
 
 def subclasses(base: type) -> Iterator[type]:

@@ -92,7 +92,9 @@ def test_screen_is_repainted_after_stop_and_continue(terminal: TerminalProgram) 
 
 def test_keys_typed_while_a_shell_opens_all_reach_it(terminal: TerminalProgram) -> None:
     # GIVEN a container under the cursor, filtered so that other nodes cannot move it
-    terminal.send(b"6")
+    terminal.send(b":containers blackbox|cert-w")
+    assert terminal.when(lambda data: "blackbox|cert-w" in screen(data))
+    terminal.send(b"\r")
     assert terminal.when(lambda data: "━ [Containers]" in screen(data) and "blackbox-exporter" in screen(data))
     terminal.send(b"/")
     assert terminal.when(lambda data: "enter apply" in screen(data))
@@ -111,7 +113,9 @@ def test_keys_typed_while_a_shell_opens_all_reach_it(terminal: TerminalProgram) 
 
 def test_the_output_of_a_command_stays_until_a_key(terminal: TerminalProgram) -> None:
     # GIVEN a command that ends by itself
-    terminal.send(b"6")
+    terminal.send(b":containers blackbox|cert-w")
+    assert terminal.when(lambda data: "blackbox|cert-w" in screen(data))
+    terminal.send(b"\r")
     assert terminal.when(lambda data: "━ [Containers]" in screen(data) and "blackbox-exporter" in screen(data))
     terminal.send(b":exec blackbox-exporter -- sh -c 'ls /'")
     assert terminal.when(lambda data: "exporter -- sh -c 'ls /'" in screen(data))

@@ -39,7 +39,13 @@ _ROLLOUTS = {
     "rollback_completed": "was rolled back",
     "rollback_paused": "paused its rollback",
 }
-_NODES = {"down": "went down", "ready": "is ready", "drain": "was drained", "active": "was activated"}
+_NODES = {
+    "down": "went down",
+    "ready": "is ready",
+    "drain": "was drained",
+    "pause": "was paused",
+    "active": "was activated",
+}
 
 
 class Sentence(Struct, frozen=True):

@@ -126,7 +126,7 @@ def test_secrets_are_masked_until_revealed() -> None:
     # WHEN one is shown THEN it is whole, with the time that is left, and the others stay dots
     shown = secrets(which=MANAGER, value=TOKEN, until=NOW + 24)
     assert "shown, hides in 24 s" in shown
-    assert TOKEN in shown.replace("\n", "").replace(" ", "").replace("m", "m")
+    assert TOKEN in shown.replace("\\\n", "")
     assert shown.count("hidden") == 2
     # and it is in no representation
     assert TOKEN not in repr(RevealedToken(MANAGER, TOKEN))
@@ -143,6 +143,6 @@ def test_copy_gives_join_command_or_unlock_key() -> None:
 
 def test_without_autolock_no_unlock_key_is_offered() -> None:
     plain = replace(world(), swarm=Swarm(id="c"))
-    text = joined(tokens_rows(RevealedToken(), RenderContext(plain, NOW), 76))
+    text = joined(tokens_rows(RevealedToken(), RenderContext(plain, NOW, keys={"tokens.autolock": "a"}), 76))
     assert "To unlock" not in text
-    assert "turn on" in text
+    assert "a turn on" in text
