@@ -8,7 +8,8 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
-from backends.model import STACK_LABEL, Container, Key, Kind, Service, Snapshot, Stack, Task
+from backends.model import STACK_LABEL, Container, Key, Kind, Node, Service, Snapshot, Stack, Task
+from backends.model.load import Load, NodeLoad
 from tests.tui.stage import NOW, all_changed, cluster_of, live, make_app, screen_text
 from tests.unit.tui.actions.support import MANAGER, by_id
 from tui.views.locations import Location
@@ -142,7 +143,7 @@ async def test_compose_project_in_a_swarm_acts_only_through_its_containers():
     box = Container(id="c", name="wiki-db-1", state="running", labels={"com.docker.compose.project": "wiki"})
     app = make_app(replace(swarm(), containers=by_id(box)), view="containers")
     async with app.run_test(size=(80, 24)) as pilot:
-        await pilot.press("g")
+        await pilot.press("z", "z")
         assert (names(app)[:2], target(app)) == (["▌ ▾ wiki", "    db-1"], "")
         await pilot.press("space")
         assert target(app) == "c"
@@ -172,7 +173,7 @@ async def test_no_key_changes_the_stack_of_a_heading():
                 assert app.workspace.keymap.resolve("ctrl+d", view=view, kind=kind) is None
                 actions = app.workspace.keymap.actions_in(view=view, kind=kind)
                 assert not [action.id for action in actions if action.changes and action.kinds and action.keys]
-        await pilot.press("g", "s")
+        await pilot.press("z", "s")
         assert "space marks its rows; ^p acts on the whole stack" in screen_text(app)
         await pilot.press("ctrl+p")
         assert "remove stack" in screen_text(app)
@@ -194,7 +195,7 @@ async def test_menu_names_a_marked_row_that_has_gone():
         )
     )
     async with app.run_test(size=(80, 24)) as pilot:
-        await pilot.press("g", "space", "ctrl+p", *"remove")
+        await pilot.press("g", "z", "space", "ctrl+p", *"remove")
         cluster_of(app).change(base, all_changed(base))
         await pilot.press("enter")
         assert "blog_old no longer exists" in screen_text(app)
@@ -206,3 +207,53 @@ async def test_details_that_arrive_after_shutdown_are_ignored():
         await pilot.pause()
         workspace = app.workspace
     workspace.subscriptions.show_loaded(Key(Kind.SERVICE, "shop_queue"))
+
+
+async def test_cursor_keys_stop_only_at_folded_headings():
+    app = make_app(swarm())
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.press("slash", *"web", "enter")
+        steps = "down:shop_web up:blog_web up:blog_web end:shop_web home:blog_web z:blog down:shop_web up:blog"
+        for key, selected in (step.split(":") for step in steps.split()):
+            await pilot.press(key)
+            assert target(app) == selected
+
+
+def loaded(heaviest: int) -> Snapshot:
+    boxes = [Container(id=f"c{n}", name=f"box{n}", state="running", node_id=MANAGER) for n in range(40)]
+    loads = {box.id: Load(memory=(99 if n == heaviest else 10 + n) << 20) for n, box in enumerate(boxes)}
+    load = {MANAGER: NodeLoad(at=NOW, containers=loads), "w1": NodeLoad(at=NOW), "w2": NodeLoad(at=NOW)}
+    return replace(swarm(), containers=by_id(*boxes), load=load)
+
+
+async def test_ranking_by_load_starts_at_the_top_and_its_numbers_match_its_order():
+    app = make_app(loaded(20), view="containers")
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.press("down", "ctrl+p", *"sort by memory", "enter")
+        page = app.workspace.page
+        page.table._clock = lambda: 1e12
+        assert re.match("▌ box20 .* 99 MiB", rows(app)[0])
+        page.table.update_metrics(replace(page.ctx, snapshot=loaded(0)), False)
+        assert re.match("▌ box0 .* 99 MiB", rows(app)[0])
+        page.table.move("end")
+        held = rows(app)
+        page.table.update(ctx := replace(page.ctx, snapshot=loaded(1)))
+        page.table.update_metrics(ctx, False)
+        assert rows(app) == held
+        page.table.move("home")
+        assert re.match("▌ box1 .* 99 MiB", rows(app)[0])
+
+
+async def test_top_has_room_for_three_nodes():
+    app = make_app(replace(loaded(0), nodes={}, links={}), view="top")
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.pause()
+        assert screen_text(app).count("node metrics require") == 3
+
+
+async def test_node_names_come_before_optional_columns():
+    nodes = [Node(id=f"n{n}", hostname=f"worker-swarm-prod-{n}.eu-west.example.com") for n in range(3)]
+    app = make_app(replace(swarm(), nodes=by_id(*nodes)), view="nodes")
+    async with app.run_test(size=(160, 48)) as pilot:
+        await pilot.pause()
+        assert nodes[1].name in rows(app)[1]

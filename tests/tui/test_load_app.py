@@ -77,17 +77,22 @@ async def test_metrics_resort_rows_despite_other_changes() -> None:
         await until(pilot, lambda: "two" in row(app, 4))
 
 
-async def test_rows_keep_their_order_just_after_a_key() -> None:
+async def test_rows_keep_their_order_just_after_a_key(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(table, "HOLD", 600.0)
     app = make_app(machine(), view="top")
     async with app.run_test(size=(80, 24)) as pilot:
         measured(app, one=1.0, two=20.0, red=98.0)
         await until(pilot, lambda: "red" in row(app, 4))
         await pilot.press("down")
-        # WHEN the ranking flips right after a key, THEN the rows stay in place, with the new metrics
+        # WHEN the ranking flips right after a key, THEN the rows stay in place, and so do their numbers
         measured(app, one=90.0, two=20.0, red=3.0)
-        await until(pilot, lambda: " 3 %" in row(app, 4))
+        await until(pilot, lambda: app.workspace.page.ctx.snapshot is cluster_of(app).snapshot)
         assert "red" in row(app, 4)
+        assert "98 %" in row(app, 4)
         assert row(app, 5).startswith("▌ two")
+        await pilot.press("home")
+        assert row(app, 4).startswith("▌ one")
+        assert "90 %" in row(app, 4)
 
 
 async def test_busiest_row_stays_visible(monkeypatch: pytest.MonkeyPatch) -> None:

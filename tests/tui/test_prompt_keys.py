@@ -243,7 +243,7 @@ async def test_keys_typed_for_a_shell_never_reach_the_list(shell_started: asynci
     async with stage("containers") as s:
         workspace = s.app.workspace
         # GIVEN a shell that is being opened
-        await s.pilot.press("g", "j", "x")
+        await s.pilot.press("g", "x")
         assert workspace.shells.is_busy
         # WHEN its first line is typed THEN it is kept for it, in order
         await s.pilot.press(*"redis-cli", "enter", "up")
@@ -258,7 +258,7 @@ async def test_keys_typed_for_a_shell_never_reach_the_list(shell_started: asynci
 
 async def test_esc_cancels_a_shell_that_is_opening(shell_started: asyncio.Event) -> None:
     async with stage("containers") as s:
-        await s.pilot.press("g", "j", "x", "r", "escape")
+        await s.pilot.press("g", "x", "r", "escape")
         await s.see("keys typed for the shell were dropped")
         assert not s.app.workspace.shells.is_busy
 

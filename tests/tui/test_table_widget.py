@@ -217,6 +217,18 @@ async def test_removed_row_is_named_after_the_list_was_briefly_empty() -> None:
         assert rows[1].startswith("▌ shop no longer exists")
         assert s.table.targets == ()
         assert s.table.no_targets_reason == "shop no longer exists; move the cursor first"
+        assert s.table.no_row_reason == "shop no longer exists"
+
+
+async def test_state_returns_its_room_to_text_that_is_cut() -> None:
+    async with stage(World(Thing("a", "long-name-" * 6, state="down"))) as s:
+        before = s.table.column_layout
+        s.table.update(s.world.render_context(), s.world.change("a", state="updating"))
+        assert s.table.column_layout != before
+        s.table.update(s.world.render_context(), s.world.change("a", state="down"))
+        s.clock.now += 10
+        s.table.tick(s.world.now)
+        assert s.table.column_layout == before
 
 
 async def test_rows_keep_their_order_just_after_a_key() -> None:

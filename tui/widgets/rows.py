@@ -32,6 +32,8 @@ MIN_WIDTH = 8
 MEASURED_ROWS = 100
 #: If the column that fills the remaining space wraps or is mostly empty, it shrinks to this width to fit long names.
 _SPARSE_WIDTH = 16
+#: Cells that even the longest name leaves to the other columns.
+_BESIDE_NAME = 60
 
 
 class PlacedColumn(NamedTuple):
@@ -45,7 +47,7 @@ class PlacedColumn(NamedTuple):
 class ColumnMeasurements(Struct, frozen=True):
     """How much space the content of each table column needs, based on all rows measured so far.
 
-    The widths never decrease, so that columns do not keep changing size.
+    Only the width of STATE ever decreases, so that columns do not keep changing size.
     """
 
     widths: Mapping[str, int] = {}
@@ -136,7 +138,9 @@ def place_columns(
         if any(column.keep and holds_names(column) for column in cut) and not wide:
             idle += [column for column in droppable if column in sparse]
         # A kept column that starts out tiny takes the room for its text from the others.
-        if any(one.keep and size(one) < min(one.width, MIN_WIDTH) and sizes[shown.index(one)] < 20 for one in cut):
+        tiny = [one for one in cut if one.keep and (one.narrow or one.width) < min(one.width, MIN_WIDTH)]
+        name_is_short = shown[0] in tiny and sizes[0] < cells - _BESIDE_NAME
+        if name_is_short or (narrow and any(sizes[shown.index(one)] < 20 for one in tiny)):
             idle += [column for column in droppable if column in shown]
         if not cut or not idle:
             break
@@ -263,7 +267,7 @@ def under_lines(
     for column, x, size in slots:
         if column.wraps and (rest := _overflow(cell_line(column, row, ctx), size)):
             # Aligned with its column, unless that leaves too little room.
-            indent, text_room = (0, room) if expands_on_cursor(spec, cells) or size < 20 else (x - start, size)
+            indent, text_room = (0, room) if expands_on_cursor(spec, cells) or size < 32 else (x - start, size)
             out += [((" " * indent, ""), *part) for part in wrap_line(rest, text_room)]
     for line in spec.extra_lines(row, ctx, room):
         if line_width(line) > room:
@@ -302,11 +306,13 @@ def render(
     cells: int,
     measured: RenderedRow | None = None,
     shorten: Callable[[PlacedColumn, str], str] = lambda slot, name: shorten_name(name, slot.width),
+    metrics: RenderContext | None = None,
 ) -> RenderedRow:
     """Renders a table row. ``slots`` holds the visible columns.
 
     ``measured`` is an optional earlier rendering of the same row. Pass it if only metrics, such as CPU usage, have
     changed. All cells other than metrics are then reused. ``shorten`` returns the text to show for a name.
+    ``metrics`` replaces ``ctx`` in the metric columns.
     """
     style = spec.style(row, ctx) if spec.style is not None else ""
     out: list[Line] = []
@@ -317,7 +323,7 @@ def render(
         if measured is not None and not column.group:
             out.append(measured.cells[len(out)])
             continue
-        value = column.cell(row, ctx)
+        value = column.cell(row, metrics if metrics and column.group else ctx)
         if not column.group:
             text = clean(value if isinstance(value, str) else plain(value))
             if width(text) > size:

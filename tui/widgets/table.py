@@ -142,7 +142,7 @@ class ResourceTable(Scrolled, can_focus=True):
 
     def tick(self, now: float) -> None:
         """Redraws the visible rows in which an age, such as ``3m``, has changed. Call once a second."""
-        if self._table.tick(now):
+        if self._table.tick(now) or self._table.measure_at <= self._clock():
             self._sync()
 
     def update_metrics(self, ctx: RenderContext, resort: bool) -> None:
@@ -151,9 +151,11 @@ class ResourceTable(Scrolled, can_focus=True):
         If ``resort`` is true, the rows are also sorted and filtered again. Sorting can be slow, so it may be postponed
         to keep the UI responsive.
         """
-        self._table.tick(ctx.now, ctx)
+        model = self._table.model
+        model.ctx = ctx
+        if not self._table.first:  # a ranking gets its new numbers when it is sorted
+            self._table.tick(ctx.now, ctx)
         if resort or self._table.first:
-            model = self._table.model
             model.settled = False
             if self._settle_timer is not None:
                 self._settle_timer.stop()
@@ -376,17 +378,14 @@ class ResourceTable(Scrolled, can_focus=True):
             return f"the marked rows are hidden ({len(model.marks)})"
         if model.marks_lost:
             return "the marked rows no longer exist; mark again or move the cursor"
-        return (
-            self.no_row_reason
-            if model.cursor is None
-            else "key ignored: the rows just moved; check the cursor and retry"
-        )
+        if model.cursor is None:
+            return self.no_row_reason + ("; move the cursor first" if model.lost else "")
+        return "key ignored: the rows just moved; check the cursor and retry"
 
     @property
     def no_row_reason(self) -> str:
-        """Explains why no row is selected, such as ``web no longer exists; move the cursor first``."""
-        gone = self._table.model.lost is not None
-        return f"{self._table.lost}; move the cursor first" if gone else "no row is under the cursor"
+        """Explains why no row is selected, such as ``web no longer exists``."""
+        return self._table.lost if self._table.model.lost else "no row is under the cursor"
 
     def move(self, step: str) -> None:
         """Moves the cursor by one step. Raises ``LookupError`` for an unknown step.
@@ -394,6 +393,8 @@ class ResourceTable(Scrolled, can_focus=True):
         ``step`` is ``up``, ``down``, ``page-up``, ``page-down``, ``home`` or ``end``.
         """
         table = self._table
+        if step == "home" and not table.model.settled:
+            self._apply(lambda: Delta(moved=table.model.settle()), by_user=True)
         count = len(table.model.order)
         by = {"home": -count, "end": count}.get(step)
         if by is None:
@@ -404,6 +405,15 @@ class ResourceTable(Scrolled, can_focus=True):
                 by = self._lines_as_rows(by)
         table.model.move(by)
         self._moved()
+        if step == "home" and table.first:
+            self._follow_top()
+
+    def _follow_top(self) -> None:
+        """Selects the first row. In a ranking by load, the cursor then stays on top until the user moves it."""
+        table = self._table
+        table.moved_by_user = table.model.chosen = False
+        table.model.select_default()
+        table.scroll.top = 0
 
     def _lines_as_rows(self, by: int) -> int:
         """Converts a cursor move of ``by`` screen lines into table rows. A row can be several lines high."""
@@ -448,11 +458,15 @@ class ResourceTable(Scrolled, can_focus=True):
         If ``reverse`` is ``None``, sorting by the same column again flips the direction. Raises ``LookupError`` for a
         column that cannot be sorted.
         """
-        model = self._table.model
+        table, model, was_at_top = self._table, self._table.model, not self._scroll.top
         is_reversed = (column == model.sort and not model.reverse) if reverse is None else reverse
         self._apply(lambda: Delta(moved=model.sort_by(column, is_reversed)), by_user=True)
         self._last_key = self._next_sort_at = float("-inf")
-        self._table.reveal()
+        if was_at_top:
+            table.scroll.top = 0
+        if table.first or (model.ranked and not model.chosen and model.index(model.cursor) not in table.visible()):
+            self._follow_top()
+        table.reveal()
         self._sync()
         self.post_message(self.Sorted(column, is_reversed))
 
@@ -462,8 +476,6 @@ class ResourceTable(Scrolled, can_focus=True):
         model.mark()
         if model.cursor not in model.groups or model.cursor in model.folded:
             model.move(1)
-            if model.cursor in model.groups and model.cursor not in model.folded:
-                model.move(1)  # the next press would mark the whole group
         self._moved()
 
     def mark_range(self) -> None:
@@ -514,9 +526,11 @@ class ResourceTable(Scrolled, can_focus=True):
         """Updates the rows by calling ``change``, and decides which row the cursor is on afterwards."""
         table = self._table
         anchor, model = table.anchor(), table.model
-        cursor = model.cursor
+        cursor, sorted_ctx = model.cursor, model.sorted_ctx
+        keep_in_sight = (table.first or model.ranked) and anchor[0] is None and model.index(cursor) in table.visible()
         opening = self._opening and not (model.chosen or table.moved_by_user)
-        on_top = table.spec.cursor_stays_on_top and cursor == next(iter(model.order), None)
+        follows_top = table.spec.cursor_stays_on_top or (table.first and not model.chosen)
+        on_top = follows_top and cursor == next(iter(model.order), None)
         delta = change()
         self._opening = opening and not (model.rows and _problems_known(model.ctx, table.spec))
         if not (by_user or table.moved_by_user or model.pending_cursor) and (on_top or opening):
@@ -525,8 +539,10 @@ class ResourceTable(Scrolled, can_focus=True):
             if cursor not in (None, model.cursor):
                 self._jumped = self._clock()
         table.changed(delta, anchor)
-        if by_user or model.cursor != cursor or opening:
+        if by_user or model.cursor != cursor or opening or keep_in_sight:
             table.reveal()
+        if table.first and model.ctx is not None and model.sorted_ctx is not sorted_ctx:
+            table.tick(model.ctx.now, model.ctx)
         self._sync()
 
     def _settle(self) -> None:

@@ -42,7 +42,7 @@ _NO_CELLS: frozenset[int] = frozenset()
 _BARS = 8
 #: Lines reserved for the header and the message of an empty table.
 _MESSAGE = 5
-#: Seconds after which a column that was dropped for being mostly empty is measured again.
+#: Seconds after which the columns are measured again, if one was dropped or if cut text may now fit.
 _MEASURE_INTERVAL = 5.0
 
 
@@ -87,7 +87,8 @@ class TableLayout:
         self._content: rows.ColumnMeasurements | None = None
         """Column measurements. ``None`` until a cell is truncated, since most lists never need measuring."""
         self._measured_filters: object = None
-        self._measure_at = inf
+        self._measured_at = -inf
+        self.measure_at = inf
         """Time at which the columns are next measured."""
         self._empty_columns: list[Column[Any]] = []
         """Columns that are hidden until a row has text for them."""
@@ -148,7 +149,7 @@ class TableLayout:
         chosen. The key is ``None`` if the table should stay scrolled to the top.
         """
         model, scroll = self.model, self.scroll
-        follows_top = self.first or (self.spec.cursor_stays_on_top and not self.moved_by_user)
+        follows_top = self.first or model.ranked or (self.spec.cursor_stays_on_top and not self.moved_by_user)
         if scroll.top == 0 and (follows_top or (model.lost is not None and not model.lost[1])):
             return None, 0
         index = model.index(model.cursor) if model.lost is None else model.lost[1] - 1
@@ -169,7 +170,9 @@ class TableLayout:
         """
         delta.moved |= self._choose_columns()
         if self._content is not None and self.model.sort not in self._content.filled:
-            self._measure_at = -inf
+            self.measure_at = -inf
+        elif (delta.everything or delta.rows) and self._state_may_shrink():
+            self.measure_at = min(self.measure_at, self._measured_at + _MEASURE_INTERVAL)
         if delta.everything:
             self._before, self._blocks = self._blocks, {}
             self._under.clear()
@@ -183,10 +186,13 @@ class TableLayout:
                 self._pace.pop(key, None)
         if delta.everything or self._height_changed(delta) or delta.moved:
             self.relayout(anchor)
-            if self.first and not self.scroll.top:
-                self.reveal()
         else:
             self._pin_foot()
+
+    def _state_may_shrink(self) -> bool:
+        """A passing state, such as an update's progress, returns its room only if other text is cut."""
+        is_measured = self._content is not None and "state" in self._content.widths
+        return is_measured and any(block.truncated for block in self._blocks.values())
 
     def relayout(self, anchor: tuple[Key | None, int]) -> None:
         """Recomputes the line on which each row is drawn.
@@ -275,6 +281,8 @@ class TableLayout:
         if 0 < max_lines < len(pinned):
             # Say how many lines were omitted.
             pinned[max_lines - 1 :] = [(("  ", ""), (f"and {len(pinned) - max_lines + 1} more", "muted"))]
+        if ctx is not None and (remark := self.spec.footer_remark(ctx)):
+            pinned.append(cut_line(((f"  {remark}", "muted"),), rows.LEFT + room))
         self._foot = tuple(pinned[:max_lines])
         self.scroll.height = max(0, self.height - 1 - len(self._foot))
 
@@ -339,13 +347,14 @@ class TableLayout:
         if key in self.model.groups:
             block = self._blocks[key] = measured or rows.RenderedRow(self._heading_cells(key, ctx), ())
             return block
-        block = rows.render(self.spec, self.model.rows[key], ctx, self.slots, self.width, measured, self._shorten)
+        row, metrics = self.model.rows[key], self.model.sorted_ctx if self.first else None
+        block = rows.render(self.spec, row, ctx, self.slots, self.width, measured, self._shorten, metrics)
         self._blocks[key] = block
         known = self._content.widths if self._content is not None else {}
         if any(size > known.get(id, 0) for id, size in block.truncated) and not self.spec.fixed_columns:
-            self._measure_at = -inf
-        if any(plain(rows.cell_line(column, self.model.rows[key], ctx)) for column in self._empty_columns):
-            self._measure_at = -inf
+            self.measure_at = -inf
+        if any(plain(rows.cell_line(column, row, ctx)) for column in self._empty_columns):
+            self.measure_at = -inf
         return block
 
     def _shorten(self, slot: rows.PlacedColumn, name: str) -> str:
@@ -386,25 +395,28 @@ class TableLayout:
     def _fit_columns(self, clock: float) -> bool:
         """Resizes the columns to fit their content, and returns whether the column layout changed.
 
-        ``clock`` is the current time. To limit how often the content is measured, calls before ``self._measure_at`` do
+        ``clock`` is the current time. To limit how often the content is measured, calls before ``self.measure_at`` do
         nothing, unless the filter or the scope has changed.
         """
         model = self.model
         filters = (model.predicate, model.faults, model.stack_scope)
         if self._content is not None and filters != self._measured_filters:
-            self._content, self._measure_at = rows.ColumnMeasurements(), -inf
+            self._content, self.measure_at = rows.ColumnMeasurements(), -inf
         self._measured_filters = filters
-        if clock < self._measure_at or model.ctx is None:
+        if clock < self.measure_at or model.ctx is None:
             return False
         keys = dict.fromkeys((*model.matches[: rows.MEASURED_ROWS], *(model.order[index] for index in self.visible())))
         columns = [slot.column for slot in rows.place_columns(self.spec, self.width, self._wide, self.first)]
         sample = [model.rows[key] for key in keys if key in model.rows]
-        content = rows.measure(columns, sample, model.ctx, self._content or rows.ColumnMeasurements())
+        known, self._measured_at = self._content or rows.ColumnMeasurements(), clock
+        if self._state_may_shrink():
+            known = rows.ColumnMeasurements({**known.widths, "state": 0}, known.filled, known.essential)
+        content = rows.measure(columns, sample, model.ctx, known)
         was_measured = self._content is not None
         # The sort column stays on screen, however empty it is.
         self._content = rows.ColumnMeasurements(content.widths, content.filled | {model.sort}, content.essential)
         slots = rows.place_columns(self.spec, self.width, self._wide, self.first, self._content)
-        self._measure_at = clock + _MEASURE_INTERVAL if len(slots) < len(columns) else inf
+        self.measure_at = clock + _MEASURE_INTERVAL if len(slots) < len(columns) else inf
         shown = {slot.column.id for slot in slots}
         self._empty_columns = [one for one in columns if one.id not in shown and not content.widths.get(one.id)]
         if was_measured and slots == self.slots:
@@ -426,6 +438,8 @@ class TableLayout:
             return False
         anchor = self.anchor()
         model.ctx = measured or replace(model.ctx, now=now)
+        if measured is not None:
+            self._forget_unseen()  # they would come back with old metrics
         differs = taller = False
         for index in self.visible():
             key = model.order[index]
@@ -433,7 +447,7 @@ class TableLayout:
             old = self._blocks.get(key)
             if old is None or (due > now and measured is None):
                 continue
-            new = self._render(key, old if measured is not None else None)
+            new = self._render(key, old if measured is not None and not old.expanded else None)
             if new == old:
                 self._blocks[key] = old
                 step = min(step * 2, MAX_TICK_INTERVAL)
@@ -492,11 +506,14 @@ class TableLayout:
         column = next((candidate for candidate in self.spec.columns if candidate.id == model.sort), None)
         return column is not None and (column.descending == model.reverse)
 
+    def _forget_unseen(self) -> None:
+        keep = {self.model.order[index] for index in self.visible()}
+        self._blocks = {key: block for key, block in self._blocks.items() if key in keep}
+
     def _rows(self, view: TableLook, clock: float) -> list[Painted]:
         model, scroll = self.model, self.scroll
         if len(self._blocks) > 512 and len(self._blocks) > 4 * scroll.height:
-            keep = {model.order[index] for index in self.visible()}
-            self._blocks = {key: block for key, block in self._blocks.items() if key in keep}
+            self._forget_unseen()
         shift = " " * rows.under_room(self.spec, self.slots, self.width)[0]
         out: list[Painted] = []
         first_line = scroll.top

@@ -336,10 +336,11 @@ class ListPage(Page):
             self._most_rows = self.table.shown + len(self.table.groups)
             self.relayout()
         else:
+            selected = self.table.left_key
             self.table.update(ctx)
             if self.table.sort != (location.sort, location.reverse):
                 self.table.sort_by(location.sort, location.reverse)
-            if location.cursor is not None and location.cursor != self.table.left_key:
+            if location.cursor is not None and location.cursor != selected:
                 self.table.move_to(location.cursor)
         self.table.faults_only(location.faults)
         self._apply_list_filter(location.filter, is_new=location.cursor is None)

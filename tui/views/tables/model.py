@@ -55,6 +55,8 @@ class TableModel(Generic[R]):
         self.spec = spec
         self.location = location
         self.ctx: RenderContext | None = None
+        self.sorted_ctx: RenderContext | None = None
+        """The state by which the rows were last sorted. A ranking shows its metrics, so that they match the order."""
         self.rows: dict[Key, R] = {}
         """All rows by key, including those hidden by the filter."""
         self.matches: list[Key] = []
@@ -122,9 +124,12 @@ class TableModel(Generic[R]):
         self.rows = {key(row): row for row in self.spec.rows(ctx.snapshot, self.location)}
         for removed in [mark for mark in self.marks if mark not in self.rows]:
             self._unmark(removed)
-        if self.stack_scope != before and self.is_outside(self.cursor):
-            self.cursor = None
-        return Delta(everything=True, moved=self._arrange(hold))
+        hidden = self.stack_scope != before and self.is_outside(self.cursor)
+        moved = self._arrange(hold)
+        if hidden:
+            self.lost = None
+            self.select_default()
+        return Delta(everything=True, moved=moved)
 
     def update(self, ctx: RenderContext, changes: Changes, hold: bool = False) -> Delta:
         """Updates only the rows affected by ``changes``."""
@@ -214,6 +219,8 @@ class TableModel(Generic[R]):
                 if old is not None and old != new:
                     ranks[index] = old
                     self.settled = False
+        if self.settled:
+            self.sorted_ctx = ctx
         ranks.sort()
         return self._set_order(ranks)
 
@@ -226,6 +233,8 @@ class TableModel(Generic[R]):
             self._rank_cache = {entry[-1]: entry for entry in self._ranks}
         rank = self._rank
         new = [rank(key, row, ctx) for key, row in rows.items() if key not in self._rank_cache]
+        if len(new) == len(rows):
+            self.sorted_ctx = ctx
         if new:
             self._rank_cache = {entry[-1]: entry for entry in sorted([*self._rank_cache.values(), *new])}
         self.settled = True
@@ -487,12 +496,17 @@ class TableModel(Generic[R]):
         """Moves the cursor up or down, stopping at the table's ends. Returns whether the cursor moved.
 
         ``by`` is the number of rows; a negative number moves up. If the selected row has disappeared, the move starts
-        from where that row was.
+        from where that row was. The heading of an open group is skipped.
         """
+        if not self.order:
+            return False
         at = self.index(self.cursor)
         if at < 0:
             at = (self.lost[1] if self.lost is not None else 0) - (by > 0)
-        return bool(self.order) and self.move_to(self.order[min(max(at + by, 0), len(self.order) - 1)])
+        at = min(max(at + by, 0), len(self.order) - 1)
+        if self.order[at] in self.groups and self.order[at] not in self.folded:
+            at += -1 if by < 0 < at else 1
+        return self.move_to(self.order[at])
 
     def move_to(self, key: Key) -> bool:
         """Moves the cursor to the row ``key``. Returns whether the cursor moved.

@@ -178,6 +178,8 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
     """The rows that most compact details fill. A list that scrolls takes the others."""
     note: Callable[[RenderContext, Location], str] | None = None
     """Returns text to show after the row count in the table's title, such as ``on 6 of 8 nodes``."""
+    footer_remark: Callable[[RenderContext], str] = lambda _: ""
+    """Follows the footer if there is a line to spare."""
     footer: Callable[[RenderContext, Location, int], Sequence[Line]] | None = None
     """Returns the lines that stay visible below the table, given its width.
 

@@ -123,12 +123,12 @@ def _nodes(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]
     read.sort(
         key=lambda entry: (not _is_short_of_resources(entry[1]), entry[1].disk_free / (entry[1].disk or 1), entry[0])
     )
-    rows = [_node(name, entry) for name, entry in read]
-    if read:
-        costliest = max((entry for _, entry in read), key=lambda entry: entry.cost)
-        where = "" if len(read) == 1 else " at most"
-        rows.insert(0, ((f"sampled {sampling_summary(costliest)}{where}", "muted"),))
-    return [*unread, *rows]
+    return [*unread, *(_node(name, entry) for name, entry in read)]
+
+
+def _sampling(ctx: RenderContext) -> str:
+    read = sorted((load for load in ctx.snapshot.load.values() if load.at), key=lambda load: -load.cost)
+    return f"sampled {sampling_summary(read[0])}{' at most' if read[1:] else ''}" if read else ""
 
 
 def _note(ctx: RenderContext, location: Location) -> str:
@@ -180,6 +180,7 @@ TOP = replace(
     detail=_detail,
     note=_note,
     footer=_nodes,
+    footer_remark=_sampling,
     cli_columns="name service+ node cpu memory memory_limit+ rx tx read write pids",
     cursor_stays_on_top=True,
     by_stack=None,
