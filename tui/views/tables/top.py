@@ -11,7 +11,8 @@ from backends.model.load import ID_LENGTH, NEAR_LIMIT, NodeLoad
 from backends.state.load import load_of, monitored_nodes
 from backends.state.relations import relations
 from tui.text.ago import size
-from tui.text.fit import fit
+from tui.text.fit import fit, width
+from tui.text.names import fit_names
 from tui.text.span import Line, line
 from tui.text.symbols import gauge, histogram, sym
 from tui.views.details.container import container_pane
@@ -123,7 +124,9 @@ def _nodes(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line]
     read.sort(
         key=lambda entry: (not _is_short_of_resources(entry[1]), entry[1].disk_free / (entry[1].disk or 1), entry[0])
     )
-    return [*unread, *(_node(name, entry) for name, entry in read)]
+    room = min(max((width(name) for name, _ in read), default=0), max(12, cells - 68))
+    names = fit_names((name for name, _ in read), room)
+    return [*unread, *(_node(names[name], entry) for name, entry in read)]
 
 
 def _sampling(ctx: RenderContext) -> str:
@@ -143,7 +146,7 @@ def _is_short_of_resources(node: NodeLoad) -> bool:
 
 def _node(name: str, node: NodeLoad) -> Line:
     busy, used = node.cpu / (node.cores or 1), 100 * node.memory_used / node.memory if node.memory else 0.0
-    parts: list[Line] = [((f"{name:<12.12}", "strong bold"),)]
+    parts: list[Line] = [((name, "strong bold"),)]
     if node.cores:
         parts += [fit(metric_line(percent(busy), busy >= 90), 7, "r"), line((f" of {node.cores} cpu", "muted"))]
         parts += [fit(metric_line(percent(used), used >= 90), 9, "r"), line((f" of {size(node.memory)}", "muted"))]
