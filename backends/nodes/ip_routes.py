@@ -120,7 +120,9 @@ class RouteCache:
             async with asyncio.timeout(self._limit):
                 done = await nodes.run(node_id, COMMAND, limit=self._limit)
         except TimeoutError:
-            return "no response yet"
+            status = nodes.access_status(node_id)
+            obstacle = status.obstacle if status and not status.relay else None
+            return _short(obstacle.reason, name) if obstacle else "no response yet"
         except BackendError as error:
             _log.debug("routes of %s: %s", name, error)
             return _short(str(error), name)
@@ -145,4 +147,5 @@ def _short(text: str, name: str) -> str:
     For example, ``node1: Host key changed.`` becomes ``not checked: host key changed``.
     """
     reason = text.removeprefix(f"{name}: ").strip().rstrip(".")
-    return f"not checked: {reason[:1].lower()}{reason[1:]}" if reason else ""
+    first = reason[:1] if reason[:2].isupper() else reason[:1].lower()
+    return f"not checked: {first}{reason[1:]}" if reason else ""

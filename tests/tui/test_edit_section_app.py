@@ -71,6 +71,23 @@ async def test_keys_build_the_update(query: str, keys: str, flags: str) -> None:
         assert [render(request) for request in changes.requests] == [f"docker service update {flags} web"]
 
 
+async def test_enter_asks_even_before_a_harmless_change() -> None:
+    async with stage(size=(80, 24)) as s:
+        id, node = next(iter(s.server.world.nodes.items()))
+        s.app.workspace.go(Location("nodes", cursor=Key(Kind.NODE, id)))
+        await s.until(lambda: s.app.workspace.page.targets == (Key(Kind.NODE, id),), "the node")
+        await s.pilot.press("ctrl+p", *"labels", "enter")
+        await s.see("no changes")
+        assert "^s" not in screen_text(s.app)
+        await s.pilot.press("a", *"k=v")
+        await s.see("enter reviews the update; esc to change more first")
+        await s.pilot.press("enter")
+        await s.until(lambda: s.app.workspace.dialog.has_keys, "the confirmation")
+        assert "k" not in node["Spec"]["Labels"]
+        await s.pilot.press("y")
+        await s.until(lambda: "k" in s.server.world.nodes[id]["Spec"]["Labels"], "the label")
+
+
 async def test_keys_wait_for_a_slow_engine_and_a_draft_shows_in_other_sections() -> None:
     answer = asyncio.Event()
 

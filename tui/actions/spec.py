@@ -212,6 +212,8 @@ class ActionSpec:
     """Whether the action is in the footer only while a search is active, and then first."""
     short: str = ""
     """Shorter footer title for narrow screens, if the action has a ``mode``."""
+    footer_title: Callable[[ActionContext], str] | None = None
+    """Returns what a key that toggles would do now."""
     mode: str = ""
     """ID of the input mode, such as ``form``, in which the action's keys are active; empty for ordinary actions.
 

@@ -147,6 +147,10 @@ def _parts(
         rows += [line(" " * (1 + size.label), piece) for piece in rest]
         if focused and form.suggestions is not None:
             rows += _suggestion_rows(form.suggestions, size)
+        elif focused and form.one_section and not form.picking and (text or form.touched):
+            review, down = form.keys.shown("values.review"), form.keys.shown("form.down")
+            more = form.keys.shown("values.keep") if form.by_rows(field) and text else down
+            rows += _text(size, f"{review} reviews the update; {more} to change more first", "muted", 2)
         problem = _row_problem(form, field, number, texts)
         rows += _finding_rows(problem, field.syntax.split(text), size, 2) if problem is not None else []
         yield rows

@@ -158,7 +158,10 @@ def keeps_place(action: ActionSpec, context: ActionContext) -> bool:
 def _hint(action: ActionSpec, context: ActionContext) -> list[Span]:
     key = display(action.keys[0])
     if availability(action, context) is True:
-        return [(key, "strong bold"), (f" {action.title}", "muted")]
+        return [
+            (key, "strong bold"),
+            (f" {action.footer_title(context) if action.footer_title else action.title}", "muted"),
+        ]
     if keeps_place(action, context):
         return [(key, "faint"), (f" {action.title}", "faint")]
     return []

@@ -78,7 +78,7 @@ FORM_KEYS: tuple[ActionSpec, ...] = (
     _values("values.row", "change", "change", "Changes the selected value; so does its number.", "enter", "e"),
     _values("values.row", "add", "add", "Adds a value to the list.", "a", "n", "plus"),
     _values("values.row", "delete", "delete", "Deletes the selected value from the list.", "ctrl+d", "delete"),
-    _values("values.input", "review", "update", "Submits the changes.", "enter", changes=True),
+    _values("values.input", "review", "review", "Shows the changes for confirmation.", "enter", changes=True),
     _values("values.opened", "keep", "back to list", "Returns to the list; the typed text stays.", "escape", footer=2),
     _values("values.entered", "leave", "back", "Returns to the essentials; the changes stay.", "escape", footer=0),
     _find("find-down", "next", "Selects the next matching field.", "down", shared=_CHOOSE, footer=1),

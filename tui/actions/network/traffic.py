@@ -81,6 +81,16 @@ TRAFFIC: tuple[ActionSpec, ...] = (
         when=_PEER.applies,
         run=_PEER,
     ),
+    ActionSpec(
+        id="all-traffic",
+        title="traffic",
+        help="Shows the connections in the whole swarm, if nothing is selected.",
+        group="Object",
+        verb="traffic",
+        arguments="[NAME]",
+        low_priority=True,
+        run=_flows,
+    ),
     program_command(
         id="flows",
         title="swarm traffic",

@@ -117,6 +117,7 @@ class _Change:
     ``request``.
     """
     dry: bool = False
+    confirm: bool = False
     dialog: Callable[[Prepared, Callable[[bool], None]], Dialog] | None = None
     merged: Compiled | None = None
     """If someone else changed the same object in the meantime: both changes combined. It is sent instead of
@@ -183,6 +184,7 @@ class ChangeFlow:
         title: str = "",
         node: str = "",
         read: Json = None,
+        confirm: bool = False,
         on: ChangeCallbacks | None = None,
         dialog: Callable[[Prepared, Callable[[bool], None]], Dialog] | None = None,
     ) -> None:
@@ -191,12 +193,13 @@ class ChangeFlow:
         ``read`` is for edit forms: it is the object's spec from when the form opened. It is used to detect concurrent
         edits.
 
-        ``dialog`` is a function that builds a custom confirmation dialog. With a custom dialog, the user must confirm
-        even a harmless command.
+        ``dialog`` is a function that builds a custom confirmation dialog. With it, or with ``confirm``, the user must
+        confirm even a harmless command.
         """
         on = on or ChangeCallbacks()
         request = replace(request, node=node or request.node)
-        self._start(_Change(request=request, targets=tuple(targets), title=title, read=read, on=on, dialog=dialog))
+        change = _Change(request=request, targets=tuple(targets), title=title, read=read, on=on, dialog=dialog)
+        self._start(replace(change, confirm=confirm))
 
     def _start(self, change: _Change) -> None:
         if not change.dry and self._ui.defer_until_confirmed(lambda: self._start(change)):
@@ -349,6 +352,7 @@ class ChangeFlow:
 
         needs_confirmation = (
             whole.plan.verdict is not ConfirmationLevel.DO
+            or change.confirm
             or change.dialog is not None
             or bool(whole.plan.services)
             or isinstance(batch, AtomicBatch)

@@ -73,6 +73,7 @@ THREE_COLUMN_WIDTH = 120
 SPACIOUS_HEIGHT = 38
 #: Widths of the list of sections and of the right column. The latter grows on screens wider than 160 columns.
 _SECTIONS, _SIDE = 25, 46
+_MIN_FIELDS = 60
 _RPC = re.compile(r"(?:rpc error: code = \w+ desc = )+")
 
 
@@ -388,6 +389,8 @@ class FormPage(OwnKeysPage):
         if current.one_section:
             without = frozenset({"form.next", "form.section", "form.error", "form.beside", "form.about"})
             without |= {"form.offer" if current.picking or current.field is None else "form.send"}
+        if current.spec.edits and not current.touched:
+            without |= {"form.send", "values.review"}
         if not current.edit.text:
             without |= {"values.change", "values.delete"}
         leave = "" if current.search is not None or "values.opened" in self.modes else "leave"
@@ -551,6 +554,7 @@ class FormPage(OwnKeysPage):
                 self.location.scope if spec.edits else (),
                 node=spec.engine.node(validation.view),
                 read=original.spec if original is not None else None,
+                confirm=current.one_section,  # enter submits there, and may have been meant to end the row
                 on=ChangeCallbacks(
                     refused=partial(self._refused, current),
                     done=partial(self._done, current),
@@ -765,7 +769,7 @@ def regions(width: int, height: int) -> dict[str, Region]:
     }
     if width < THREE_COLUMN_WIDTH:
         return {**equal, "form-fields": Region(0, 1, width, body)}
-    side = min(64, _SIDE + max(0, width - 160) // 2)
+    side = min(64, _SIDE + max(0, width - 160) // 2, width - _SECTIONS - _MIN_FIELDS - 2)
     middle = width - _SECTIONS - side - 2
     return {
         **equal,

@@ -67,7 +67,7 @@ class DescribePage(InspectPage):
             if self._content is None:
                 return (*detail.lines, *self._events(key, ctx, width))
             state, *rest = detail.lines
-            return (state, *content_rows(self._content), BLANK, *rest)
+            return (state, *content_rows(self._content, width), BLANK, *rest)
         node = ctx.snapshot.nodes.get(node_of(ctx.snapshot, key)) if key.kind is Kind.CONTAINER else None
         if node is not None and is_blocked(node.id, ctx):
             _, why, hint = missing_line(node, ctx)

@@ -14,6 +14,7 @@ from backends.state.secrets import service_secrets
 from backends.util.redaction import redacted
 from tui.screens.pages.facts import InspectPage
 from tui.text.ago import ago, number
+from tui.text.fit import line_width
 from tui.text.span import Line
 from tui.text.symbols import sym
 from tui.views.details.objects import get, name_of
@@ -33,6 +34,7 @@ class YamlPage(InspectPage):
         super().__init__(location)
         self._read_at = 0.0
         self._hides = False
+        self._widest = 0
         self._page_actions |= {"copy-with-secrets": self._copy_with_secrets, "toggle-json": self._toggle_json}
 
     @property
@@ -54,6 +56,7 @@ class YamlPage(InspectPage):
             shown = redacted(self._document, service_secrets(get(snapshot, self.location.scope[-1]), snapshot))
             self._hides = shown != self._document
             self._raw = render(shown, snapshot, self._ctx.now, form=self._format)
+            self._widest = max(map(line_width, self._raw.lines), default=0)
 
     def rows(self, ctx: RenderContext, width: int) -> Sequence[Line]:
         return self._raw.lines or ((self.waiting,),)
@@ -81,7 +84,9 @@ class YamlPage(InspectPage):
         if not self._raw.lines:
             return ()
         hidden = "secrets hidden" if self._hides else ""
-        parts = (self.hits, hidden, f"{number(len(self._raw.lines))} lines", f"read {ago(self._read_at, ctx.now)}")
+        right = self.ui.keymap.key("move.right") if self._widest > self.view.text_width else ""
+        lines = f"{number(len(self._raw.lines))} lines{right and f', {right} scrolls'}"
+        parts = (self.hits, hidden, lines, f"read {ago(self._read_at, ctx.now)}")
         return (("   ".join(filter(None, parts)), ""),)
 
     def as_of(self, ctx: RenderContext) -> Line:

@@ -19,7 +19,7 @@ _ENDS = frozenset(
     {"die", "stop", "kill", "destroy", "remove", "delete", "disconnect", "unmount", "untag", "prune"}
     | {"shutdown", "complete"}
 )
-_SHORT = {"health_status": "health", "updatestate": "update"}
+_SHORT = {"health_status": "health", "updatestate": "update", "back": "reconnected"}
 _TASK_ID_SUFFIX = re.compile(r"(\.[a-z0-9]{4})[a-z0-9]{21}$")
 SYMBOLS = {"ok": "ok", "chg": "changing", "warn": "look", "err": "fail"}
 
@@ -85,7 +85,8 @@ def mark_text(event: Event, snapshot: Snapshot) -> str:
     The message names the affected node, unless that is the node that the user connected to.
     """
     node = event_node(event, snapshot) if event.node_id != snapshot.node_id else ""
-    return f"{node}: {event.text}" if node and node not in event.text else event.text
+    colon = "" if event.action == "back" else ":"
+    return f"{node}{colon} {event.text}" if node and node not in event.text else event.text
 
 
 def event_action(event: Event) -> Line:
@@ -122,7 +123,7 @@ def mark_line(event: Event, ctx: RenderContext, width: int) -> Line:
     It shows where events were missed, or where the event stream disconnected or reconnected.
     """
     gap = event.source is EventSource.GAP
-    head = f" {sym('look')} {'gap' if gap else event.action or 'stream'} "
+    head = f" {sym('look')} {'gap' if gap else _SHORT.get(event.action, event.action) or 'stream'} "
     text = line(
         (head, "warn" if gap or event.severity in ("warn", "err") else "muted"),
         (mark_text(event, ctx.snapshot), ""),

@@ -11,7 +11,7 @@ from backends.state.relations import relations
 from backends.state.severity import rank
 from backends.util.quoting import command_line
 from backends.util.wording import listing
-from tui.text.ago import age, ago, duration, size
+from tui.text.ago import age, ago, duration, plural, size
 from tui.text.span import Line, line, muted, plain
 from tui.text.symbols import gauge, health_state, sym
 from tui.views.details.errors import error_block
@@ -79,7 +79,7 @@ def node_detail(node: Node, ctx: RenderContext, cells: int, *, full: bool = Fals
     since = (
         f", joined {duration(ctx.now - node.created)} ago" if node.created is not None and h.state == "ready" else ""
     )
-    sheet.fact("state", node_state_line(node, ctx), f", {_availability_text(node)}", since)
+    sheet.fact("state", node_state_line(node, ctx), f", {_availability_text(node, ctx)}", since)
     sheet.fact("", h.reason if h.state not in ("ready", "drained", "paused") else "")
     sheet.fact("role", _role(node))
     sheet.fact("address", spaced(node.address, _raft_address(node)))
@@ -113,7 +113,15 @@ def _clock(node: Node, ctx: RenderContext) -> Line:
     return line((skew, "warn"), "; event times are adjusted for this") if skew else ()
 
 
-def _availability_text(node: Node) -> str:
+def still_stopping(node: Node, snapshot: Snapshot) -> int:
+    """Returns the number of tasks that a drained node has yet to stop."""
+    draining = node.availability == "drain" and node.state == "ready"
+    return sum(not task.is_over for task in relations(snapshot).tasks_on(node.id)) if draining else 0
+
+
+def _availability_text(node: Node, ctx: RenderContext) -> str:
+    if left := still_stopping(node, ctx.snapshot):
+        return f"draining: {plural(left, 'task')} still stopping"
     return {"active": "active", "drain": "drained: runs no tasks", "pause": "paused: accepts no new tasks"}.get(
         node.availability, node.availability
     )
@@ -150,7 +158,7 @@ def _tasks(sheet: Sheet, node: Node) -> None:
     tasks = running_on(node.id, ctx.snapshot)
     failed = [t for t in related.tasks_on(node.id) if t.failed]
     if not tasks:
-        sheet.head("Tasks", "none")
+        sheet.head("Tasks", f"{left} still stopping" if (left := still_stopping(node, ctx.snapshot)) else "none")
     else:
         ordered = sorted(tasks, key=lambda t: (rank(task_state(t, ctx)), related.task_name(t)))
         shown = sorted(sheet.first(ordered, _TASKS), key=related.task_name)
@@ -200,7 +208,7 @@ def _compact(node: Node, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     access = one_row("access", spaced(access_line(node, ctx), muted(why)), cells=cells)
     taken = f", of which tasks reserve {size(memory)}" if (memory := reserved_memory(node, ctx)) else ""
     rows = [
-        one_row("state", node_state_line(node, ctx), f", {_availability_text(node)}", cells=cells),
+        one_row("state", node_state_line(node, ctx), f", {_availability_text(node, ctx)}", cells=cells),
         one_row("", h.reason, cells=cells) if h.severity in ("err", "warn") and h.reason else (),
         access if obstacle else (),
         load_row(ctx, node.key, cells),

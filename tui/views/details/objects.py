@@ -9,6 +9,7 @@ from typing import Any
 from backends.model import Key, Kind, Snapshot, Task, Value
 from backends.state.projects import projects
 from backends.state.relations import relations
+from backends.util.wording import listing
 from tui.text.spelling import nearest
 from tui.views.details.container import container_name
 
@@ -134,6 +135,8 @@ def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
         by_prefix = [key for kind in ordered for key in _by_id_prefix(snapshot, name, kind)]
         if len(by_prefix) == 1:
             return by_prefix[0]
+        if by_prefix and all(key.kind in (Kind.STACK, Kind.PROJECT) for key in by_prefix):
+            return f"{name} matches {listing(sorted(key.id for key in by_prefix), 3)}; type more of the name."
         if by_prefix:
             return f"{len(by_prefix)} IDs start with {name}; type more of the ID."
     loading = snapshot.is_manager and not snapshot.services and Kind.SERVICE not in snapshot.listed

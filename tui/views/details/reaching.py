@@ -123,7 +123,8 @@ def _choice_rows(choices: Choices, ctx: RenderContext, cells: int, limit: int) -
         if pulls:
             sheet.text(("May pull", "warn bold"), f" {images}; a tag may then mean a newer image.", later, indent=2)
         else:
-            sheet.text("Pulls nothing now." if later else "Pulls nothing.", later, indent=2)
+            nothing = "Pulls nothing now." if later else "Pulls nothing."
+            sheet.text("Runs from an image already on the node. ", nothing, later, indent=2)
     else:
         choice("The relay service is not available", choices.refusal and f": {choices.refusal}")
     add(unserved, "fail", 2)

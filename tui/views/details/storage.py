@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import posixpath
+from functools import lru_cache
 
 from backends.model import Config, Image, Key, Secret, Service, Snapshot, Volume
 from backends.state.relations import relations
@@ -10,6 +11,7 @@ from backends.state.secrets import redacted_in
 from backends.util.quoting import command_line
 from backends.util.wording import listing
 from tui.text.ago import ago, plural, size
+from tui.text.fit import line_width, wrap_line
 from tui.text.span import BLANK, Line, line, muted
 from tui.text.symbols import state
 from tui.views.details.container import container_name, container_state_line, host_name
@@ -130,7 +132,8 @@ def data_detail(item: Config | Secret, ctx: RenderContext, cells: int, *, full: 
     return sheet.detail(item.name, compact, command)
 
 
-def content_rows(content: bytes) -> tuple[Line, ...]:
+@lru_cache(maxsize=1)
+def content_rows(content: bytes, cells: int) -> tuple[Line, ...]:
     """Renders a config's content with line numbers, or only its size if it is binary."""
     try:
         text = content.decode()
@@ -140,4 +143,6 @@ def content_rows(content: bytes) -> tuple[Line, ...]:
         return (BLANK, line(("Content", "strong bold"), (f"  binary, {len(content):,} bytes; not shown", "muted")))
     rows = text.removesuffix("\n").split("\n")
     title = line(("Content", "strong bold"), (f"  {plural(len(rows), 'line')}", "muted"))
-    return (BLANK, title, *(line((f"{at:>4}  ", "faint"), row.rstrip("\r")) for at, row in enumerate(rows, 1)))
+    numbered = (line((f"{at:>4}  ", "faint"), row.rstrip("\r")) for at, row in enumerate(rows, 1))
+    wrapped = (wrap_line(row, cells, indent=6) if line_width(row) > cells else [row] for row in numbered)
+    return (BLANK, title, *(part for parts in wrapped for part in parts))

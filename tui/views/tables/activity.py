@@ -57,12 +57,13 @@ def _key(activity: int, event: int | str) -> Key:
 
 
 def _raw(event: Event, ctx: RenderContext) -> Line:
-    return line(event_action(event), (f" {event.type}  ", "faint"), muted(short_event_text(event, ctx.snapshot)))
+    kind = " " if event.is_marker else f" {event.type}  "
+    return line(event_action(event), (kind, "faint"), muted(short_event_text(event, ctx.snapshot)))
 
 
 def _what(row: ActivityRow, ctx: RenderContext) -> Line:
     if row.part:
-        return _raw(row.part, ctx)
+        return line("  ", _raw(row.part, ctx))
     said = row.said
     detail = muted(f": {shorten_name(said.detail, 60)}") if said.detail else ()
     return line((symbol_of(said), said.severity or "muted"), f" {said.what}", detail)
@@ -105,7 +106,7 @@ class EventTables:
             },
             "object": {
                 "narrow": 30,
-                "cell": lambda r, ctx: muted(event_object(r.part)) if r.part else r.said.name,
+                "cell": lambda r, ctx: muted(f"  {event_object(r.part)}") if r.part else r.said.name,
                 "sort": lambda r, ctx: r.said.name,
                 "among": lambda r, ctx: namesakes(r.said.name, r.stack, ctx.snapshot),
             },

@@ -25,6 +25,7 @@ from tui.views.details.node import (
     reserved_memory,
     role_line,
     running_on,
+    still_stopping,
     tasks_known,
 )
 from tui.views.locations import Location
@@ -100,7 +101,7 @@ def _task_count(node: Node, ctx: RenderContext) -> int:
 
 
 def _tasks(node: Node, ctx: RenderContext) -> Line:
-    count = _task_count(node, ctx)
+    count = still_stopping(node, ctx.snapshot) or _task_count(node, ctx)
     return ((str(count), "" if count else "muted"),) if tasks_known(ctx.snapshot) else ()
 
 

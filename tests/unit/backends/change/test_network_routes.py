@@ -112,6 +112,9 @@ class FakeNodes:
     def __init__(self, responses: dict[str, str | Exception | None]) -> None:
         self.responses, self.queried = responses, list[str]()
 
+    def access_status(self, node_id: str) -> None:
+        return None
+
     async def run(self, node_id: str, command: str, *, limit: float = 30.0) -> Any:
         from backends.model.api import Completed
 

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from backends.model import Key, Snapshot
+from backends.model import Key
 from backends.state.grouping import Memo
 from backends.state.relations import relations
 from backends.state.traffic.flow import Traffic
@@ -20,6 +20,7 @@ from tui.text.symbols import sym
 from tui.views.details.network.model import Canvas
 from tui.views.details.network.network import address_use
 from tui.views.render import RenderContext
+from tui.views.scope import any_in_scope
 
 #: Sizes in cells: minimum width of the network names, offset of the first service, minimum and maximum service spacing.
 _LABELS, _FIRST, _STEP, _WIDEST = 19, 4, 11, 18
@@ -50,12 +51,13 @@ class _CallGraph:
     It is computed once and reused each time the traffic diagram is drawn.
     """
 
-    def __init__(self, traffic: Traffic, snapshot: Snapshot) -> None:
-        self._services = snapshot.services
+    def __init__(self, traffic: Traffic, ctx: RenderContext) -> None:
+        self._services = ctx.snapshot.services
         self._names = {end.key: end.name for flow in traffic.flows for end in (flow.caller, flow.called)}
         counts = defaultdict[tuple[Side, Side, str], int](int)
         for flow in traffic.flows:
-            if flow.caller.key != flow.called.key:
+            ends = filter(None, (flow.caller.key, flow.called.key))
+            if flow.caller.key != flow.called.key and any_in_scope(ends, ctx):
                 counts[flow.caller.key, flow.called.key, flow.network] += flow.now
         self.pairs = sorted((_BusPair(*sides, now) for sides, now in counts.items()), key=lambda pair: -pair.now)
         """The client-server pairs, sorted by their number of open connections, highest first."""
@@ -64,7 +66,8 @@ class _CallGraph:
             calls[pair.caller].append(pair.called)
             self._neighbours[pair.caller].append(pair.called)
             self._neighbours[pair.called].append(pair.caller)
-        running = sorted((service.key for service in snapshot.services.values() if is_up(service)), key=self.name)
+        scoped = (service for service in self._services.values() if ctx.stack_scope in ("", service.stack))
+        running = sorted((service.key for service in scoped if is_up(service)), key=self.name)
         self._order = dict[Side, None]()
         """The services in left-to-right order. Each client is followed by its servers, busiest first. Services without
         traffic come last.
@@ -108,8 +111,8 @@ class _CallGraph:
 _MAP: Memo[_CallGraph] = Memo()
 
 
-def _call_graph(traffic: Traffic, snapshot: Snapshot) -> _CallGraph:
-    return _MAP.get(snapshot, (traffic, snapshot.services), lambda: _CallGraph(traffic, snapshot))
+def _call_graph(traffic: Traffic, ctx: RenderContext) -> _CallGraph:
+    return _MAP.get(ctx.snapshot, (traffic, ctx.snapshot.services, ctx.stack_scope), lambda: _CallGraph(traffic, ctx))
 
 
 def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height: int) -> tuple[Line, ...]:
@@ -118,7 +121,7 @@ def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height:
     ``focus`` is the service to highlight. ``cells`` is the diagram's width.
     """
     related, snapshot = relations(ctx.snapshot), ctx.snapshot
-    graph = _call_graph(traffic, snapshot)
+    graph = _call_graph(traffic, ctx)
     longest = max((width(network.name) for network in snapshot.networks.values()), default=0)
     labels = max(_LABELS, min(longest + 3, cells // 5))
     room = cells - labels - 2 * _FIRST
@@ -137,7 +140,8 @@ def buses(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height:
             for side in (pair.caller, pair.called):
                 joined.setdefault(side, set()).add(pair.network)
     elsewhere = {pair.network for pair in graph.pairs} - lanes.keys()
-    swarm = (net.name for net in snapshot.networks.values() if net.is_swarm and not net.config_only)
+    scoped = (net for net in snapshot.networks.values() if any_in_scope([net.key], ctx))
+    swarm = (net.name for net in scoped if net.is_swarm and not net.config_only)
     on = {name: [side for side in sides if name in joined.get(side, ())] for name in dict.fromkeys((*lanes, *swarm))}
     on = {name: there for name, there in on.items() if there or name not in elsewhere}
     canvas = Canvas(cells, height)
@@ -247,7 +251,7 @@ def path(traffic: Traffic, ctx: RenderContext, focus: Side, cells: int, height: 
 
     Example: ``outside ━▸ traefik ━▸ web``.
     """
-    graph = _call_graph(traffic, ctx.snapshot)
+    graph = _call_graph(traffic, ctx)
     chain: list[Side] = [focus]
     links: list[_BusPair] = []
     room = cells - 4 - width(graph.name(focus)[1])

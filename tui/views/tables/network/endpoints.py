@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from backends.model import Changes, Key, Kind, LinkState, Network, Snapshot
+from backends.state.relations import relations
 from backends.state.severity import severity
 from tui.text.span import Line, muted
 from tui.views.details.network.endpoint import (
@@ -60,9 +61,12 @@ def _footer(ctx: RenderContext, location: Location, cells: int) -> Sequence[Line
     network = _network(ctx.snapshot, location)
     if network is None or not network.is_swarm:
         return ()
-    links = ctx.snapshot.links.values()
-    connected = 1 + sum(1 for link in links if link.state is LinkState.LIVE)
-    where = "this node only" if not links else f"{connected} of {len(ctx.snapshot.nodes)} nodes"
+    snapshot = ctx.snapshot
+    connected = {snapshot.node_id, *(id for id, link in snapshot.links.items() if link.state is LinkState.LIVE)}
+    # A node that does not use the network has nothing to report.
+    using = {task.node_id for task in relations(snapshot).tasks_in(network.id) if task.state == "running"}
+    awaited = (connected if network.ingress else using) - {end.node_id for end in network.endpoints}
+    where = f"{len(connected - awaited)} of {len(snapshot.nodes)} nodes" if snapshot.links else "this node only"
     text = f"Tasks: all nodes. Load balancers and standalone containers: {where}."
     return (((text, "faint"),),)
 

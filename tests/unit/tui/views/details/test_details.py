@@ -453,14 +453,15 @@ def test_reachable_services_use_the_free_rows() -> None:
 
 
 def test_config_content_is_numbered_unless_binary() -> None:
-    assert [plain(row) for row in content_rows(b"a\r\n\nb\n")][1:] == [
+    assert [plain(row) for row in content_rows(b"one two three", 14)][2:] == ["   1  one two", "      three"]
+    assert [plain(row) for row in content_rows(b"a\r\n\nb\n", 80)][1:] == [
         "Content  3 lines",
         "   1  a",
         "   2  ",
         "   3  b",
     ]
     for binary in (b"\x89PNG\xff", b"a\0b"):
-        assert plain(content_rows(binary)[-1]) == f"Content  binary, {len(binary)} bytes; not shown"
+        assert plain(content_rows(binary, 80)[-1]) == f"Content  binary, {len(binary)} bytes; not shown"
 
 
 def test_large_task_list_watches_only_visible_services() -> None:
