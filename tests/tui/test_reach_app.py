@@ -490,7 +490,7 @@ async def test_marks_in_events_name_their_node() -> None:
         screen = await fake.shows(pilot, "was reconnected after 3 s", "worker-2 is gone")
         assert "worker-2: " not in screen
         assert any("worker-1" in row and "after 3 s" in row for row in screen.splitlines())
-        assert "worker-1: after 3 s" in plain(mark_line(fake.cluster.events.entries[0], fake.app.workspace.ctx, 80))
+        assert "worker-1 after 3 s" in plain(mark_line(fake.cluster.events.entries[0], fake.app.workspace.ctx, 80))
 
 
 async def test_views_name_the_key_and_show_the_link_until_it_has_ended() -> None:

@@ -120,11 +120,12 @@ def _choice_rows(choices: Choices, ctx: RenderContext, cells: int, limit: int) -
         later = f" Nodes added later may pull {choices.relay_image}." * (choices.relay_image not in ("", *pulls))
         images = "; ".join(f"{image} on {nodes(names)}" for image, names in pulls.items())
         images = images if full or (limit > 1 and len(pulls) == 1) else plural(len(pulls), "image")
+        if limit and choices.relay_image not in pulls:
+            sheet.text("It runs from an image already on the node.", indent=2)
         if pulls:
             sheet.text(("May pull", "warn bold"), f" {images}; a tag may then mean a newer image.", later, indent=2)
         else:
-            nothing = "Pulls nothing now." if later else "Pulls nothing."
-            sheet.text("Runs from an image already on the node. ", nothing, later, indent=2)
+            sheet.text("Pulls nothing now." if later else "Pulls nothing.", later, indent=2)
     else:
         choice("The relay service is not available", choices.refusal and f": {choices.refusal}")
     add(unserved, "fail", 2)
