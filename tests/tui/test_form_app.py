@@ -520,7 +520,7 @@ async def test_a_draft_outlives_the_program_without_its_secrets(tmp_path: Path) 
         await pilot.press("n")
         # THEN all is there but the secret, and that is reported at its field
         await until(pilot, shows(app, "Sensitive values are not"))
-        assert "replace *** with the" in screen_text(app)
+        assert all(part in screen_text(app) for part in ("saved: replace", "*** with the value"))
         current = page(app).form
         assert current is not None
         assert current.values["name"] == ("shop",)

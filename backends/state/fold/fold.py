@@ -218,12 +218,15 @@ def _clock_measured(draft: SnapshotDraft, measurement: ClockMeasured) -> None:
 def _inspected(draft: SnapshotDraft, inspection: NetworkInspected) -> None:
     key = Key(Kind.NETWORK, inspection.network.id)
     reported = draft.reported_at(key)
-    if reported is not None and reported > inspection.at:
-        if draft.get(*key) is not None:
-            draft.dirty.add(Dirty(Kind.NETWORK, "endpoints", key.id, inspection.node_id))
-        return
     network = inspection.network
     old = draft.networks.get(network.id)
+    if reported is not None and reported > inspection.at:
+        if old is not None:
+            draft.dirty.add(Dirty(Kind.NETWORK, "endpoints", key.id, inspection.node_id))
+        if old is None or not (old.is_swarm and old.inspected):
+            return
+        # All nodes are asked at once, and another node's newer response lacks this node's endpoints.
+        network = replace(old, endpoints=network.endpoints)
     if is_relay(network.name, network.labels) or (old is None and is_leftover(draft, network)):
         return
     if old is not None and network.is_swarm:

@@ -226,6 +226,8 @@ def test_endpoints_of_other_nodes_stay() -> None:
     )
     s = fold(EMPTY, [NetworkInspected(one, 5.0, N), NetworkInspected(two, 6.0, "x")]).snapshot
     assert [e.name for e in s.networks["n1"].endpoints] == ["a", "b"]
+    late = fold(EMPTY, [NetworkInspected(two, 6.0, "x"), NetworkInspected(one, 5.0, N)]).snapshot
+    assert [e.name for e in late.networks["n1"].endpoints] == ["b", "a"]
 
 
 def test_swarm_network_survives_a_local_destroy() -> None:

@@ -143,7 +143,9 @@ def container_endpoint(container: Container, network: Network, snapshot: Snapsho
 
 
 def _inspected_endpoint(endpoint: Endpoint, network: Network) -> EndpointRow:
-    ident = endpoint.container_id or endpoint.endpoint_id or endpoint.name
+    # Every node lists its load balancer of the routing mesh as "ingress-sbox".
+    container_id = "" if endpoint.container_id.endswith("-sbox") else endpoint.container_id
+    ident = container_id or endpoint.endpoint_id or endpoint.name
     return EndpointRow(
         key=Key(Kind.ENGINE, f"endpoint/{network.id}/{ident}"),
         name=endpoint.name or ident[:12],
@@ -153,8 +155,7 @@ def _inspected_endpoint(endpoint: Endpoint, network: Network) -> EndpointRow:
         ipv6=host(endpoint.ipv6),
         mac=endpoint.mac,
         endpoint_id=endpoint.endpoint_id,
-        # The routing mesh's load balancer is listed as "ingress-sbox".
-        balancer=not endpoint.container_id or endpoint.container_id.endswith("-sbox"),
+        balancer=not container_id,
     )
 
 
