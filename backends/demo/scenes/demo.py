@@ -24,12 +24,12 @@ _UPDATES = (
     (1801.0, "node", "manager-3", "reachability", "unreachable", "reachable"),
     (1260.0, "node", "manager-2", "", "", ""),
     (665.0, "service", "shop_worker", "image", pinned("shop/worker:1.9"), pinned("shop/worker:1.10")),
-    (665.0, "service", "shop_worker", "updatestate", "", "updating"),
+    (664.99, "service", "shop_worker", "updatestate", "", "updating"),
     (600.0, "service", "shop_worker", "updatestate", "updating", "completed"),
     (386.0, "node", "worker-5", "state", "ready", "unknown"),
     (364.0, "node", "worker-5", "state", "unknown", "down"),
     (43.0, "service", "shop_api", "image", pinned("shop/api:2.8.0"), pinned("shop/api:2.8.1")),
-    (43.0, "service", "shop_api", "updatestate", "completed", "updating"),
+    (42.99, "service", "shop_api", "updatestate", "", "updating"),
 )
 
 
