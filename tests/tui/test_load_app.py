@@ -77,6 +77,14 @@ async def test_metrics_resort_rows_despite_other_changes() -> None:
         await until(pilot, lambda: "two" in row(app, 4))
 
 
+async def test_the_detail_title_follows_a_new_top_row() -> None:
+    app = make_app(machine(), view="top")
+    async with app.run_test(size=(80, 24)) as pilot:
+        for name, red in (("red", 98.0), ("two", 3.0)):
+            measured(app, one=1.0, two=20.0, red=red)
+            await until(pilot, lambda name=name: name in row(app, 4) and f"── {name} " in screen_text(app))
+
+
 async def test_rows_keep_their_order_just_after_a_key(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(table, "HOLD", 600.0)
     app = make_app(machine(), view="top")

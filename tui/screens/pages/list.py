@@ -364,8 +364,8 @@ class ListPage(Page):
             self.table.update_metrics(frame.ctx, self._filter is not None and bool(self._filter.metrics))
         if changes is None or rows or changes.load:
             self.show_detail()
-        if rows:
             self.show_rules()
+        if rows:
             self._request_missing_tasks()
         if changes is None or changes.events or changes.links:
             self.show_events()
@@ -568,7 +568,7 @@ class ListPage(Page):
         self._following = False
         if self.table.cursor_key != self.shown_key:
             self.show_detail()
-            self.show_rules()
+        self.show_rules()
         if self._events_follow:
             self.show_events()
         self.ui.cursor_moved()

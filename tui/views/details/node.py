@@ -199,7 +199,7 @@ def _compact(node: Node, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     h = node_health(node)
     tasks = running_on(node.id, ctx.snapshot)
     troubled = [t for t in tasks if task_state(t, ctx) not in ("running", "complete")]
-    counts = str(len(tasks)) if tasks_known(ctx.snapshot) else "not loaded yet"
+    counts = str(still_stopping(node, ctx.snapshot) or len(tasks)) if tasks_known(ctx.snapshot) else "not loaded yet"
     trouble = f"{len(troubled)} not running" if troubled else ""
     labels = listing([plain(pair) for pair in pairs(node.labels)], max_items=5)
     status = ctx.access_status.get(node.id)

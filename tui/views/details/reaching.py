@@ -121,7 +121,7 @@ def _choice_rows(choices: Choices, ctx: RenderContext, cells: int, limit: int) -
         images = "; ".join(f"{image} on {nodes(names)}" for image, names in pulls.items())
         images = images if full or (limit > 1 and len(pulls) == 1) else plural(len(pulls), "image")
         if limit and choices.relay_image not in pulls:
-            sheet.text("It runs from an image already on the node.", indent=2)
+            sheet.text("It borrows an image that the node already uses.", indent=2)
         if pulls:
             sheet.text(("May pull", "warn bold"), f" {images}; a tag may then mean a newer image.", later, indent=2)
         else:

@@ -131,6 +131,7 @@ class EventTables:
             fault=lambda r, ctx: r.said.severity in ("err", "warn") or r.event.is_marker,
             detail=self._detail,
             footer=self._footer,
+            indent=12,
             gone="is no longer listed",
         )
 

@@ -116,7 +116,7 @@ def access_line(node: Node, ctx: RenderContext) -> Line:
 def _relay_line(link: Link, relay: RelayStatus, ctx: RenderContext) -> Line:
     label = "relay (overlay)" if relay.route == "overlay" else "relay"
     if relay.phase == "failed":
-        return state("unreachable", f"relay: {relay.reason or 'failed'}".replace("relay: is ", "no relay: "))
+        return state("unreachable", f"no relay: {relay.reason or 'failed'}")
     if link.state is LinkState.LIVE:
         return state("ready", label)
     if link.state is LinkState.STALE:
