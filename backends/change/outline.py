@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from os.path import commonprefix
 
 from backends.change.diagnostic import format_diagnostic
 from backends.change.differences import json_changes
@@ -64,7 +65,7 @@ def outline(plan: Plan, snapshot: Snapshot, *, full: bool = False) -> Outline:
         losses += plan.drain.losses()
         omitted |= {plan.drain.message, *plan.drain.warnings()} - {*plan.drain.warnings(losses=False)}
     omitted |= {*losses}
-    rows = [*_quorum(plan), *_moves(plan, full), *_settings(plan, snapshot), *_objects(plan, snapshot)]
+    rows = [*_quorum(plan), *_moves(plan, snapshot, full), *_settings(plan, snapshot), *_objects(plan, snapshot)]
     removes = plan.compiled is not None and any(step.method == "DELETE" for step in plan.compiled.writes)
 
     def shown(text: str) -> bool:
@@ -145,13 +146,23 @@ def _settings(plan: Plan, snapshot: Snapshot) -> Iterator[Row]:
         yield from [Row(target.name, children=tuple(rows))] if targets[1:] and rows else rows
 
 
-def _moves(plan: Plan, full: bool) -> Iterator[Row]:
+def brief_node_names(names: set[str]) -> dict[str, str]:
+    """Drops the domain and the leading words that all nodes share, so that a narrow column tells them apart."""
+    hosts = {name: name.partition(".")[0] for name in names}
+    if len(set(hosts.values())) < len(names) or any(host.isdigit() for host in hosts.values()):
+        hosts = {name: name for name in names}
+    shared = len(commonprefix([host.split("-")[:-2] for host in hosts.values()]))  # noqa: RUF071
+    return {name: "…" * bool(shared) + host.split("-", shared)[-1] for name, host in hosts.items()}
+
+
+def _moves(plan: Plan, snapshot: Snapshot, full: bool) -> Iterator[Row]:
     if plan.drain is None:
         return
-    names = {node.id: node.name for node in plan.drain.nodes}
+    brief = brief_node_names({node.name for node in (*snapshot.nodes.values(), *plan.drain.nodes)})
+    names = {node.id: brief[node.name] for node in plan.drain.nodes}
     for moved in plan.drain.moved:
         now = f"{len(moved.tasks)} on {listing(sorted({names[task.node_id] for task in moved.tasks}), 2)}"
-        places = " or ".join(moved.destinations[: 3 if full else 1])
+        places = " or ".join(brief.get(name, name) for name in moved.destinations[: 3 if full else 1])
         after = "stopped" if moved.stop_only else "no node" if moved.stranded else f"likely {places}"
         if moved.leaves_data and not moved.stop_only:
             note, risk = "data stays behind", RiskLevel.LOSES

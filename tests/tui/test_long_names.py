@@ -3,6 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
+from backends.change.outline import brief_node_names
 from backends.model.api import LogLine
 from tests.tui.test_table_listing import listing_of, text, update
 from tests.unit.tui.views.tables.table_sample import Thing, World
@@ -65,6 +66,13 @@ def test_every_list_uses_its_room_and_keeps_names_apart(location, cells, wide):
         assert not slack
         assert table.slots[-1].x + table.slots[-1].width >= cells - rows.RIGHT
         assert not empty or all(width(text.rpartition("/")[2]) <= size for text, size in cut)
+
+
+def test_a_drain_names_nodes_by_what_sets_them_apart():
+    brief = {f"swarm-{host}.fra1.example.com": f"…{host}" for host in ("worker-01", "worker-02")}
+    assert brief_node_names(set(brief)) == brief
+    for names in ({"worker-1", "worker-2"}, {"db.fra1", "db.ams1"}, {"10.0.0.1", "db"}):
+        assert brief_node_names(names) == {name: name for name in names}
 
 
 def test_columns_follow_the_filter():

@@ -22,7 +22,9 @@ def contexts_table(contexts: Callable[[], list[ContextRow]]) -> TableSpec[Contex
         key=lambda row: Key(Kind.ENGINE, row.name),
         columns=(
             Column("name", "NAME", 30, _name, sort=lambda row, _: row.name, truncate="m", keep=True, sort_key="N"),
-            Column("url", "ENGINE", 40, lambda r, _: muted(r.url), lambda r, _: r.url, keep=True, narrow=22),
+            Column(
+                "url", "ENGINE", 40, lambda r, _: muted(r.url), lambda r, _: r.url, keep=True, narrow=22, truncate="m"
+            ),
             Column("about", "ABOUT", 0, _about, keep=True, narrow=20, truncate="w", wraps=True),
         ),
         extra_lines=lambda row, ctx, cells: (),
