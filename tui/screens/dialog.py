@@ -101,6 +101,8 @@ class Dialog:
 
     names_cluster = True
     """Whether the cluster's name follows the title, so that the user sees which cluster they are about to change."""
+    status_is_warning = False
+    """Whether a long title moves into the body to leave room for ``status``."""
     status = ""
     """Fixed text for the right end of the top border, such as ``not applied yet``. Override ``note`` for text that
     changes.
@@ -402,7 +404,8 @@ class DialogWidget(Widget):
         inner = max(10, cells - 6)
         foot = list(content.foot(ui.ctx, inner))
         self._tail = [*foot, BLANK, button_row(content, active=self.active)] if content.buttons() else foot
-        title = self._title = [] if content.fills_screen else long_title(ui, content, cells - 4)
+        border = cells - 4 - (len(content.note()) + 2 if content.status_is_warning else 0)
+        title = self._title = [] if content.fills_screen else long_title(ui, content, border)
         content.room = max_rows - 2 - len(self._tail) - len(title)
         self._rows = [*title, *content.body(ui.ctx, inner)]
         excess = len(self._rows) - len(title) - content.room

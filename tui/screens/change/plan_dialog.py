@@ -50,7 +50,7 @@ class PlanDialog(ConfirmDialog):
         elif not prepared.changes:
             self.border_color, self.status, self.confirm_label = "accent", "nothing changes", "check service health"
         elif choices or not plan.undo.possible:
-            self.status = "cannot be undone"
+            self.status, self.status_is_warning = "cannot be undone", True
 
     def title(self) -> str:
         return f"{self._title}?"
