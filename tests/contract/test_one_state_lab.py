@@ -107,21 +107,21 @@ def _is_still(snapshot: Snapshot, services: Mapping[str, Generated]) -> bool:
 def _check_views(snapshot: Snapshot, services: Mapping[str, Generated], counts: Mapping[str, str]) -> None:
     ctx = RenderContext(snapshot, now := time.time())
     health, cells = services_health(snapshot, now), {column.id: column.cell for column in SERVICES.columns}
-    rows = {row.service.name: row for row in SERVICES.rows(snapshot, Location("services"))}
+    rows = {row.name: row for row in SERVICES.rows(snapshot, Location("services"))}
     attention = {finding.name: finding.state for finding in findings(snapshot, now)}
     alarms = {alarm.name for alarm in advance(Alarms(), snapshot, (), now).listed}
     overview = {text.split()[0]: text for text in map(_text, stacks_block(ctx, 400, len(snapshot.stacks)).rows)}
     for name, one in services.items():
         row = rows[name]
-        assert health[row.service.id].state == one.state, (one, health[row.service.id].reason)
-        assert one.problem in (None, health[row.service.id].problem), one
+        assert health[row.id].state == one.state, (one, health[row.id].reason)
+        assert one.problem in (None, health[row.id].problem), one
         assert _text(cells["replicas"](row, ctx)) == counts[name], one
         assert one.state in _text(cells["state"](row, ctx)), one
         assert one.state in _text(stack_state_line(snapshot.stacks[name], ctx)), one
         assert one.state in overview[name], one
         assert one.state == "complete" or f" {counts[name].split()[0]} " in overview[name], one
         assert (attention.get(name), name in alarms) == ((None, False) if one.is_fine else (one.state, True)), one
-        assert rollout(row.service, snapshot, now).phase in _PHASES.get(one.state, {one.state}), one
+        assert rollout(row, snapshot, now).phase in _PHASES.get(one.state, {one.state}), one
     header = Counter({state: count for state, _, count in Tally().count(snapshot, now).services})
     assert header == Counter(h.state for h in health.values() if h.severity not in ("ok", "off"))
 
