@@ -147,7 +147,8 @@ async def test_closing_and_quitting_ask_about_a_running_shell() -> None:
         await s.see("Close the shell in webapp1.")
         await s.pilot.press("y")
         await s.until(lambda: not s.app.workspace.shells.open and not s.app.workspace.has_dock, "the end of the dock")
-        await s.gone("webapp1.1 on manager-1")
+        await s.gone("━ webapp1.1 on manager-1")
+        await s.gone("─ webapp1.1 on manager-1")
         assert s.app.workspace.page is s.app.workspace.pages.page
 
 

@@ -71,7 +71,7 @@ async def test_failed_removal_is_reported_and_retried() -> None:
 async def test_key_shows_the_plan_and_production_asks_for_the_name() -> None:
     async with stage(mark="production") as s:
         await s.line("services shop_postgres")
-        await s.gone("webapp1")
+        await s.until(lambda: s.app.workspace.page.table.shown == 1, "the filter")
         await s.pilot.press("R")
         await s.see("Type shop_postgres")
         await s.pilot.press("escape")
