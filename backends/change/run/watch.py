@@ -326,23 +326,25 @@ async def watch_all(
 ) -> AsyncGenerator[tuple[Convergence, ...], None]:
     """Follows updated services or nodes until they reach their desired state.
 
-    Yields the statuses of all ``targets`` whenever one changes. Stops when every status is final, after ``limit``
-    seconds, or when ``until`` is set. Closing the iterator does not stop the update in the swarm.
+    Yields the statuses of all ``targets`` whenever one, or its service, changes. Stops when every status is final,
+    after ``limit`` seconds, or when ``until`` is set. Closing the iterator does not stop the update in the swarm.
 
     The caller must call ``cluster.watch(interest_for(targets))``, so that the necessary data keeps being fetched.
     """
     clock = clock or SystemClock()
     updated, until = asyncio.Event(), until or asyncio.Event()
     unsubscribe = cluster.subscribe(lambda _: updated.set())
-    last: tuple[Convergence, ...] | None = None
+    last: object = None
     watchers = [ChangeWatcher(target, clock, wait_forever=wait_forever) for target in targets]
     try:
         while watchers:
             updated.clear()
             statuses = tuple(watcher.evaluate(cluster.snapshot) for watcher in watchers)
-            if statuses != last:
+            # A later update can overwrite a blocked change without altering its status.
+            services = (cluster.snapshot.services.get(t.service_id) for t in targets if isinstance(t, Watch))
+            if (current := (statuses, [service and service.version for service in services])) != last:
                 yield statuses
-                last = statuses
+                last = current
             left = None if limit is None else limit - watchers[0].elapsed
             if all(status.progress.ended for status in statuses) or (left is not None and left <= 0) or until.is_set():
                 return
