@@ -423,7 +423,9 @@ async def test_same_alarm_in_clusters_with_similar_names_leads_to_the_right_one(
         assert s.app.workspace is preprod
 
 
-async def test_close_declines_questions_and_frees_the_cluster() -> None:
+async def test_close_declines_questions_and_frees_the_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
+    # Collecting the whole test run's heap can block the loop for longer than the delay, and frozen objects stay.
+    monkeypatch.setattr(clusters, "FREEZE_DELAY", 600.0)
     async with two_swarms() as s:
         await s.line("close")
         await s.see("this is the only open cluster")

@@ -67,6 +67,8 @@ class Subscriptions:
     def _watch_now(self) -> None:
         self._timer = None
         workspace, parts = self._workspace, self._workspace.parts
+        if workspace.is_closed:  # stopping a timer does not recall a callback that is already queued
+            return
         interest = workspace.pages.page.interest if workspace.on_screen else Interest(ALWAYS)
         if parts.existing_dock and workspace.on_screen:
             interest = parts.dock.with_needs(interest)
@@ -90,7 +92,7 @@ class Subscriptions:
 
     def read_details(self) -> None:
         """Starts reading the log lines and drift that the page shows, unless the cursor is still moving."""
-        if self._timer is None:
+        if self._timer is None and not self._workspace.is_closed:
             self._read_last_logs()
             self.read_drift()
 
