@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
+from typing import Any
 
 import msgspec
 
@@ -92,7 +93,7 @@ def _line_builder(verb: str, other: str = "", states: frozenset[str] = frozenset
 
 
 def _spec(
-    verb: str, title: str, help: str, key: str = "", lines: LineBuilder | None = None, footer: int = 0
+    verb: str, title: str, help: str, key: str = "", lines: LineBuilder | None = None, **fields: Any
 ) -> ActionSpec:
     """Defines an action on containers, such as ``stop``.
 
@@ -109,9 +110,9 @@ def _spec(
         views=_CONTAINERS if key != "p" else frozenset({"containers"}),  # in Top, p opens the previous logs
         verb=verb,
         arguments="[CONTAINER]",
-        footer=footer,
         lines=_line_builder(verb),
         run=ChangeHandler(lines or _line_builder(verb)),
+        **fields,
     )
 
 
@@ -153,7 +154,7 @@ CONTAINERS: tuple[ActionSpec, ...] = (
         _line_builder("stop", "start", RUNNING),
         footer=2,
     ),
-    _spec("start", "start", "Starts the container."),
+    _spec("start", "start", "Starts the container.", minor=True),
     _spec(
         "pause",
         "pause",
@@ -161,10 +162,10 @@ CONTAINERS: tuple[ActionSpec, ...] = (
         "p",
         _line_builder("pause", "unpause", frozenset({"running"})),
     ),
-    _spec("unpause", "unpause", "Resumes a paused container."),
+    _spec("unpause", "unpause", "Resumes a paused container.", minor=True),
     _spec("restart", "restart", "Restarts the container; its data is kept.", "r", footer=3),
     _spec("kill", "kill", "Kills the container immediately; docker kill --signal sends another signal."),
-    _spec("wait", "wait", "Waits for the container to stop, then notifies you."),
+    _spec("wait", "wait", "Waits for the container to stop, then notifies you.", minor=True),
     ActionSpec(
         id="container.inside",
         title="processes",

@@ -31,6 +31,7 @@ EVENT_ACTIONS = (
         title="selection's events",
         help="Limits the event pane to the selected row, or shows all events again.",
         keys=("ctrl+e",),
+        minor=True,
         views=FOLLOWING_VIEWS,
         group="Panes",
         section="View",

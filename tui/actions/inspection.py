@@ -154,6 +154,7 @@ INSPECTION: tuple[ActionSpec, ...] = (
         help="Shows all fields of the object as JSON, as the engine returns them.",
         keys=("J",),
         verb="json",
+        minor=True,
         run=_json,
     ),
     ActionSpec(
@@ -256,7 +257,13 @@ PAGE_KEYS: tuple[ActionSpec, ...] = (
         searching=True,
     ),
     page_action(
-        "page.previous", "previous match", "Goes to the previous match.", "N", call="previous-match", views=TEXT_IDS
+        "page.previous",
+        "previous match",
+        "Goes to the previous match.",
+        "N",
+        call="previous-match",
+        views=TEXT_IDS,
+        minor=True,
     ),
     page_action(
         "page.copy",

@@ -196,6 +196,10 @@ class ActionSpec:
     An action on an object defaults to ``Change`` or ``Look``. Any other action is only found by typing, unless it has a
     section or is in the footer of certain ``views``.
     """
+    minor: bool = False
+    """Whether the menu only finds the action by typing, so that its first page fits a small screen."""
+    heading_default: bool = False
+    """Whether the action takes the place of "open" on the heading of a group of rows."""
     synonyms: str = ""
     """Further words that find the action in the menu, separated by spaces."""
     value: Callable[[ActionContext], str] | None = None

@@ -31,7 +31,7 @@ def press(workspace: Workspace, key: str) -> None:
     action = workspace.keymap.resolve(key, view=view, kind=kind, pane=page.pane)
     page.note_key()
     if page.is_on_heading and (action.verb == "open" if action else key == "enter"):
-        action = workspace.keymap.by_id("groups.fold")
+        action = next(one for one in workspace.keymap.actions if one.heading_default)
     if action is not None:
         workspace.run_action_spec(action)
     else:

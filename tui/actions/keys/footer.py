@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 
 from backends.model import Kind, Snapshot
 from backends.state.projects import is_standalone
 from tui.actions.keys.keymap import Keymap, availability
 from tui.actions.keys.modes import is_typed
 from tui.actions.keys.names import display
-from tui.actions.spec import ActionContext, ActionSpec, always
+from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import ROW_KINDS
 from tui.text import hints
 from tui.text.fit import cut_line, line_width
@@ -152,19 +151,15 @@ def _usable_key(keymap: Keymap, action_id: str, typed: bool) -> str:
 
 def keeps_place(action: ActionSpec, context: ActionContext) -> bool:
     """Returns whether a common action is dimmed if the row's state rules it out, so that the others stay put."""
-    return bool(action.kinds and action.footer) and availability(replace(action, when=always), context) is True
+    return bool(action.kinds and action.footer) and availability(action, context, check_when=False) is True
 
 
 def _hint(action: ActionSpec, context: ActionContext) -> list[Span]:
     key = display(action.keys[0])
     if availability(action, context) is True:
-        return [
-            (key, "strong bold"),
-            (f" {action.footer_title(context) if action.footer_title else action.title}", "muted"),
-        ]
-    if keeps_place(action, context):
-        return [(key, "faint"), (f" {action.title}", "faint")]
-    return []
+        title = action.footer_title(context) if action.footer_title else action.title
+        return [(key, "strong bold"), (f" {title}", "muted")]
+    return [(key, "faint"), (f" {action.title}", "faint")] if keeps_place(action, context) else []
 
 
 def _right_hints(keymap: Keymap, width: int) -> Line:

@@ -38,7 +38,7 @@ class KeyConflict(Struct, frozen=True):
     text: str
 
 
-def availability(action: ActionSpec, context: ActionContext) -> Applies:
+def availability(action: ActionSpec, context: ActionContext, *, check_when: bool = True) -> Applies:
     """Returns ``True`` if an action can run now. Otherwise returns the reason, such as ``this session is read-only``.
 
     This function enforces read-only mode. It also refuses a single-row action if several rows are marked. The actions
@@ -56,6 +56,8 @@ def availability(action: ActionSpec, context: ActionContext) -> Applies:
         return f"for one {targets[0].kind.value} at a time; {len(targets)} are marked"
     if action.changes and context.ui.readonly:
         return context.ui.readonly if isinstance(context.ui.readonly, str) else "this session is read-only"
+    if not check_when:
+        return True
     if len(targets) < 2:
         return action.when(context)
     for target in targets:
@@ -228,7 +230,7 @@ class Keymap:
         for action in (replace(a, keys=()) if kind in a.keyless_kinds else a for a in self.actions):
             if action.mode or (action.kinds and kind is not None and kind not in action.kinds):
                 continue
-            if action.id == "groups.fold" and _is_heading(view, kind):
+            if action.heading_default and _is_heading(view, kind):
                 yield replace(action, footer=1)
             elif kind and action.changes and action.kinds and _is_heading(view, kind):
                 if is_object_action(action, kind):  # its key would seem to act on the rows below

@@ -21,11 +21,6 @@ from tui.views.locations import Location
 from tui.views.tabs import title
 
 _SECTIONS = ("Page", "Look", "Change", "Edit", "Its service", "Network", "Shell", "Copy", "View")
-#: Only found by typing, so that the first page fits a small screen.
-_MINOR = (
-    *("save", "sort.load", "tab.previous", "page.previous", "events.follow", "groups.fold-all"),
-    *("json", "container.start", "container.unpause", "container.wait"),
-)
 
 
 class Distance(IntEnum):
@@ -102,7 +97,7 @@ def first_page(entries: Sequence[MenuEntry]) -> list[list[MenuEntry]]:
     sections: dict[str, list[MenuEntry]] = {name: [] for name in _SECTIONS}
     for entry in sorted(entries, key=lambda entry: (entry.key != "enter", entry.action.rank)):
         action = entry.action
-        if not entry.section or action.id in _MINOR or (action.searching and not entry.context.location.filter):
+        if not entry.section or action.minor or (action.searching and not entry.context.location.filter):
             continue
         if any(
             other.key == "enter" and other.action.title == action.title for other in sections.get(entry.section, ())
