@@ -19,7 +19,7 @@ from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.commands.monitoring import WhyCommand
 from tui.headless.settle import ConnectedCluster, RequiredData, settle, watched_kinds
-from tui.views.details.objects import find
+from tui.views.details.objects import find, services_shortened_to
 from tui.views.details.why import WhySheet, all_fine
 from tui.views.render import RenderContext
 
@@ -103,7 +103,7 @@ def _resolve(snapshot: Snapshot, name: str) -> Key:
     key = find(snapshot, name, (Kind.SERVICE, Kind.STACK, Kind.NODE))
     if isinstance(key, Key):
         return key
-    services = {each.name: each.key for each in snapshot.services.values() if each.name == f"{each.stack}_{name}"}
+    services = services_shortened_to(snapshot, name)
     if len(services) != 1:
         raise UsageError(f"{name} is in several stacks: {listing(sorted(services))}." if services else key)
     return services.popitem()[1]

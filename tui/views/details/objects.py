@@ -135,8 +135,9 @@ def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
         by_prefix = [key for kind in ordered for key in _by_id_prefix(snapshot, name, kind)]
         if len(by_prefix) == 1:
             return by_prefix[0]
-        if by_prefix and all(key.kind in (Kind.STACK, Kind.PROJECT) for key in by_prefix):
-            return f"{name} matches {listing(sorted(key.id for key in by_prefix), 3)}; type more of the name."
+        if by_prefix and all(key.kind in (Kind.STACK, Kind.PROJECT, Kind.VOLUME) for key in by_prefix):
+            found = sorted({name_of(snapshot, key) for key in by_prefix})
+            return f"{name} matches {listing(found, 3)}; type more of the name."
         if by_prefix:
             return f"{len(by_prefix)} IDs start with {name}; type more of the ID."
     loading = snapshot.is_manager and not snapshot.services and Kind.SERVICE not in snapshot.listed
@@ -150,6 +151,15 @@ def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
     partial = Kind.CONTAINER in ordered and 0 < listed < len(snapshot.nodes)
     note = f" Containers are listed for only {listed} of {len(snapshot.nodes)} nodes." if partial else ""
     return f"There is no {format_kinds(ordered)} {name}.{nearest(name, near)}{note}"
+
+
+def services_shortened_to(snapshot: Snapshot, name: str, scope: str = "") -> dict[str, Key]:
+    """Returns the services that are called ``name`` within their stack, by full name. The stack ``scope`` wins."""
+    services = [one for one in snapshot.services.values() if one.name.endswith(name)]
+    if any(one.name == name for one in services):
+        return {}
+    named = [one for one in services if one.name == f"{one.stack}_{name}"]
+    return {one.name: one.key for one in [one for one in named if one.stack == scope] or named}
 
 
 def containers_shown_as(snapshot: Snapshot, name: str) -> list[Key]:
