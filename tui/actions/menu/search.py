@@ -6,6 +6,8 @@ import heapq
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from operator import itemgetter
+from typing import Any
 
 from backends.model import Container, Key, Kind, Node, Service, Snapshot, Task, Value
 from tui.actions.keys.keymap import Keymap
@@ -13,7 +15,7 @@ from tui.actions.line.context import NAMED
 from tui.actions.menu.entries import Distance, MenuEntry, entries_for
 from tui.actions.opening import in_its_list
 from tui.actions.spec import ActionContext, ActionSpec
-from tui.views.details.objects import get, names
+from tui.views.details.objects import get, with_names
 from tui.views.locations import Location
 from tui.views.scope import in_scope
 
@@ -54,15 +56,14 @@ def find_actions(entries: Sequence[MenuEntry], text: str) -> list[MenuEntry]:
     typed = _words(text)
 
     def rank(entry: MenuEntry) -> tuple[int, ...]:
-        title = _words(entry.action.title)
         return (
             not _has_key(entry, text),
             entry.distance is Distance.OTHER_LIST,
-            title != typed and not (entry.action.kinds and [entry.action.verb] == typed),
+            _words(entry.action.title) != typed and not (entry.action.kinds and [entry.action.verb] == typed),
             entry.distance is Distance.PROGRAM,
             entry.applies is not True,
             entry.distance,
-            not _begin(typed, title),
+            not _begin(typed, entry.action.title),
             entry.action.rank,
         )
 
@@ -77,7 +78,7 @@ def search(
     found = find_objects(context.snapshot, text) if len(text) > 1 else ()  # one character is a key
     objects = [_go_to(*one, context, scope) for one in found]
     listed, typed = set(map(id, actions)), _words(text)
-    described = [entry for entry in entries if id(entry) not in listed and _begin(typed, _words(entry.action.help))]
+    described = [entry for entry in entries if id(entry) not in listed and _begin(typed, entry.action.help)]
     # An object's full name outranks a synonym of an action that has nothing to do with the selection.
     results = sorted(
         (*actions, *objects),
@@ -109,52 +110,59 @@ def _has_key(entry: MenuEntry, text: str) -> bool:
 
 def _is_named(entry: MenuEntry, typed: Sequence[str]) -> bool:
     action = entry.action
-    synonyms = (_THESAURUS.get(word, "") for word in _words(action.title) if action.group != "List")
-    words = _words(" ".join((action.title, action.verb, *action.aliases, action.synonyms, *synonyms)))
+    synonyms = [_THESAURUS.get(word, "") for word in _words(action.title) if action.group != "List"]
+    text = " ".join((action.title, action.verb, *action.aliases, action.synonyms, *synonyms))
     # The note only narrows a match down, as in "remove volume".
-    return any(_begin([word], words) for word in typed) and _begin(typed, words + _words(entry.note))
+    return any(_begin([word], text) for word in typed) and _begin(typed, f"{text} {entry.note}")
 
 
 def _words(text: str) -> list[str]:
     return re.findall(r"\w+", text.lower())
 
 
-def _begin(typed: Sequence[str], words: Sequence[str]) -> bool:
-    return bool(typed) and all(any(word.startswith(start) for word in words) for start in typed)
+def _begin(typed: Sequence[str], text: str) -> bool:
+    """Returns whether each of ``typed`` begins a word of ``text``."""
+    return bool(typed) and all(one in text.lower() and any(w.startswith(one) for w in _words(text)) for one in typed)
 
 
 def find_objects(snapshot: Snapshot, text: str) -> list[tuple[str, Key, str]]:
     """Returns (name, key, the port, address or ID that matched instead of the name), best first."""
     text = text.lower().removeprefix("sha256:")
-    words, is_address = text.split(), text[:1].isdigit() or ":" in text
-    number = text.removeprefix(":")
-    hits = []
-    for name, key in names(snapshot, NAMED):
-        addresses = [one for one in _addresses(get(snapshot, key)) if one.startswith(number)] if is_address else ()
-        if addresses:
-            hits.append((name, key, min(addresses, key=len)))
-        elif all(map(name.lower().__contains__, words)):
-            hits.append((name, key, ""))
-        elif len(text) >= _SHORTEST_ID and key.id.rpartition("/")[2].removeprefix("sha256:").startswith(text):
-            hits.append((name, key, f"ID {text[:12]}"))
-    return heapq.nsmallest(
-        _MAX_OBJECTS, hits, key=lambda f: (number not in (f[0].lower(), f[2]), NAMED.index(f[1].kind), len(f[0]))
-    )
+    (first, *others), number = text.split() or [""], text.removeprefix(":")
+    is_address, is_id = not others and (text[:1].isdigit() or ":" in text), len(text) >= _SHORTEST_ID
+
+    def hits() -> Iterator[tuple[tuple[bool, int, int], str, Any, str]]:
+        for order, kind in enumerate(NAMED):
+            for name, obj in with_names(snapshot, kind):
+                lowered, matched = name.lower(), _address(obj, number) if is_address else ""
+                if matched or (first in lowered and (not others or all(map(lowered.__contains__, others)))):
+                    yield (number not in (lowered, matched), order, len(name)), name, obj, matched
+                elif is_id and text in obj.id and obj.id.rpartition("/")[2].removeprefix("sha256:").startswith(text):
+                    yield (True, order, len(name)), name, obj, f"ID {text[:12]}"
+
+    return [(name, obj.key, matched) for _, name, obj, matched in heapq.nsmallest(_MAX_OBJECTS, hits(), itemgetter(0))]
 
 
-def _addresses(obj: Value | None) -> Iterator[str]:
-    """Returns an object's IP addresses and published ports."""
-    values: list[str | int] = []
-    match obj:
-        case Service():
-            values = [*(port.published for port in obj.ports), *(vip.address for vip in obj.virtual_ips)]
-        case Task():
-            values = [address for network in obj.networks for address in network.addresses]
-        case Container():
-            values = [*(port.host_port for port in obj.ports), *(ip for n in obj.networks for ip in (n.ipv4, n.ipv6))]
-        case Node():
-            values = [obj.address]
-    return (str(value).partition("/")[0] for value in values if value)
+def _address(obj: Value, start: str) -> str:
+    """Returns the shortest of an object's IP addresses and published ports that begins with ``start``."""
+    values: list[str] = []
+    best = ""
+    # Plain loops, because this runs for every object and typed digit.
+    if type(obj) is Task:
+        for network in obj.networks:
+            values += network.addresses
+    elif type(obj) is Container:
+        values = [str(port.host_port or "") for port in obj.ports] if obj.ports else []
+        for attachment in obj.networks:
+            values += attachment.ipv4, attachment.ipv6
+    elif type(obj) is Service:
+        values = [*(str(port.published or "") for port in obj.ports), *(vip.address for vip in obj.virtual_ips)]
+    elif type(obj) is Node:
+        values = [obj.address]
+    for value in values:
+        if value and value.startswith(start) and (not best or len(value.partition("/")[0]) < len(best)):
+            best = value.partition("/")[0]
+    return best
 
 
 def _go_to(name: str, key: Key, matched: str, context: ActionContext, scope: str) -> MenuEntry:

@@ -81,10 +81,14 @@ def names(snapshot: Snapshot, kinds: Iterable[Kind]) -> Iterator[tuple[str, Key]
 
     Ended tasks are skipped, because such a task has the same name as its replacement, such as ``web.1``.
     """
-    for kind in kinds:
-        for obj in all_of(snapshot, kind).values():
-            if not (isinstance(obj, Task) and obj.is_over):
-                yield name_of(snapshot, obj.key), obj.key
+    return ((name, obj.key) for kind in kinds for name, obj in with_names(snapshot, kind))
+
+
+def with_names(snapshot: Snapshot, kind: Kind) -> Iterator[tuple[str, Any]]:
+    if kind is Kind.TASK:
+        task_name = relations(snapshot).task_name
+        return ((task_name(task), task) for task in snapshot.tasks.values() if not task.is_over)
+    return ((obj.name or name_of(snapshot, obj.key), obj) for obj in all_of(snapshot, kind).values())
 
 
 def keys_named(snapshot: Snapshot, name: str, kind: Kind) -> list[Key]:
