@@ -99,11 +99,8 @@ def first_page(entries: Sequence[MenuEntry]) -> list[list[MenuEntry]]:
         action = entry.action
         if not entry.section or action.minor or (action.searching and not entry.context.location.filter):
             continue
-        if any(
-            other.key == "enter" and other.action.title == action.title for other in sections.get(entry.section, ())
-        ):
-            continue
-        if entry.applies is True or keeps_place(action, entry.context):
+        is_repeat = any(e.key == "enter" and e.action.title == action.title for e in sections.get(entry.section, ()))
+        if not is_repeat and (entry.applies is True or keeps_place(action, entry.context)):
             sections.setdefault(entry.section, []).append(entry)
     return [section for section in sections.values() if section]
 
@@ -122,9 +119,8 @@ def _entries_of(action: ActionSpec, context: ActionContext) -> Iterator[MenuEntr
             variant = replace(action, title=f"{action.title} {choice}", keys=() if at else action.keys)
             yield MenuEntry(variant, replace(context, arguments=(choice,)), distance, note)
     elif needs_argument:
-        yield MenuEntry(
-            replace(action, run=lambda _: context.ui.edit_command(f"{action.verb} ")), context, distance, note
-        )
+        prompting = replace(action, run=lambda _: context.ui.edit_command(f"{action.verb} "))
+        yield MenuEntry(prompting, context, distance, note)
     else:
         yield MenuEntry(action, context, distance, note)
 
@@ -142,8 +138,8 @@ def _of_service(keymap: Keymap, context: ActionContext) -> Iterator[MenuEntry]:
 def entries_for(key: Key, keymap: Keymap, context: ActionContext) -> list[MenuEntry]:
     """Returns the actions of an object other than the selected one."""
     context = replace(context, targets=(key,), location=Location(list_of(key.kind)))
-    actions = (action for action in keymap.actions if is_object_action(action, key.kind))
-    return [MenuEntry(replace(action, keys=()), context, Distance.OTHER_OBJECT, subject(context)) for action in actions]
+    note, actions = subject(context), (action for action in keymap.actions if is_object_action(action, key.kind))
+    return [MenuEntry(replace(action, keys=()), context, Distance.OTHER_OBJECT, note) for action in actions]
 
 
 def _in_other_lists(action: ActionSpec, context: ActionContext) -> Iterator[MenuEntry]:

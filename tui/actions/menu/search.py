@@ -15,13 +15,11 @@ from tui.actions.line.context import NAMED
 from tui.actions.menu.entries import Distance, MenuEntry, entries_for
 from tui.actions.opening import in_its_list
 from tui.actions.spec import ActionContext, ActionSpec
-from tui.views.details.objects import get, with_names
+from tui.views.details.objects import SHORTEST_ID, bare_id, get, with_names
 from tui.views.locations import Location
 from tui.views.scope import in_scope
 
 _MAX_OBJECTS, _MAX_COMMANDS = 30, 8
-#: Minimum length of an ID prefix.
-_SHORTEST_ID = 4
 #: Other words for those in the titles of actions, whatever kind of object they are for.
 _THESAURUS = {
     "availability": "drain pause activate promote demote maintenance cordon",
@@ -129,7 +127,7 @@ def find_objects(snapshot: Snapshot, text: str) -> list[tuple[str, Key, str]]:
     """Returns (name, key, the port, address or ID that matched instead of the name), best first."""
     text = text.lower().removeprefix("sha256:")
     (first, *others), number = text.split() or [""], text.removeprefix(":")
-    is_address, is_id = not others and (text[:1].isdigit() or ":" in text), len(text) >= _SHORTEST_ID
+    is_address, is_id = not others and (text[:1].isdigit() or ":" in text), len(text) >= SHORTEST_ID
 
     def hits() -> Iterator[tuple[tuple[bool, int, int], str, Any, str]]:
         for order, kind in enumerate(NAMED):
@@ -137,7 +135,7 @@ def find_objects(snapshot: Snapshot, text: str) -> list[tuple[str, Key, str]]:
                 lowered, matched = name.lower(), _address(obj, number) if is_address else ""
                 if matched or (first in lowered and (not others or all(map(lowered.__contains__, others)))):
                     yield (number not in (lowered, matched), order, len(name)), name, obj, matched
-                elif is_id and text in obj.id and obj.id.rpartition("/")[2].removeprefix("sha256:").startswith(text):
+                elif is_id and text in obj.id and bare_id(obj.id).startswith(text):
                     yield (True, order, len(name)), name, obj, f"ID {text[:12]}"
 
     return [(name, obj.key, matched) for _, name, obj, matched in heapq.nsmallest(_MAX_OBJECTS, hits(), itemgetter(0))]
@@ -146,7 +144,6 @@ def find_objects(snapshot: Snapshot, text: str) -> list[tuple[str, Key, str]]:
 def _address(obj: Value, start: str) -> str:
     """Returns the shortest of an object's IP addresses and published ports that begins with ``start``."""
     values: list[str] = []
-    best = ""
     # Plain loops, because this runs for every object and typed digit.
     if type(obj) is Task:
         for network in obj.networks:
@@ -159,10 +156,8 @@ def _address(obj: Value, start: str) -> str:
         values = [*(str(port.published or "") for port in obj.ports), *(vip.address for vip in obj.virtual_ips)]
     elif type(obj) is Node:
         values = [obj.address]
-    for value in values:
-        if value and value.startswith(start) and (not best or len(value.partition("/")[0]) < len(best)):
-            best = value.partition("/")[0]
-    return best
+    found = [value.partition("/")[0] for value in values if value and value.startswith(start)]
+    return min(found, key=len) if found else ""
 
 
 def _go_to(name: str, key: Key, matched: str, context: ActionContext, scope: str) -> MenuEntry:

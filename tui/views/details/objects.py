@@ -14,7 +14,7 @@ from tui.text.spelling import nearest
 from tui.views.details.container import container_name
 
 #: Minimum length of an ID prefix.
-_SHORTEST_ID = 4
+SHORTEST_ID = 4
 #: Types of objects that can be local to a node, and therefore unknown to the managers.
 NODE_LOCAL = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.NETWORK})
 
@@ -72,8 +72,7 @@ def name_of(snapshot: Snapshot, key: Key) -> str:
     obj = get(snapshot, key)
     if isinstance(obj, Task):
         return relations(snapshot).task_name(obj)
-    name: str = getattr(obj, "name", "") if obj is not None else ""
-    return name or key.id.rpartition("/")[2].removeprefix("sha256:")[:12]
+    return getattr(obj, "name", "") or bare_id(key.id)[:12]
 
 
 def names(snapshot: Snapshot, kinds: Iterable[Kind]) -> Iterator[tuple[str, Key]]:
@@ -100,7 +99,7 @@ def keys_named(snapshot: Snapshot, name: str, kind: Kind) -> list[Key]:
     return [key for key in keys if kind is Kind.TASK and snapshot.tasks[key.id].desired_state == "running"] or keys
 
 
-def matches(snapshot: Snapshot, name: str, kinds: Sequence[Kind], min_prefix: int = _SHORTEST_ID) -> list[Key]:
+def matches(snapshot: Snapshot, name: str, kinds: Sequence[Kind], min_prefix: int = SHORTEST_ID) -> list[Key]:
     """Returns the keys of the objects that match a name, ID or ID prefix.
 
     Tries ``kinds`` in order, and returns the matches of the first kind that has this exact name or ID. ID prefixes of
@@ -109,9 +108,7 @@ def matches(snapshot: Snapshot, name: str, kinds: Sequence[Kind], min_prefix: in
     for kind in kinds:
         if exact := _exact_matches(snapshot, name, kind):
             return exact
-    if len(name) < min_prefix:
-        return []
-    return [key for kind in kinds for key in _by_id_prefix(snapshot, name, kind)]
+    return _by_id_prefix(snapshot, name, kinds) if len(name) >= min_prefix else []
 
 
 def _exact_matches(snapshot: Snapshot, name: str, kind: Kind) -> list[Key]:
@@ -135,15 +132,13 @@ def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
             return exact[0]
         if exact:
             return _ambiguous_error(snapshot, name, exact)
-    if len(name) >= _SHORTEST_ID:
-        by_prefix = [key for kind in ordered for key in _by_id_prefix(snapshot, name, kind)]
+    if len(name) >= SHORTEST_ID and (by_prefix := _by_id_prefix(snapshot, name, ordered)):
         if len(by_prefix) == 1:
             return by_prefix[0]
-        if by_prefix and all(key.kind in (Kind.STACK, Kind.PROJECT, Kind.VOLUME) for key in by_prefix):
+        if all(key.kind in (Kind.STACK, Kind.PROJECT, Kind.VOLUME) for key in by_prefix):
             found = sorted({name_of(snapshot, key) for key in by_prefix})
             return f"{name} matches {listing(found, 3)}; type more of the name."
-        if by_prefix:
-            return f"{len(by_prefix)} IDs start with {name}; type more of the ID."
+        return f"{len(by_prefix)} IDs start with {name}; type more of the ID."
     loading = snapshot.is_manager and not snapshot.services and Kind.SERVICE not in snapshot.listed
     if loading and Kind.SERVICE in ordered:
         return f"Cannot look up {name}: the services are not loaded yet."
@@ -177,17 +172,19 @@ def containers_shown_as(snapshot: Snapshot, name: str) -> list[Key]:
     ]
 
 
-def _by_id_prefix(snapshot: Snapshot, prefix: str, kind: Kind) -> Iterator[Key]:
-    for ident in all_of(snapshot, kind):
-        if ident.rpartition("/")[2].removeprefix("sha256:").startswith(prefix):
-            yield Key(kind, ident)
+def bare_id(id: str) -> str:
+    return id.rpartition("/")[2].removeprefix("sha256:")
+
+
+def _by_id_prefix(snapshot: Snapshot, prefix: str, kinds: Iterable[Kind]) -> list[Key]:
+    return [Key(kind, id) for kind in kinds for id in all_of(snapshot, kind) if bare_id(id).startswith(prefix)]
 
 
 def _ambiguous_error(snapshot: Snapshot, name: str, keys: list[Key]) -> str:
     node_ids = (getattr(get(snapshot, key), "node_id", "") for key in keys)
     nodes = sorted({snapshot.node_name(node_id) for node_id in node_ids if node_id})
     where = f" (on {', '.join(nodes[:4])})" if len(nodes) > 1 else ""
-    ids = " or ".join(key.id.rpartition("/")[2].removeprefix("sha256:")[:12] for key in keys[:4])
+    ids = " or ".join(bare_id(key.id)[:12] for key in keys[:4])
     return f"{len(keys)} {keys[0].kind.value}s are named {name}{where}; use the ID: {ids}."
 
 
