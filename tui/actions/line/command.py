@@ -25,24 +25,42 @@ from tui.actions.line.context import (
     vanished_error,
     verbs,
 )
-from tui.actions.line.short_names import with_full_names
 from tui.actions.shell import LOOKUP_ORDER, connects_on_demand, copy_target, parse_all, parse_exec, replicas_pending
 from tui.actions.spec import ActionSpec
 from tui.text.spelling import nearest
 from tui.views.catalog import VIEWS
-from tui.views.details.objects import find, format_kinds, message_of, name_of, names
+from tui.views.details.objects import find, format_kinds, message_of, name_of, names, services_shortened_to
 from tui.views.logs.flags import parse_log_flags
 from tui.views.tabs import title
 
 SINCE = re.compile(r"\d+(s|m|h|d)|all")
+#: A name that is a whole word, or starts ``api=3``, ``api.2`` or ``api:/etc``.
+_NAME = re.compile(r"(?<!\S)\w[\w-]*(?![^\s=.:])")
 
 
 def parse(text: str, line_ctx: LineContext) -> ParsedCommand | str:
     """Parses a line typed at the ``:`` prompt into a command, or returns an error message. Runs nothing."""
     result = _parse(text, line_ctx)
     if isinstance(result, str) and "\n" not in text:
-        return with_full_names(text.strip().removeprefix(":").strip(), line_ctx, _parse) or result
+        return _with_full_names(text.strip().removeprefix(":").strip(), line_ctx) or result
     return result
+
+
+def _with_full_names(line: str, line_ctx: LineContext) -> ParsedCommand | str | None:
+    """Retries an invalid line with ``shop_api`` for ``api``. Only the parser can tell which words name services."""
+    snapshot, scope = line_ctx.snapshot, line_ctx.ui.stack_scope
+    words = list(_NAME.finditer(line.partition(" -- ")[0]))[" " in line :]
+    shorts = {word: sorted(found) for word in words if (found := services_shortened_to(snapshot, word[0], scope))}
+    # One word at a time first: in ``image redis redis``, only the first is a service.
+    for chosen in [*([word] for word in shorts), *([list(shorts)] if len(shorts) > 1 else [])]:
+        text = line
+        for word in reversed(chosen):
+            text = text[: word.start()] + shorts[word][0] + text[word.end() :]
+        if isinstance(command := _parse(text, line_ctx), ParsedCommand):
+            if unclear := next((word for word in chosen if len(shorts[word]) > 1), None):
+                return f"{unclear[0]} matches {listing(shorts[unclear], max_items=3)}; use the full name."
+            return replace(command, full_line=text)
+    return None
 
 
 def _parse(text: str, line_ctx: LineContext) -> ParsedCommand | str:

@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from backends.model import STACK_LABEL, Key, Kind, Link, LinkState, PortBinding, Service
+from backends.model import STACK_LABEL, Key, Kind, Link, LinkState, PortBinding, Service, Stack, Volume
 from tests.tui.stage import live
 from tests.unit.tui.actions.support import DB, WEB, FakeUi, services_table, swarm
 from tui.actions.keys.keymap import Keymap
@@ -438,6 +438,15 @@ def test_why_is_not_misled_by_a_container_of_the_same_name(name: str, kind: Kind
     namesake = msgspec.structs.replace(swarm().containers["ctr-plain"], name=name)
     context = replace(known(), snapshot=replace(swarm(), containers={namesake.id: namesake}))
     assert first_ui_call(f"why {name}", context)[1].scope[-1].kind is kind
+
+
+@pytest.mark.parametrize(
+    ("verb", "found"), [("logs", "mall-a and mall-b"), ("describe", "mall-a, mall-a_db and mall-b")]
+)
+def test_the_start_of_several_names_is_not_called_an_id(verb: str, found: str) -> None:
+    stacks, volume = {name: Stack(name=name) for name in ("mall-a", "mall-b")}, Volume(name="mall-a_db", node_id="n")
+    context = replace(known(), snapshot=replace(live(), stacks=stacks, volumes={volume.id: volume}))
+    assert parse(f"{verb} mall-", context) == f"mall- matches {found}; type more of the name."
 
 
 def with_stacks(scope: str = "") -> LineContext:
