@@ -9,9 +9,9 @@ from os.path import commonprefix
 
 from backends.change.diagnostic import format_diagnostic
 from backends.change.differences import json_changes
-from backends.change.effects import Action, PredictedEffect, RiskLevel
+from backends.change.effects import Action, PredictedEffect, RiskLevel, danger_of
 from backends.change.plan import Plan
-from backends.change.plan_summary import Aside, ChangedValue, DeployAction, Effect
+from backends.change.plan_summary import ChangedValue, DeployAction, Effect
 from backends.change.predict import summary
 from backends.change.run.bound import Prepared
 from backends.change.service.changes import changed_values, changes
@@ -37,6 +37,8 @@ class Row:
     children: tuple[Row, ...] = ()
     chosen: bool | None = None
     """Whether the row is ticked; ``None`` if it offers no choice."""
+    removes: PredictedEffect | None = None
+    is_setting: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +46,7 @@ class Outline:
     losses: Sequence[str]
     warnings: Sequence[str]
     rows: Sequence[Row]
-    """Worst first."""
+    """Removals, then the others, worst first."""
     sentences: Sequence[str] = ()
     """What the rows do not say."""
     leads: bool = False
@@ -55,31 +57,35 @@ class Outline:
 
 def outline(plan: Plan, snapshot: Snapshot, *, full: bool = False) -> Outline:
     """With ``full``, the result keeps the text that repeats its rows."""
-    omitted = {plan.quorum.message} if plan.quorum and not full else set()
-    severe = {*summary.warnings([effect for effect in plan.effects if effect.risk_level is RiskLevel.LOSES])}
+    omitted = set(() if full else plan.asides)
+    severe = {*plan.losses, *summary.warnings([e for e in plan.effects if e.risk_level is RiskLevel.LOSES])}
     losses = [*([plan.refusal.message] if plan.refusal else ()), *map(format_diagnostic, plan.errors)]
     losses += [text for text in plan.all_warnings if text in severe]
     warnings = [f"Instead, {step}" for step in plan.refusal.alternatives] if plan.refusal else []
-    warnings += sorted(plan.all_warnings, key=plan.footnotes.__contains__)
+    warnings += sorted((text for text in plan.all_warnings if text not in severe), key=plan.footnotes.__contains__)
     if plan.drain is not None and not full:
         losses += plan.drain.losses()
-        omitted |= {plan.drain.message, *plan.drain.warnings()} - {*plan.drain.warnings(losses=False)}
-    omitted |= {*losses}
     rows = [*_quorum(plan), *_moves(plan, snapshot, full), *_settings(plan, snapshot), *_objects(plan, snapshot)]
     removes = plan.compiled is not None and any(step.method == "DELETE" for step in plan.compiled.writes)
-
-    def shown(text: str) -> bool:
-        return text not in omitted and (full or not isinstance(text, Aside))
-
     return Outline(
         losses,
-        [text for text in warnings if shown(text)],
-        sorted(rows, key=lambda row: -row.risk),
-        [text for text in (*plan.main, *plan.notes) if shown(text)],
+        [text for text in warnings if text not in omitted],
+        sorted(rows, key=lambda row: (not row.removes, -row.risk)),
+        [text for text in (*plan.main, *plan.notes) if text not in omitted],
         any(effect.action is Action.EXPOSE for effect in plan.effects) if plan.services else removes,
         _downtime(plan.effects, snapshot),
-        [(label, text) for label, text in plan.facts if shown(text)],
+        [(label, text) for label, text in plan.facts if text not in omitted],
     )
+
+
+def removals(rows: Sequence[Row], names: int) -> Iterator[str]:
+    """Counts what the rows remove, and lists about ``names`` objects of each kind."""
+    effects = [row.removes for row in rows if row.removes]
+    for kind in dict.fromkeys(effect.kind for effect in effects):
+        own = [effect for effect in effects if effect.kind == kind]
+        text = f"Removes {'up to ' * any(not effect.certain for effect in own)}{plural(len(own), kind)}"
+        text += f" ({_LOST[kind]})" if kind in _LOST and danger_of(own) is RiskLevel.LOSES else ""
+        yield f"{text}: {listing([effect.name for effect in own], names + 1)}." if names else f"{text}."
 
 
 def prune_choice(part: Prepared, freed: Mapping[str, tuple[int, int]], *, names_node: bool) -> Row:
@@ -119,16 +125,16 @@ def _value(value: ChangedValue) -> Row:
         file = value.path[3].partition(" ")[2]
         if label.endswith(file):  # otherwise it is redacted
             after = f"{mount_path(value.path[2][:-1], file)}, {after}"
+    row = Row(label, now, after, is_setting=True)
     if value.manually_changed:
-        return Row(label, now, after, "changed since deploy", RiskLevel.LOSES)
-    return Row(label, now, after, risk=RiskLevel.NONE if value.effect is Effect.NONE else RiskLevel.STOPS)
+        return replace(row, note="changed since deploy", risk=RiskLevel.LOSES)
+    return row if value.effect is Effect.NONE else replace(row, risk=RiskLevel.STOPS)
 
 
 def _settings(plan: Plan, snapshot: Snapshot) -> Iterator[Row]:
     for service in plan.services:
-        removed, values = service.action is DeployAction.REMOVED, tuple(map(_value, service.values))
-        risk = RiskLevel.LOSES if removed else RiskLevel.STOPS if service.stops else RiskLevel.NONE
-        if service.action is not DeployAction.UNCHANGED:
+        risk, values = RiskLevel.STOPS if service.stops else RiskLevel.NONE, tuple(map(_value, service.values))
+        if service.action in (DeployAction.CHANGED, DeployAction.CREATED):
             yield Row(service.name, note=f"{service.action}, {service.tasks}", risk=risk, children=values)
     if plan.services or plan.compiled is None:
         return
@@ -142,7 +148,7 @@ def _settings(plan: Plan, snapshot: Snapshot) -> Iterator[Row]:
         for change in json_changes(before, after) if target.kind == "node" else ():
             old, new = (nested(redacted(spec), *change.path) for spec in (before, after))
             label = f"label {change.path[1]}" if change.path[1:] else change.path[0].lower()
-            rows.append(Row(label, old or "none", "removed" if new is None else new or "empty"))
+            rows.append(Row(label, old or "none", "removed" if new is None else new or "empty", is_setting=True))
         yield from [Row(target.name, children=tuple(rows))] if targets[1:] and rows else rows
 
 
@@ -162,6 +168,7 @@ def _moves(plan: Plan, snapshot: Snapshot, full: bool) -> Iterator[Row]:
     names = {node.id: brief[node.name] for node in plan.drain.nodes}
     for moved in plan.drain.moved:
         now = f"{len(moved.tasks)} on {listing(sorted({names[task.node_id] for task in moved.tasks}), 2)}"
+        now = plural(len(moved.tasks), "task") if len(names) == 1 else now
         places = " or ".join(brief.get(name, name) for name in moved.destinations[: 3 if full else 1])
         after = "stopped" if moved.stop_only else "no node" if moved.stranded else f"likely {places}"
         if moved.leaves_data and not moved.stop_only:
@@ -183,18 +190,19 @@ def _objects(plan: Plan, snapshot: Snapshot) -> Iterator[Row]:
     sizes = {image.image_id: size(image.size) for image in snapshot.images.values()}
     for effect in {(e.kind, e.name, e.node, e.owner, e.path): e for e in effects}.values():
         name, now, after = effect.name, sizes.get(effect.id, "exists"), _AFTER[effect.action]
-        if effect.kind == "service" and (plan.services or effect.action is Action.STOP):
+        if effect.kind == "service" and effect.action is Action.STOP:
             continue
         if effect.kind == "service" and effect.id in snapshot.services:
             now = f"{snapshot.services[effect.id].running} running"
         elif effect.id in snapshot.containers:
             now = snapshot.containers[effect.id].state
         note = _LOST.get(effect.kind, "") if effect.risk_level is RiskLevel.LOSES else ""
-        if summary.lost_volumes((effect,)):
+        if anonymous := summary.lost_volumes((effect,)):
             name, now, after, note = name[:12], summary.mounted_at(effect), summary.when_deleted(effect), ""
         elif not effect.certain:
             after = f"may be {after}"
-        yield Row(f"{effect.kind} {name}", now, after, note, effect.risk_level)
+        removes = effect if effect.action is Action.REMOVE and not anonymous else None  # those have a warning
+        yield Row(f"{effect.kind} {name}", now, after, note, effect.risk_level, removes=removes)
 
 
 def _downtime(effects: Sequence[PredictedEffect], snapshot: Snapshot) -> str:

@@ -17,7 +17,7 @@ from backends.change.cli.secrets import has_redacted_secret
 from backends.change.diagnostic import Diagnostic, DiagnosticLevel, format_diagnostic
 from backends.change.effects import Action, PredictedEffect, RiskLevel, danger_of
 from backends.change.kept_volumes import with_kept_volumes
-from backends.change.plan_summary import Aside, PlanSummary, Undo
+from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict import summary
 from backends.change.predict.inspector import EngineOf, Inspector, OtherTasks
 from backends.change.prediction import predicted
@@ -260,17 +260,18 @@ def preview(
     if undo.request is not None:
         undo = replace(undo, request=knowing(undo.request, request.known_secrets))
     undo_command = redacted_line(undo.request) if undo.request is not None else ""
-    facts = list(description.facts)
+    facts, asides = list(description.facts), description.asides
     if compiled is not None and len(compiled.writes) > 1 and len(request.subjects) > 1:
         # This describes the behavior of ``run/send.py``.
         facts.append(("on error", "if one is rejected, the others are still applied"))
     if undo_command or undo.note:
         how = "; ".join(filter(None, (undo_command, undo.note)))
-        facts.append(("undo", Aside(how) if undo.possible else how))
+        facts.append(("undo", how))
+        asides += (how,) if undo.possible else ()
     from_file = isinstance(request, StackDeploy)
     cautions = (*summary.warnings(effects, moves=description.drain is None, from_file=from_file), *description.cautions)
     cautions += tuple(text for pair in pairs for text in unregistered_aliases(*pair, snapshot))
-    full_description = replace(description, facts=tuple(facts), cautions=cautions)
+    full_description = replace(description, facts=tuple(facts), cautions=cautions, asides=asides)
     return Plan.of(
         full_description,
         request=request,

@@ -138,10 +138,10 @@ class PlanSummary:
     """Warnings that are shown last, so that they do not push the list of changes off the screen."""
     file_notes: tuple[FileNote, ...] = ()
     variables: tuple[Variable, ...] = ()
-
-
-class Aside(str):
-    """A sentence, warning or fact that a confirmation shows only on request, mostly as its table repeats it."""
+    asides: tuple[str, ...] = ()
+    """The sentences, cautions and facts that a confirmation shows only on request, mostly as its table repeats them."""
+    losses: tuple[str, ...] = ()
+    """The cautions about a loss that no predicted effect describes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

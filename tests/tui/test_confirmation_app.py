@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Sequence
 
 import pytest
@@ -103,3 +104,16 @@ async def test_activate_is_preselected_on_an_inactive_node_and_enter_says_so() -
         open_prompt(s.app.workspace, "node", tuple(nodes()))
         await s.see("▌ Activate")
         await s.see("enter activate")
+
+
+async def test_a_deploy_counts_the_services_that_it_prunes(tmp_path) -> None:
+    async with stage() as s:
+        await s.pilot.resize_terminal(80, 24)
+        for count in (31, 1):
+            services = {f"worker-{n:02}": {"image": "nginx", "deploy": {"replicas": 0}} for n in range(count)}
+            (tmp_path / f"{count}.yml").write_text(json.dumps({"version": "3.8", "services": services}))
+        deploy = f"docker stack deploy {STACK} --prune --resolve-image never -c {tmp_path}"
+        s.app.workspace.change(f"{deploy}/31.yml", targets=())
+        await s.until(lambda: s.outcomes == ["done"], "the stack")
+        text = await first_screen(s, f"{deploy}/1.yml")
+        assert_in_order(text, (f"✗ Removes 30 services: {STACK}_worker-", "more."))

@@ -21,7 +21,7 @@ from backends.change.container.requests import (
 from backends.change.effects import Action
 from backends.change.image.plan import on_node
 from backends.change.names import find_container, find_service, found
-from backends.change.plan_summary import Aside, PlanSummary, Undo
+from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict.summary import lost_volumes
 from backends.change.predict.tasks import will_restart
 from backends.change.predict.volumes import is_generated
@@ -240,19 +240,15 @@ def pruned(request: ContainerPrune, snapshot: Snapshot) -> list[Container]:
 
 def prune(request: ContainerPrune, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     targets = pruned(request, snapshot)
-    lines = [
-        Aside(
-            f"Removes {container.name} ({short_image(container.image)}), {container.status.lower() or container.state}."
-        )
-        for container in targets
-    ]
+    lines = [f"Removes {c.name} ({short_image(c.image)}), {c.status.lower() or c.state}." for c in targets]
     reason = "stopped container matches the filter" if "filter" in request.options else "container is stopped"
     task_count = sum(bool(container.service_id) for container in targets)
-    notes = (Aside(f"Includes {plural(task_count, 'container')} of Swarm tasks: the logs are deleted too."),)
+    notes = (f"Includes {plural(task_count, 'container')} of Swarm tasks: the logs are deleted too.",)
     return PlanSummary(
         f"Remove {plural(len(targets), 'stopped container')}{on_node(snapshot)}",
         tuple(lines) or (f"Nothing to remove: no {reason}.",),
         cautions=notes if task_count else (),
+        asides=(*lines, *notes),
     )
 
 

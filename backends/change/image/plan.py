@@ -28,7 +28,7 @@ from backends.change.image.removal import (
 )
 from backends.change.image.requests import BuilderPrune, ImagePrune, ImagePull, ImageRemove, ImageTag
 from backends.change.names import find_image
-from backends.change.plan_summary import Aside, PlanSummary, Undo
+from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.steps import Compiled, Lookup
 from backends.change.verb import CheckContext
 from backends.model import Image, Kind, Snapshot
@@ -258,8 +258,8 @@ def check_remove(request: ImageRemove, snapshot: Snapshot, context: CheckContext
 def prune(request: ImagePrune, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     pruning = image_pruning(request, snapshot)
     removed = pruning.removed
-    lines = [_freed(removed, snapshot) if removed else "Nothing to remove."]
-    lines += [Aside(f"Removes {image.name} ({size(image.size)}).") for image in removed]
+    asides = tuple(f"Removes {image.name} ({size(image.size)})." for image in removed)
+    lines = [_freed(removed, snapshot) if removed else "Nothing to remove.", *asides]
     lines += [f"Keeps {image.name}: {reason}." for image, reason in pruning.kept]
     services_unknown = removed and snapshot.in_swarm and Kind.SERVICE not in snapshot.listed
     notes = (
@@ -268,7 +268,7 @@ def prune(request: ImagePrune, snapshot: Snapshot, compiled: Compiled | None) ->
         else ()
     )
     title = f"Remove {plural(len(removed), 'unused image')}{on_node(snapshot)}"
-    return PlanSummary(title, tuple(lines), cautions=notes)
+    return PlanSummary(title, tuple(lines), cautions=notes, asides=asides)
 
 
 def prune_builds(request: BuilderPrune, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:

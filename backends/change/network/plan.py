@@ -20,7 +20,7 @@ from backends.change.network.requests import (
 )
 from backends.change.network.subnets import free_subnets, pools, used_subnets
 from backends.change.network.users import GATEWAY, seen_from
-from backends.change.plan_summary import UNDO_RECREATE, Aside, PlanSummary, Undo
+from backends.change.plan_summary import UNDO_RECREATE, PlanSummary, Undo
 from backends.change.pruning import matcher
 from backends.change.steps import Compiled, awaited_id
 from backends.model import Network, Snapshot
@@ -189,8 +189,8 @@ def pruned(request: NetworkPrune, snapshot: Snapshot) -> tuple[Network, ...]:
 
 def prune(request: NetworkPrune, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     removed = pruned(request, snapshot)
-    lines: list[str] = [Aside(f"Removes {network.name} ({network.driver}).") for network in removed]
-    lines = lines or ["No network will be removed."]
+    asides = tuple(f"Removes {network.name} ({network.driver})." for network in removed)
+    lines = [*asides] or ["No network will be removed."]
     for network in sorted(user_defined_networks(snapshot, ("", snapshot.node_id)), key=lambda n: n.name):
         if network not in removed:
             retained = reason_to_keep(network, snapshot)
@@ -199,7 +199,7 @@ def prune(request: NetworkPrune, snapshot: Snapshot, compiled: Compiled | None =
                 f"{retained.reason.rstrip('.') if retained else 'kept by the filter'}."
             )
     title = f"Remove {plural(len(removed), 'unused network')}"
-    return PlanSummary(title, tuple(lines))
+    return PlanSummary(title, tuple(lines), asides=asides)
 
 
 def undo_remove(request: NetworkRemove, compiled: Compiled, snapshot: Snapshot) -> Undo:

@@ -201,17 +201,14 @@ def _is_stale(container_id: str, node_id: str, snapshot: Snapshot) -> bool:
 
 
 def lost_connections(network: Network, snapshot: Snapshot) -> tuple[str, ...]:
-    """Describes which services could no longer reach each other without the network, one sentence per service."""
+    """Describes which services could no longer reach each other without the network."""
     index = relations(snapshot)
-    lines = []
-    for service in index.services_on(network):
-        only = [
-            r.service.name
-            for r in index.reaches(service)
-            if all(n.id == network.id for n in r.networks) and r.service.name > service.name
-        ]
-        if only:
-            lines.append(f"{service.name} reaches {listing(only, 4)} over this network only.")
+    names = sorted(
+        service.name
+        for service in index.services_on(network)
+        if any(all(n.id == network.id for n in peer.networks) for peer in index.reaches(service))
+    )
+    lines = [f"{listing(names, 3)} lose connections that exist over this network only."] if names else []
     if network.ingress:
         lines.append("Ports published through the routing mesh stop responding on every node.")
     return tuple(lines)

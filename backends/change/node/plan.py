@@ -15,7 +15,7 @@ from backends.change.cli.flags import OptionSet
 from backends.change.effects import Action
 from backends.change.names import find_node, found
 from backends.change.node.requests import NodeDemote, NodePromote, NodeRemove, NodeUpdate
-from backends.change.plan_summary import Aside, PlanRefusal, PlanSummary, Undo
+from backends.change.plan_summary import PlanRefusal, PlanSummary, Undo
 from backends.change.predict.drain import drain
 from backends.change.predict.quorum import QuorumChange, demoting, is_manager, promoting, votes
 from backends.change.predict.summary import task_counts, task_summary
@@ -35,13 +35,14 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
     if role and nodes and is_manager(nodes[0]) is not (role == "manager"):
         description = demote((request.name,), snapshot) if role == "worker" else promote((request.name,), snapshot)
     if availability:
-        description = _merge(name, description, _availability_summary(availability, name, nodes, snapshot))
+        description = _merge(name, description, _availability(availability, name, nodes, snapshot, bool(compiled)))
         if availability == "active" and compiled is not None and (counts := task_counts(compiled.effects)):
             description = replace(description, main=(*description.main, f"{task_summary(counts)}."))
     added, removed = options.values("label-add"), options.values("label-rm")
     if added or removed:
-        lines: list[str] = [Aside(f"Sets label {redacted_argument(text)}.") for text in added]
-        lines += [Aside(f"Removes label {text}.") for text in removed]
+        lines = [f"Sets label {redacted_argument(text)}." for text in added]
+        lines += [f"Removes label {text}." for text in removed]
+        labels = PlanSummary(f"Label {name}", (), action="Label", asides=tuple(lines))
         summary = task_summary(task_counts(compiled.effects)) if compiled is not None else ""
         if compiled is None:
             lines.append("Tasks whose constraints no longer match move to other nodes.")
@@ -50,7 +51,7 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
             outdated = " or because some tasks still use an older service spec" if Action.REPLACE in actions else ""
             unaffected = "Tasks may start or be replaced." if actions else "No task is affected."
             lines.append(f"Because of placement constraints{outdated}, {summary}." if summary else unaffected)
-        description = _merge(name, description, PlanSummary(f"Label {name}", tuple(lines), action="Label"))
+        description = _merge(name, description, replace(labels, main=tuple(lines)))
     return description
 
 
@@ -66,10 +67,11 @@ def _merge(name: str, first: PlanSummary, second: PlanSummary) -> PlanSummary:
         cautions=(*first.cautions, *second.cautions),
         facts=(*first.facts, *second.facts),
         drain=first.drain or second.drain,
+        asides=(*first.asides, *second.asides),
     )
 
 
-def _availability_summary(availability: str, name: str, nodes: Sequence[Node], snapshot: Snapshot) -> PlanSummary:
+def _availability(availability: str, name: str, nodes: Sequence[Node], snapshot: Snapshot, fresh: bool) -> PlanSummary:
     if availability == "pause":
         message = f"Schedules no new tasks on {name}; running tasks stay."
         return PlanSummary(f"Pause {name}", (message,), action="Pause")
@@ -78,13 +80,14 @@ def _availability_summary(availability: str, name: str, nodes: Sequence[Node], s
         return PlanSummary(f"Activate {name}", (message,), action="Activate")
     effects = drain(nodes, snapshot)
     kind = "a manager" if any(is_manager(node) for node in nodes) else "a worker"
-    quorum = f"unchanged: {name} stays {kind}; {votes(snapshot)}"
+    facts = (("quorum", f"unchanged: {name} stays {kind}; {votes(snapshot)}"), *effects.facts())
     return PlanSummary(
         f"Drain {name}",
-        (Aside(effects.message),),
+        (effects.message if fresh else effects.forecast,),
         drain=effects,
         cautions=tuple(effects.warnings()),
-        facts=tuple((label, Aside(text)) for label, text in (("quorum", quorum), *effects.facts())),
+        facts=facts,
+        asides=(*effects.asides, *(text for _, text in facts)),
         action="Drain",
     )
 
@@ -120,7 +123,7 @@ def remove(request: NodeRemove, snapshot: Snapshot, compiled: Compiled | None = 
     managers = [node for node in nodes if is_manager(node)]
     change = demoting(managers, snapshot) if managers else None
     if effects.moved:
-        lines.append(effects.message)
+        lines.append(effects.message if compiled else effects.forecast)
     if change is not None:
         lines.append(change.message)
     refusal = quorum_refusal(change) if change is not None else None
@@ -131,6 +134,7 @@ def remove(request: NodeRemove, snapshot: Snapshot, compiled: Compiled | None = 
         quorum=change,
         drain=effects if effects.moved else None,
         cautions=tuple(effects.warnings()) if effects.moved else (),
+        asides=(*effects.asides, change.message) if change else effects.asides,
         action="Remove",
     )
 
@@ -158,7 +162,8 @@ def _role_summary(action: str, names: str, message: str, change: QuorumChange, c
     advice = [] if refusal is not None else [f"{step[:1].upper()}{step[1:]}." for step in change.alternatives]
     return PlanSummary(
         f"{action} {names}",
-        (Aside(message), change.message),
+        (message, change.message),
+        asides=(message, change.message),
         refusal=refusal,
         quorum=change,
         cautions=(*cautions, *advice),

@@ -87,6 +87,18 @@ class DisplacedTasks:
             return "unknown"
         return f"~ {duration(max(1.0, self.start_time))}" if self.start_time is not None else "startup time"
 
+    def pending(self) -> Iterator[str]:
+        if self.stranded:
+            reason = self.pending_reason + (self.outage and f"; {self.outage}")
+            yield f"{plural(len(self.tasks), 'task')} of {self.service.name} would stay pending: {reason}."
+
+    def left_behind(self) -> Iterator[str]:
+        where = f"on {self.destinations[0]}" if len(self.destinations) == 1 else "elsewhere"
+        for kind, sources in (("volume", self.volumes), ("directory", self.binds)):
+            if sources and not self.stop_only:
+                uses = f"{self.service.name} uses the local {kind} {listing(sources)}."
+                yield f"{uses} The data does not move: the {kind} starts empty {where}."
+
 
 @dataclass(frozen=True, slots=True)
 class Drain:
@@ -128,6 +140,18 @@ class Drain:
         pronoun = "it" if count == 1 else "them"
         return f"The swarm stops {plural(count, 'task')} on {names} and starts {pronoun} on other nodes.{stop_note}"
 
+    @property
+    def forecast(self) -> str:
+        """Replaces ``message`` where no plan is shown beside it, and so does not promise that tasks start."""
+        count = plural(sum(len(moved.tasks) for moved in self.moved), "task") if self.tasks_listed else "the tasks"
+        text = f"The swarm stops {count} on {listing([node.name for node in self.nodes])}, and moves those that it can."
+        return " ".join((text, *self.losses())) if self.moved or not self.tasks_listed else self.message
+
+    @property
+    def asides(self) -> tuple[str, ...]:
+        """The sentences that ``losses`` and a table of ``moved`` repeat."""
+        return (self.message, *(text for moved in self.moved for text in (*moved.pending(), *moved.left_behind())))
+
     def losses(self) -> Iterator[str]:
         """Sums up the data that stays behind and the tasks that stay pending, however many services they concern."""
         if left := [name for moved in self.moved if not moved.stop_only for name in (*moved.volumes, *moved.binds)]:
@@ -138,7 +162,7 @@ class Drain:
         if self.linked:
             yield f"dnet-tui loses access to {listing(self.linked)}: its relay task stops."
 
-    def warnings(self, *, losses: bool = True) -> Iterator[str]:
+    def warnings(self) -> Iterator[str]:
         """Yields one sentence for each risk of the drain, such as tasks that would stay pending or data left behind."""
         for moved in self.moved:
             name = moved.service.name
@@ -147,18 +171,10 @@ class Drain:
                     f"{name} may stop for good: a move counts as a restart, and its restart attempts are used up. "
                     f"First run {command_line('docker service update --restart-max-attempts 0', name)}."
                 )
-            if moved.stranded and losses:
-                pause = f"; {moved.outage}" if moved.outage else ""
-                yield f"{plural(len(moved.tasks), 'task')} of {name} would stay pending: {moved.pending_reason}{pause}."
-            elif moved.failing and not (moved.other_tasks or moved.stranded):
+            yield from moved.pending()
+            if moved.failing and not (moved.other_tasks or moved.stranded):
                 yield f"Recent tasks of {name} failed: it may not start on another node."
-            for kind, sources in (("volume", moved.volumes), ("directory", moved.binds)):
-                if sources and losses and not moved.stop_only:
-                    where = f" on {moved.destinations[0]}" if len(moved.destinations) == 1 else " elsewhere"
-                    yield (
-                        f"{name} uses the local {kind} {listing(sources)}. "
-                        f"The data does not move: the {kind} starts empty{where}."
-                    )
+            yield from moved.left_behind()
             if moved.unknown:
                 yield f"{name} may stay pending: dnet-tui cannot check which nodes have {moved.unknown}."
             if moved.ports and not moved.stop_only:

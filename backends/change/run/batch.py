@@ -201,20 +201,23 @@ def merge_plans(parts: Sequence[Prepared]) -> Prepared:
     drains = [plan.drain for plan in plans if plan.drain is not None]
     shared = set.intersection(*(set(plan.facts) for plan in plans))
     facts = [fact for fact in first.plan.facts if fact in shared]
+    quorum = next((plan.quorum for plan in plans if plan.quorum is not None), None)
+    asides = [text for plan in plans if plan.quorum in (None, quorum) for text in plan.asides]
     for plan in plans:
-        own = (fact for fact in plan.facts if fact not in shared)
-        facts += [(label, type(text)(f"{_name(plan)}: {text}")) for label, text in own]  # an ``Aside`` stays one
+        facts += [(label, f"{_name(plan)}: {text}") for label, text in plan.facts if (label, text) not in shared]
+        asides += [f"{_name(plan)}: {text}" for _, text in plan.facts if text in plan.asides]
         request = knowing(request, plan.request.known_secrets)
     whole = Plan(
         _title(plans, _node_names(parts)),
         (*(text for plan in plans for text in plan.main), ORDER),
         next((plan.refusal for plan in plans if plan.refusal is not None), None),
-        next((plan.quorum for plan in plans if plan.quorum is not None), None),
+        quorum,
         _drains(drains) if drains else None,
         tuple(dict.fromkeys(text for plan in plans for text in plan.cautions)),
         tuple(facts),
         tuple(replace(value, label=f"{_name(plan)}: {value.label}") for plan in plans for value in plan.values),
         action=first.plan.action if len({plan.action for plan in plans}) == 1 else "",
+        asides=tuple(asides),
         request=request,
         command=" && ".join(plan.command for plan in plans),
         findings=tuple(dict.fromkeys(finding for plan in plans for finding in plan.findings)),

@@ -17,7 +17,7 @@ from backends.change.cli.numbers import parse_uint
 from backends.change.cli.secrets import without_secret
 from backends.change.effects import Action
 from backends.change.names import find_service, found
-from backends.change.plan_summary import Aside, Effect, PlanSummary, Undo
+from backends.change.plan_summary import Effect, PlanSummary, Undo
 from backends.change.predict.summary import may_stop, task_counts, task_summary
 from backends.change.request import secrets_in
 from backends.change.service.changes import changed_values, changes, path_label, reordered_values, strongest_effect
@@ -283,11 +283,11 @@ def rollback(
     image = ""
     if service is not None and service.previous_image and service.previous_image != service.image:
         image = f": image {image_change(service.image, service.previous_image)}"
-    lines: list[str] = [Aside(f"Rolls {name} back to its previous spec{image}.")]
+    lines = [f"Rolls {name} back to its previous spec{image}."]
     facts: list[tuple[str, str]] = []
     if service is not None and service.previous_image and "@" not in service.previous_image:
         unpinned = f"{service.previous_image} has no digest, so a rebuild is not rolled back"
-        facts.append(("image", Aside(unpinned) if image else unpinned))
+        facts.append(("image", unpinned))
     if compiled is None:
         lines.append("Tasks that do not match that spec restart.")
     else:
@@ -299,7 +299,8 @@ def rollback(
         if changed_labels := [
             path_label(tuple(path.split("."))) for effect in compiled.effects for path in effect.fields
         ]:
-            facts.append(("changes", Aside(listing(changed_labels, 8))))
+            facts.append(("changes", listing(changed_labels, 8)))
+    asides = (lines[0], *(text for label, text in facts if image or label == "changes"))
     # The engine swaps the two specs: a second rollback undoes the first one.
     rolled = service is not None and service.is_rolled_back
     notes = (f"{name} was already rolled back; a second rollback undoes the first.",) if rolled else ()
@@ -308,6 +309,7 @@ def rollback(
         tuple(lines),
         cautions=notes,
         facts=tuple(facts),
+        asides=asides,
         action="Roll back",
     )
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from backends.change.effects import Action
-from backends.change.plan_summary import Aside, ChangedValue, DeployAction, Effect, PlanSummary, ServiceChange, Undo
+from backends.change.plan_summary import ChangedValue, DeployAction, Effect, PlanSummary, ServiceChange, Undo
 from backends.change.predict.summary import may_stop, task_counts, task_summary
 from backends.change.request import Request, RequestSequence, SingleTargetRequest
 from backends.change.service.changes import FINGERPRINTS, changed_values, changes, reordered_values
@@ -80,15 +80,12 @@ def summary(
     otherwise = "Tasks may stop or restart." if may_stop(compiled.effects) else "No running task is affected."
     scaled_to_0 = [e.name for e in compiled.effects if e.scaled_to_zero]
     outage = f" No tasks of {listing(scaled_to_0)} remain." if scaled_to_0 else ""
+    tally = f"Services: {totals}." if totals else "No service changes."
     return PlanSummary(
         title,
-        (
-            *_exposure(compiled),
-            f"{plural(stops, 'task')} {verbs}.{outage}" if stops else otherwise,
-            (str if counts[DeployAction.UNCHANGED] else Aside)(
-                f"Services: {totals}." if totals else "No service changes."
-            ),
-        ),
+        (*_exposure(compiled), f"{plural(stops, 'task')} {verbs}.{outage}" if stops else otherwise, tally),
+        asides=() if counts[DeployAction.UNCHANGED] else (tally,),
+        losses=(drift,) if lost else (),
         cautions=tuple(cautions),
         facts=tuple(facts),
         services=outcomes,
@@ -201,13 +198,14 @@ def undo_deploy(request: StackDeploy, compiled: Compiled, snapshot: Snapshot) ->
 def remove(request: StackRemove, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     names, services = listing(request.names), [s for s in snapshot.services.values() if s.stack in request.names]
     tasks = sum(task_count(service, snapshot) for service in services)
-    lines = [f"Permanently removes {names} with {plural(len(services), 'service')}, and stops {plural(tasks, 'task')}."]
+    line = f"Permanently removes {names} with {plural(len(services), 'service')}, and stops {plural(tasks, 'task')}."
     kept_ids = {effect.id for effect in compiled.effects if effect.action is Action.KEEP} if compiled else set()
     removed = {
         label: [i.name for i in getattr(snapshot, label).values() if i.stack in request.names and i.id not in kept_ids]
         for label in ("services", "networks", "secrets", "configs")
     }
-    facts: list[tuple[str, str]] = [(label, Aside(listing(sorted(of), 8))) for label, of in removed.items() if of]
+    facts = [(label, listing(sorted(of), 8)) for label, of in removed.items() if of]
+    asides = tuple(text for _, text in facts)
     if revisions := sum(config.stack in request.names for config in snapshot.own_configs.values()):
         facts.append(("revisions", f"{revisions} removed with the stack, so it cannot be rolled back"))
     volumes = sorted({m.source for service in services for m in service.mounts if m.type == "volume"} - {""})
@@ -215,4 +213,4 @@ def remove(request: StackRemove, snapshot: Snapshot, compiled: Compiled | None =
         ("keeps", f"volume {listing(volumes)}, on the nodes" if volumes else "objects created outside this stack")
     )
     notes = ("To recreate the stack's secrets, you need their original values.",) if removed["secrets"] else ()
-    return PlanSummary(f"Remove {names}", tuple(lines), cautions=notes, facts=tuple(facts), action="Remove")
+    return PlanSummary(f"Remove {names}", (line,), cautions=notes, facts=tuple(facts), asides=asides, action="Remove")

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from backends.change.cli.flags import OptionSet
 from backends.change.node.plan import leader_warning, quorum_refusal
-from backends.change.plan_summary import Aside, PlanRefusal, PlanSummary, Undo
+from backends.change.plan_summary import PlanRefusal, PlanSummary, Undo
 from backends.change.predict.drain import drain
 from backends.change.predict.quorum import leaving
 from backends.change.request import Request
@@ -31,10 +31,10 @@ def leave(request: SwarmLeave, snapshot: Snapshot, compiled: Compiled | None = N
     effects = drain([node], snapshot) if node is not None else None
     moved = effects if effects is not None and effects.moved else None
     if moved is not None:
-        lines.append(Aside(moved.message))
-    cautions = tuple(moved.warnings()) if moved is not None else ()
+        lines.append(moved.message if compiled else moved.forecast)
+    cautions, asides = (tuple(moved.warnings()), moved.asides) if moved is not None else ((), ())
     if not snapshot.is_manager or node is None:
-        return PlanSummary("Leave the swarm", tuple(lines), drain=moved, cautions=cautions)
+        return PlanSummary("Leave the swarm", tuple(lines), drain=moved, cautions=cautions, asides=asides)
     change = leaving([node], snapshot)
     lines.append(change.message)
     refusal = quorum_refusal(change)
@@ -52,6 +52,7 @@ def leave(request: SwarmLeave, snapshot: Snapshot, compiled: Compiled | None = N
         quorum=change,
         cautions=cautions,
         drain=moved,
+        asides=(*asides, change.message, *([refusal.message] if refusal else ())),
     )
 
 

@@ -16,7 +16,7 @@ from backends.change.diagnostic import Diagnostic, error, warning
 from backends.change.image.plan import on_node
 from backends.change.image.removal import container_users
 from backends.change.names import find_volume, node_of, not_found
-from backends.change.plan_summary import Aside, PlanSummary, Undo
+from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.pruning import (
     PRUNE,
     Prune,
@@ -196,13 +196,13 @@ def pruned(request: VolumePrune, snapshot: Snapshot) -> tuple[Volume, ...]:
 
 def _plan_prune(request: VolumePrune, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     removed = pruned(request, snapshot)
-    lines: list[str] = [Aside(f"Removes {volume.name} and its data.") for volume in removed]
-    lines = lines or ["Nothing to remove."]
+    asides = tuple(f"Removes {volume.name} and its data." for volume in removed)
+    lines = [*asides] or ["Nothing to remove."]
     lines += [
         f"Keeps {volume.name}: {why}." for volume in _unused(request, snapshot) if (why := prune_exemption(volume))
     ]
     title = f"Remove {plural(len(removed), 'unused volume')}{on_node(snapshot)}"
-    return PlanSummary(title, tuple(lines))
+    return PlanSummary(title, tuple(lines), asides=asides)
 
 
 #: Settings shared by all volume subcommands.

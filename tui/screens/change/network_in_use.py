@@ -123,7 +123,7 @@ class NetworkInUseDialog(Dialog):
             lost=lost_connections(network, self._snapshot),
             tried=command_line("docker network rm", network.name),
             engine_error=self._original,
-            tasks=self._ui.size.height >= 34,
+            room=self.room,
         )
 
     def buttons(self) -> Sequence[Button]:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Sequence
+import sys
+from bisect import bisect
+from collections.abc import Iterable, Sequence
 from itertools import accumulate, zip_longest
 
 from backends.change.effects import RiskLevel
-from backends.change.outline import Outline, Row
+from backends.change.outline import Outline, Row, removals
 from backends.change.plan import Plan
 from backends.change.stack_change import FileNote, Variable
 from backends.change.steps import ApiCall
@@ -16,7 +18,7 @@ from backends.util import folders
 from backends.util.redaction import redacted
 from backends.util.wording import plural, truncate_at_difference
 from tui.text.fit import cut_line, fit, line_width, width, wrap, wrap_line, wrapped
-from tui.text.names import share_width, shorten_names
+from tui.text.names import share_width, shorten_line, shorten_names
 from tui.text.span import BLANK, Line, line, muted
 from tui.text.symbols import bullet, sym
 from tui.views.details.sheet import grid, hanging_rows
@@ -35,28 +37,37 @@ def outline_rows(outline: Outline, cells: int, room: int | None = None, cursor: 
 
     ``cursor`` is the index of the selected choice.
     """
-    alerts = [hanging_rows(bullet("fail"), text, cells, "strong bold") for text in outline.losses]
-    alerts += [hanging_rows(bullet("look"), text, cells) for text in outline.warnings]
+
+    def lost(texts: Iterable[str]) -> list[list[Line]]:
+        return [hanging_rows(bullet("fail"), text, cells, "strong bold") for text in texts]
+
+    rows, losses = outline.rows, lost(outline.losses)
+    warnings = [hanging_rows(bullet("look"), text, cells) for text in outline.warnings]
     sentences = [wrapped(text, cells) for text in outline.sentences]
     downtime = _fact("downtime", outline.downtime, cells, "strong bold")
     facts = [_fact(label, text, cells) for label, text in outline.facts]
-    heading, items = _table(outline.rows, cells, cursor, whole=True)
-    needed = _height([*alerts, *sentences, heading, *items, *facts]) + 2
-    left = needed if room is None else room - len(downtime)
-    if room is not None and (needed > left or any(len(item) > 2 for item in items)):
-        heading, items = _table(outline.rows, cells, cursor, whole=False)
-    height = _height([heading, *items])
-    top = _leading(alerts, left - min(height, 3) - bool(sentences), "warning")
+    left = (sys.maxsize if room is None else room) - len(downtime)
+    others = [row for row in rows if not row.removes]
+    least = min(_table_height(others), 3)
+    lead = min(_height(sentences), 3 if outline.leads else 1)
+    free = left - _height(losses) - min(_height(warnings), left // 4) - lead - least
+    if (removed := len(rows) - len(others)) >= free:  # too many for a row each
+        names = bisect(range(1, min(removed, cells * left) + 1), free, key=lambda n: _height(lost(removals(rows, n))))
+        rows, losses = others, [*lost(removals(rows, names)), *losses]
+    elif removed:
+        least += removed + 1
+    height = _table_height(rows)
+    top = _leading(losses, left - bool(warnings) - bool(sentences) - bool(rows), "loss", "err bold")
+    top += _leading(warnings, left - len(top) - min(least, height) - lead, "warning", "warn bold")
     left -= len(top)
-    text = _leading(sentences, left - min(height, max(_MIN_TABLE, left // 2)), "note")
+    text = _leading(sentences, max(min(lead, left - least), left - min(height, max(least, _MIN_TABLE, left // 2))))
     left -= len(text)
-    gap = [BLANK] if left >= min(height, _MIN_TABLE) + 2 else []
+    gap = [BLANK] if left >= min(height, max(least, _MIN_TABLE)) + 2 else []
     top, text = (top + text, []) if outline.leads else (top, text)
-    left -= len(gap) * (bool(top) + bool(items)) + len(heading)
-    first = max(0, cursor - max(0, left - 2)) if _height(items) > left else 0
-    table = [*heading, *_leading(items[first:], left, "", first)]
-    left -= len(table) - len(heading)
-    blocks = (top, table, [*text, *downtime, *(_leading(facts, left, "note") if left > 0 else ())])
+    left -= len(gap) * (bool(top) + bool(rows))
+    table = _table(rows, cells, cursor, left - (bool(facts) and left > height))
+    left -= len(table)
+    blocks = (top, table, [*text, *downtime, *(_leading(facts, left) if left > 0 else ())])
     return [row for block in blocks if block for row in (*gap, *block)][len(gap) :]
 
 
@@ -64,28 +75,36 @@ def _height(items: _Items) -> int:
     return sum(map(len, items))
 
 
-def _leading(items: _Items, room: int, noun: str, skipped: int = 0) -> list[Line]:
+def _table_height(rows: Sequence[Row]) -> int:
+    return sum(1 + len(row.children) for row in rows) + any(row.after or row.children for row in rows)
+
+
+def _leading(items: _Items, room: int, noun: str = "note", style: str = "muted") -> list[Line]:
     """Returns as many of the items as fit, and a row that counts the others."""
-    if items and (skipped or _height(items) > room):
+    if _height(items) > max(1, room):
         count = sum(end < room for end in accumulate(map(len, items)))
-        rest = len(items) - count + skipped
-        text = f"{plural(rest, f'more {noun}')} in the details" if noun else f"{rest} more"
-        items = [*items[:count], [((text, "warn bold" if noun == "warning" else "muted"),)]]
+        rest = plural(len(items) - count, f"more {noun}", f"more {noun}es" * noun.endswith("s"))
+        items = [*items[:count], [((f"{rest} in the details", style),)]]
     return [row for item in items for row in item]
 
 
-def _table(rows: Sequence[Row], cells: int, cursor: int, *, whole: bool) -> tuple[list[Line], _Items]:
-    """Returns the heading and the rows. Long text is wrapped if ``whole`` is set, and otherwise shortened."""
+def _table(rows: Sequence[Row], cells: int, cursor: int, room: int) -> list[Line]:
+    """Shows as many rows as fit. Long text is wrapped while there is room left, and then shortened."""
     marks = {None: "", True: "  [x] ", False: "  [ ] "}
     flat = [pair for row in rows for pair in ((marks[row.chosen], row), *(("  ", child) for child in row.children))]
+    spare = room - _table_height(rows)
+    count = max(room - 2, int(cursor >= 0)) if rows and spare < 0 else len(flat)
+    first = max(0, cursor + 1 - count)
+    shown = flat[first : first + count]
+    measured = [pair for pair in (shown if cursor < 0 else flat) if pair[1].after]  # scrolling moves no column
     heads = ("", "NOW", "AFTER", "")
-    texts = [(mark + row.label, row.now, row.after, row.note) for mark, row in flat if row.after]
+    texts = [(mark + row.label, row.now, row.after, row.note) for mark, row in measured]
     sizes = [max(map(width, column)) for column in zip(heads, *texts, strict=True)]
-    if not whole and all(row.risk is RiskLevel.NONE for _, row in flat):  # names matter more than harmless notes
+    if spare < count and all(row.risk is RiskLevel.NONE for _, row in flat):  # names matter more than harmless notes
         sizes[3] = min(sizes[3], max(cells // 5, cells - 6 - sum(sizes[:3])))
     sizes = share_width(sizes, cells - (6 if sizes[3] else 4))
-    indent = max((len(mark) for mark, _ in flat), default=0)
-    names = {} if whole else shorten_names((row.label for _, row in flat if row.after), sizes[0] - indent)
+    indents = {len(mark) for mark, _ in measured}
+    names = {n: _labels([row for mark, row in measured if len(mark) == n], sizes[0] - n) for n in indents}
 
     def joined(parts: Sequence[str], *styles: str) -> Line:
         spans = (
@@ -94,23 +113,34 @@ def _table(rows: Sequence[Row], cells: int, cursor: int, *, whole: bool) -> tupl
         *first, (last, style) = spans
         return (*first, (last.rstrip(), style))
 
-    items = []
-    for number, (mark, row) in enumerate(flat):
-        if not row.after:  # a heading for the rows below it
-            items.append(wrap_line(line((row.label, "strong bold"), (f"  {row.note}", _STYLES[row.risk])), cells))
-            continue
-        mark = sym("cursor") + mark[1:] if number == cursor else mark
-        now, after = row.now, row.after
-        if not whole and width(now) > sizes[1] and width(after) > sizes[2]:
-            now, after = truncate_at_difference(now, after, min(sizes[1:3]))
-        parts = zip(
-            (names.get(row.label, row.label), now, after, row.note), (sizes[0] - len(mark), *sizes[1:]), strict=True
-        )
-        columns = [wrap(text, max(1, size)) if whole else [text] for text, size in parts]
-        columns[0] = [(" " * len(mark) if n else mark) + text for n, text in enumerate(columns[0])]
-        styles = ("accent bold" if number == cursor else "", "", "strong bold", _STYLES[row.risk])
-        items.append([joined(each, *styles) for each in zip_longest(*columns, fillvalue="")])
-    return [joined(heads, *["muted"] * 4)] if texts else [], items
+    out = [joined(heads, *["muted"] * 4)] if texts else []
+    for number, (mark, row) in enumerate(shown, first):
+        if row.after:
+            mark = sym("cursor") + mark[1:] if number == cursor else mark
+            styles = ("accent bold" if number == cursor else "", "", "strong bold", _STYLES[row.risk])
+            parts = zip((row.label, row.now, row.after, row.note), (sizes[0] - len(mark), *sizes[1:]), strict=True)
+            columns = [wrap(text, max(1, size)) for text, size in parts]
+            columns[0] = [(" " * len(mark) if n else mark) + text for n, text in enumerate(columns[0])]
+            whole = [joined(each, *styles) for each in zip_longest(*columns, fillvalue="")]
+            now, after = fit(row.now, sizes[1], truncate="m"), fit(row.after, sizes[2], truncate="m")
+            if width(row.now) > sizes[1] and width(row.after) > sizes[2]:
+                now, after = truncate_at_difference(row.now, row.after, min(sizes[1:3]))
+            short = joined((mark + names[len(mark)][row.label], now, after, row.note), *styles)
+        else:  # a heading for the rows below it
+            heading = line((row.label, "strong bold"), (f"  {row.note}", _STYLES[row.risk]))
+            whole, short = wrap_line(heading, cells), shorten_line(heading, cells)
+        item = whole if len(whole) <= spare + 1 else [short]
+        out += item
+        spare -= len(item) - 1
+    return [*out, muted(f"{len(flat) - count} more")] if count < len(flat) else out
+
+
+def _labels(rows: Sequence[Row], cells: int) -> dict[str, str]:
+    """Shortens the labels. Unlike a host name, a dotted key keeps its end: ``label …tls.certresolver``."""
+    keys = {row.label: row.label.rpartition(" ") for row in rows if row.is_setting and "." in row.label}
+    ends = {k: f"{kind} {fit(key, max(8, cells - width(kind) - 1), 'l', 'l')}" for k, (kind, _, key) in keys.items()}
+    distinct = {label: end for label, end in ends.items() if [*ends.values()].count(end) == 1 and width(end) <= cells}
+    return shorten_names((row.label for row in rows), cells) | distinct
 
 
 def detail_rows(plan: Plan, outline: Outline, cells: int) -> list[Line]:

@@ -7,12 +7,10 @@ from collections.abc import Mapping, Sequence
 from backends.change.network.users import NetworkUser, UsageKind
 from backends.util.wording import listing
 from tui.text.fit import wrapped
-from tui.text.span import BLANK, Line, line
-from tui.text.symbols import sym
+from tui.text.span import BLANK, Line, line, muted
+from tui.text.symbols import bullet, sym
 from tui.views.details.sheet import grid, hanging_rows
 
-#: Maximum number of objects listed as using the network. If there are more, tasks are omitted first.
-MAX_HOLDERS = 14
 _HEADS = [line((title, "muted")) for title in ("USED BY", "KIND", "NODE", "ADDRESS", "ACTION")]
 _KINDS = {UsageKind.STOPPED: "stopped", UsageKind.STALE: "stale"}
 
@@ -28,28 +26,32 @@ def blocker_rows(
     lost: Sequence[str],
     tried: str,
     engine_error: str,
-    tasks: bool = True,
+    room: int,
 ) -> list[Line]:
     """Renders the explanation of why a network cannot be removed, with a table of what still uses it."""
-    holders = [h for h in holders if tasks or h.kind is not UsageKind.TASK]
-    rows: list[Line] = [BLANK, *wrapped(f"{sym('fail')} {message}", cells, "err", limit=3), BLANK]
-    columns = (0, 1, 2, 3, 4) if cells >= 90 else (0, 1, 4)
-    table = [_HEADS, *(_row(holder, numbers.get(id(holder), 0)) for holder in _shown(holders))]
-    drawn = grid((), [[row[at] for at in columns] for row in table], cells - 1, cuts="mrm"[: len(columns) - 1])
-    bars = [" ", *(sym("cursor") if holder is selected else " " for holder in _shown(holders))]
-    rows += [line((bar, "accent"), row) for bar, row in zip(bars, drawn, strict=True)]
-    hidden = len(holders) - len(_shown(holders))
-    if hidden:
-        rows.append(((f" and {hidden} more tasks", "muted"),))
-    if missing:
-        unchecked = f"not checked  {format_unchecked(missing)}: a container there may also be using it"
-        rows += [BLANK, *wrapped(unchecked, cells, "muted", limit=3)]
+    top = wrapped(f"{sym('fail')} {message}", cells, "err", limit=3)
     if lost:
-        rows += [BLANK, (("Connectivity lost on removal", "strong bold"),)]
-        advice = "A network in use cannot be replaced: create the new one first (N), then move the services."
-        rows += [row for text in (*lost[:3], advice) for row in wrapped(text, cells, limit=3)]
-    rows += [BLANK, line((f"{'tried' if engine_error else 'command':<10}", "muted"), tried)]
-    return [*rows, *hanging_rows(("engine".ljust(10), "muted"), engine_error, cells, "faint", limit=3)]
+        top += hanging_rows(bullet("look"), " ".join(lost), cells)
+    unchecked = f"not checked  {format_unchecked(missing)}: a container there may also be using it"
+    advice = "A network in use cannot be replaced: create the new one first (N), then move the services."
+    end = [
+        *(wrapped(unchecked, cells, "muted", limit=3) if missing else ()),
+        *(wrapped(advice, cells) if lost else ()),
+        *hanging_rows((f"{'tried' if engine_error else 'command':<10}", "muted"), tried, cells),
+        *hanging_rows(("engine".ljust(10), "muted"), engine_error, cells, "faint", limit=3),
+    ]
+    room = max(3, room - len(top) - len(end) - 1)
+    if len(holders) > room:
+        holders = [holder for holder in holders if holder.kind is not UsageKind.TASK] or holders
+    count = room - (len(holders) > room)
+    first = max(0, holders.index(selected) + 1 - count) if selected in holders else 0
+    columns = (0, 1, 2, 3, 4) if cells >= 90 else (0, 1, 4)
+    table = [_HEADS, *(_row(holder, numbers.get(id(holder), 0)) for holder in holders[first : first + count])]
+    drawn = grid((), [[row[at] for at in columns] for row in table], cells - 1, cuts="mrm"[: len(columns) - 1])
+    bars = [" ", *(sym("cursor") if holder is selected else " " for holder in holders[first : first + count])]
+    rows = [line((bar, "accent"), row) for bar, row in zip(bars, drawn, strict=True)]
+    rows += [muted(f" {len(holders) - count} more")] if len(holders) > count else []
+    return [BLANK, *top, BLANK, *rows, BLANK, *end]
 
 
 def format_unchecked(missing: Sequence[tuple[str, str]]) -> str:
@@ -58,12 +60,6 @@ def format_unchecked(missing: Sequence[tuple[str, str]]) -> str:
     for name, why in missing:
         reasons.setdefault(why, []).append(name)
     return ", ".join(f"{listing(names, 3)} ({why})" for why, names in list(reasons.items())[:4])
-
-
-def _shown(holders: Sequence[NetworkUser]) -> list[NetworkUser]:
-    if len(holders) <= MAX_HOLDERS:
-        return list(holders)
-    return [h for h in holders if h.kind is not UsageKind.TASK][:MAX_HOLDERS]
 
 
 def _row(holder: NetworkUser, number: int) -> list[Line]:
