@@ -113,7 +113,8 @@ async def test_a_deploy_counts_the_services_that_it_prunes(tmp_path) -> None:
             services = {f"worker-{n:02}": {"image": "nginx", "deploy": {"replicas": 0}} for n in range(count)}
             (tmp_path / f"{count}.yml").write_text(json.dumps({"version": "3.8", "services": services}))
         deploy = f"docker stack deploy {STACK} --prune --resolve-image never -c {tmp_path}"
-        s.app.workspace.change(f"{deploy}/31.yml", targets=())
+        await first_screen(s, f"{deploy}/31.yml")
+        await s.pilot.press("y")
         await s.until(lambda: s.outcomes == ["done"], "the stack")
         text = await first_screen(s, f"{deploy}/1.yml")
         assert_in_order(text, (f"✗ Removes 30 services: {STACK}_worker-", "more."))

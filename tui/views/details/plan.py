@@ -51,7 +51,8 @@ def outline_rows(outline: Outline, cells: int, room: int | None = None, cursor: 
     least = min(_table_height(others), 3)
     lead = min(_height(sentences), 3 if outline.leads else 1)
     free = left - _height(losses) - min(_height(warnings), left // 4) - lead - least
-    if (removed := len(rows) - len(others)) >= free:  # too many for a row each
+    # A sentence holds more names than the table, where long settings would also squeeze them.
+    if (removed := len(rows) - len(others)) >= free or (room and any(not row.after for row in others)):
         names = bisect(range(1, min(removed, cells * left) + 1), free, key=lambda n: _height(lost(removals(rows, n))))
         rows, losses = others, [*lost(removals(rows, names)), *losses]
     elif removed:
