@@ -109,12 +109,12 @@ async def test_activate_is_preselected_on_an_inactive_node_and_enter_says_so() -
 async def test_a_deploy_counts_the_services_that_it_prunes(tmp_path) -> None:
     async with stage() as s:
         await s.pilot.resize_terminal(80, 24)
-        for count in (31, 1):
+        for count in (41, 1):
             services = {f"worker-{n:02}": {"image": "nginx", "deploy": {"replicas": 0}} for n in range(count)}
             (tmp_path / f"{count}.yml").write_text(json.dumps({"version": "3.8", "services": services}))
         deploy = f"docker stack deploy {STACK} --prune --resolve-image never -c {tmp_path}"
-        await first_screen(s, f"{deploy}/31.yml")
+        await first_screen(s, f"{deploy}/41.yml")
         await s.pilot.press("y")
         await s.until(lambda: s.outcomes == ["done"], "the stack")
         text = await first_screen(s, f"{deploy}/1.yml")
-        assert_in_order(text, (f"✗ Removes 30 services: {STACK}_worker-", "more."))
+        assert_in_order(text, (f"✗ Removes 40 services: {STACK}_worker-", "more."))
