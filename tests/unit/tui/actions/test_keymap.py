@@ -3,21 +3,25 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import chain
 from pathlib import Path
 
 import pytest
 from textual.keys import _character_to_key
 
-from backends.model import Kind
-from tests.unit.tui.actions.support import FakeUi, on, services_table
-from tui.actions.keys.keymap import Keymap, availability, clashes, is_object_action, shown_in
+from backends.model import Key, Kind, Secret
+from tests.tui.stage import live
+from tests.unit.tui.actions.support import FakeUi, by_id, on, services_table
+from tui.actions.keys.keymap import Keymap, availability, clashes, shown_in
 from tui.actions.keys.modes import MODES, is_typed
 from tui.actions.keys.names import CHARACTER_KEYS, display, normalize_key, parse_key
 from tui.actions.keys.presets import PRESETS
+from tui.actions.menu.entries import all_entries, first_page
 from tui.actions.registry import ACTIONS, actions_for
 from tui.actions.spec import ActionSpec
-from tui.actions.views import ROW_KINDS
+from tui.actions.views import ROW_KINDS, list_of
 from tui.views.catalog import VIEWS
+from tui.views.details.objects import all_of
 from tui.views.locations import Location
 from tui.views.tables.registry import TABLES
 
@@ -50,8 +54,19 @@ def test_every_action_can_be_reached(action: object) -> None:
     ]
     # THEN each press resolves to this action, and an action without a key has a verb or is in the menu
     assert all(reached)
-    in_menu = any(is_object_action(spec, kind) for kind in spec.kinds) if spec.kinds else spec.section and spec.views
-    assert reached or spec.verb or in_menu
+    assert reached or spec.verb or is_in_its_menus(spec)
+
+
+def is_in_its_menus(spec: ActionSpec) -> bool:
+    """Whether the menu's first page offers to run the action, for each of its kinds or else in each of its views."""
+    snapshot = replace(live(), secrets=by_id(Secret(id="secret", name="token")))
+    contexts = [
+        on(Key(kind, next(iter(all_of(snapshot, kind)))), view=list_of(kind), snapshot=snapshot) for kind in spec.kinds
+    ] or [on(view=view, snapshot=snapshot) for view in spec.views]
+    pages = [chain(*first_page(all_entries(DEFAULT, context))) for context in contexts]
+    return bool(pages) and all(
+        any((e.action.id, e.action.run, e.applies) == (spec.id, spec.run, True) for e in page) for page in pages
+    )
 
 
 def test_ids_are_unique() -> None:
