@@ -37,7 +37,7 @@ def test_answer_and_exit_code(line, code, text, capfd) -> None:
 @pytest.mark.parametrize("line", ["service scale loki=2", "service update --force loki", "service rm loki"])
 def test_a_change_does_not_accept_the_short_name_that_why_does(line, capfd) -> None:
     assert cli.main(["--scene", "quiet", "do", "--yes", "--timeout", "60", f"docker {line}"]) != 0
-    assert "no service loki" in "".join(capfd.readouterr())
+    assert "loki not found" in "".join(capfd.readouterr())
 
 
 def test_check_and_services_repeat_the_sentence(capfd) -> None:
