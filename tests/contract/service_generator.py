@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from backends.state.slots import Problem
+from tests.lab.spec import NEVER_PAUSE_ROLLBACK
 
 SERVER = 'trap "exit 0" TERM; [ -z "$BROKEN" ] || exit 3; sleep 9999 & wait'
 _NOWHERE = "node.labels.absent==1"
@@ -64,7 +65,7 @@ def _kinds(pick: random.Random, port: int) -> Iterator[Generated]:
     yield Generated(flags, SERVER, state, Problem.UNSCHEDULABLE, f"--constraint-add={_NOWHERE}")
     broken = "--env-add=BROKEN=1 --update-monitor=1m"
     yield Generated(f"{spread()} {_LATER}", SERVER, "failing", Problem.CRASHING, broken)
-    back = f"{spread()} {order()} --update-failure-action=rollback"
+    back = f"{spread()} {order()} --update-failure-action=rollback {NEVER_PAUSE_ROLLBACK}"
     yield Generated(back, SERVER, "healthy", Problem.ROLLED_BACK, broken)
 
 

@@ -26,6 +26,7 @@ from tests.lab.images import BOX
 from tests.lab.lab import Lab
 from tests.lab.node import CommandError
 from tests.lab.relay import slow
+from tests.lab.spec import NEVER_PAUSE_ROLLBACK
 from tests.lab.swarm import opened
 from tests.unit.backends.history.recording.support import all_bytes, differences, reading
 
@@ -45,7 +46,18 @@ def short_night(lab: Lab) -> None:
     options = (f"--env=DB_PASSWORD={PASSWORD}", f"--container-label=token={PASSWORD}", "--restart-delay=1s")
     docker(*_CREATE, "--name=night_crash", *options, BOX, "sh", "-c", "echo denied: $DB_PASSWORD; exit 3")
     check = (f"--health-cmd=true mysql -p{PASSWORD}", "--health-interval=1s", "--update-failure-action=rollback")
-    docker(*_CREATE, "--name=night_web", "--replicas=3", *check, BOX, "sh", "-c", "sleep 999", f"--token={PASSWORD}")
+    docker(
+        *_CREATE,
+        "--name=night_web",
+        "--replicas=3",
+        *check,
+        NEVER_PAUSE_ROLLBACK,
+        BOX,
+        "sh",
+        "-c",
+        "sleep 999",
+        f"--token={PASSWORD}",
+    )
     docker(*_CREATE, "--name=night_typo", "--restart-condition=none", f"--entrypoint='mysql -p{PASSWORD}'", BOX)
 
 

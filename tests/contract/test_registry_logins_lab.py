@@ -38,7 +38,7 @@ class Move:
                 "monitor": "1s" if failure_action == "pause" else "30s",
                 "failure_action": failure_action,
             },
-            "rollback_config": {"monitor": "1s"},
+            "rollback_config": {"monitor": "1s", "failure_action": "continue"},
             "restart_policy": {"delay": "1s"},
         }
         service = {"entrypoint": f"/busybox {program}", "stop_signal": "KILL"}

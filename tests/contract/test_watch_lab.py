@@ -16,6 +16,7 @@ from backends.cluster.swarm import SwarmCluster
 from tests.contract.test_swarm_lab import cluster, until
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
+from tests.lab.spec import NEVER_PAUSE_ROLLBACK
 
 __all__ = ["cluster"]
 pytestmark = pytest.mark.lab
@@ -24,7 +25,11 @@ NOWHERE = "--constraint=node.labels.absent==1"
 #: Per service: the flags that create it, those of the update to roll back, and how the result ends.
 CASES = {
     "open-nowhere": (("--mode=global", NOWHERE), "--env-add=A=1", "; no node can run open-nowhere"),
-    "open-back": (("--mode=global", "--constraint=node.role==manager"), "--constraint-add=node.role==worker", " s"),
+    "open-back": (
+        ("--mode=global", "--constraint=node.role==manager", NEVER_PAUSE_ROLLBACK),
+        "--constraint-add=node.role==worker",
+        " s",
+    ),
     "open-job": (("--mode=global-job", NOWHERE), "--env-add=A=1", "; no node can run open-job"),
     "open-empty": (("--mode=replicated-job", "--replicas=0"), "--env-add=A=1", " s"),
 }

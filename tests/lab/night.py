@@ -18,7 +18,7 @@ from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.images import BOX, BOX_NEXT
 from tests.lab.lab import Lab
 from tests.lab.node import LabNode
-from tests.lab.spec import LabSpec, NodeSpec, NodeUser
+from tests.lab.spec import NEVER_PAUSE_ROLLBACK, LabSpec, NodeSpec, NodeUser
 
 #: A password in the bad deploy's environment. Nothing that dnet-tui prints or stores may contain it.
 PASSWORD = "night-owl-4711"
@@ -42,7 +42,13 @@ _SERVICES = {
         *("--constraint=node.hostname==worker1", "--limit-memory=16m", _SWITCHES, BOX, "sh", "-c"),
         _UNTIL.format("grow") + _GROW + _UNTIL.format("noticed") + "exit $status",
     ),
-    "api": ("--constraint=node.role==manager", "--update-failure-action=rollback", "--update-monitor=1m", BOX),
+    "api": (
+        "--constraint=node.role==manager",
+        "--update-failure-action=rollback",
+        "--update-monitor=1m",
+        NEVER_PAUSE_ROLLBACK,
+        BOX,
+    ),
     "queue": ("--mode=global", _SWITCHES, *_VOLUMES, BOX, "sh", "-c", _UNTIL.format("crash") + "exit 3"),
     "report": ("--mode=replicated-job", "--constraint=node.role==manager", BOX, "true"),
 }

@@ -27,6 +27,10 @@ Role = Literal["manager", "worker", "none"]
 Engine = Literal["current", "old"]
 HostKeyTrust = Literal["known", "unknown", "changed"]
 
+#: For a service whose rollback must complete. Under load, an engine rejects the rollback's first task with "context
+#: canceled" about once in 20 times. Swarm replaces that task, but by default it also pauses the rollback.
+NEVER_PAUSE_ROLLBACK = "--rollback-failure-action=continue"
+
 
 @dataclass(frozen=True)
 class NodeUser:

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from tests.lab.lab import Lab
+from tests.lab.spec import NEVER_PAUSE_ROLLBACK
 from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
@@ -40,7 +41,9 @@ def app(lab: Lab, state: Path) -> Iterator[Tmux]:
 @pytest.fixture
 def hello(lab: Lab) -> Iterator[str]:
     """A temporary service with two replicas."""
-    lab.manager.docker("service", "create", "--name", "hello", "--replicas", "2", "lab/box:1", "sleep", "10000")
+    lab.manager.docker(
+        "service", "create", "--name", "hello", "--replicas=2", NEVER_PAUSE_ROLLBACK, "lab/box:1", "sleep", "10000"
+    )
     yield "hello"
     lab.manager.docker("service", "rm", "hello")
 

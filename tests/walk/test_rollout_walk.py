@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.lab.lab import Lab
+from tests.lab.spec import NEVER_PAUSE_ROLLBACK
 from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
@@ -35,7 +36,7 @@ def roll(lab: Lab) -> Iterator[str]:
     """A temporary service that updates slowly enough to be watched."""
     lab.manager.docker(
         *("service", "create", "--name", "roll", "--replicas", "3", "--update-delay", "1s"),
-        *("--update-monitor", "3s", "lab/box:1", "sleep", "10000"),
+        *("--update-monitor", "3s", NEVER_PAUSE_ROLLBACK, "lab/box:1", "sleep", "10000"),
     )
     yield "roll"
     lab.manager.docker("service", "rm", "roll")

@@ -2,6 +2,7 @@
 
 from shlex import quote
 
+from tests.lab.spec import NEVER_PAUSE_ROLLBACK
 from tests.walk.packet_faults import M, W
 from tests.walk.service_faults import ServiceFault
 
@@ -213,7 +214,7 @@ FAULTS = {
     "lock-rolled-back": ServiceFault(
         app(
             "--mount src=xundone,dst=/data --update-order start-first --stop-grace-period 9s "
-            "--update-failure-action rollback --update-monitor 9s --rollback-monitor 1s",
+            f"--update-failure-action rollback --update-monitor 9s --rollback-monitor 1s {NEVER_PAUSE_ROLLBACK}",
             "until [ $A ] || [ ! -e /data/held ]; do sleep 1; done; " + LOCK.replace("'rmdir", "'sleep 1; rmdir"),
         )
         + RUNS

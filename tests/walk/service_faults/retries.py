@@ -1,11 +1,13 @@
 """Faults after which Swarm does not try again by itself, and jobs."""
 
+from tests.lab.spec import NEVER_PAUSE_ROLLBACK
 from tests.walk.service_faults import ServiceFault
 
 _JOB = "docker service create -d --no-resolve-image --name xapp --constraint node.hostname==worker1 --mode"
 _NEEDS = "$BOX sh -c ': ${DB_HOST:?}'"
-_UNDONE = """serve xapp worker1 --update-failure-action rollback --update-monitor 3s --rollback-monitor 1s $BOX
-docker service update -d --env-add A=1 {} xapp
+_UNDONE = f"""serve xapp worker1 --update-failure-action rollback --update-monitor 3s --rollback-monitor 1s \
+{NEVER_PAUSE_ROLLBACK} $BOX
+docker service update -d --env-add A=1 {{}} xapp
 until docker service inspect xapp | grep -q rollback_completed; do sleep 1; done"""
 
 FAULTS = {
