@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Container, Iterable, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from functools import lru_cache
 from itertools import accumulate, count, groupby, pairwise
 from os.path import commonprefix
@@ -116,10 +116,10 @@ def _by_difference(texts: Sequence[str], cells: int) -> list[str]:
 
 def _by_parts(texts: Sequence[str], cells: int) -> list[str]:
     texts = [_first_names(text, cells) if width(text) > cells else text for text in texts]
-    parts = {word: _split(word) for text in texts for word in text.split(" ")}
+    rows = [list(zip(text.split(" "), _word_widths(text, cells), strict=True)) for text in texts]
+    parts = _split_all(dict(sorted((pair for row in rows for pair in row), reverse=True)))
     forks = [_forks(column) for column in zip(*parts.values(), strict=True)]
     namesakes = Counter(base for _, base in {split[:2] for split in parts.values()})
-    rows = [list(zip(text.split(" "), _word_widths(text, cells), strict=True)) for text in texts]
 
     def owner_room(word: str, room: int) -> int:
         _, base, instance = parts[word]
@@ -142,7 +142,7 @@ def _by_parts(texts: Sequence[str], cells: int) -> list[str]:
                 owner = next((end for end in ends if width(end) <= spare), "")
             elif 4 < (size := agreed.get(owner, spare)) <= spare:
                 # With no other stack to compare it with, its last word most likely sets it apart: shop-staging.
-                fork = forks[0][owner] if forks[0].keys() - {"", owner} else owner.rfind("-") + 1
+                fork = forks[0][owner] if forks[0].keys() - {"", owner} else max(map(owner[:-1].rfind, "-_")) + 1
                 owner = _abbreviate(owner[:-1], size - 1, fork, 3 if size > 9 else 0) + owner[-1]
             else:
                 owner = ELLIPSIS
@@ -173,6 +173,25 @@ def _first_names(text: str, cells: int) -> str:
     shown = max(1, sum(end < cells for end in accumulate(min(width(name), 3 * _LEGIBLE) + 2 for name in names)))
     rest = len(names) - shown + int(match[2] or 0)
     return ", ".join(names[:shown]) + (f" +{rest}" if rest else "")
+
+
+def _split_all(rooms: Mapping[str, int]) -> dict[str, tuple[str, ...]]:
+    """Splits each name. Both stacks and services may contain underscores, so the other names decide where."""
+    parts = {name: _split(name) for name in rooms}
+    stems = {owner + base for owner, base, _ in parts.values() if owner.endswith("_")}
+    cuts = {stem: [(stem[: at.end()], stem[at.end() :]) for at in re.finditer("_(?=.)", stem)] for stem in stems}
+    stacks = {owner for options in cuts.values() for owner, _ in options[-1:]}
+    owners = Counter(owner for options in cuts.values() for owner, _ in options)
+    bases = Counter(base for options in cuts.values() for _, base in options)
+    for name, (first, rest, instance) in parts.items():
+        options = cuts.get(first + rest, [])
+        for (owner, base), later in pairwise(options):
+            in_several_stacks = bases[base] > 1 and owners[owner] > owners[later[0]]
+            is_enough = bases[options[-1][1]] == 1 and width(base + instance) < rooms[name]
+            if owner in stacks or in_several_stacks or is_enough:
+                break
+            parts[name] = *later, instance
+    return parts
 
 
 def _split(name: str) -> tuple[str, ...]:

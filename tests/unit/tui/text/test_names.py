@@ -4,6 +4,7 @@ import pytest
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 
+from backends.util.wording import listing
 from tui.text.clean import clean
 from tui.text.fit import width
 from tui.text.names import shorten_line, shorten_name, shorten_names
@@ -50,7 +51,7 @@ def test_any_styled_line_fits(texts, cells):
         (14, {f"shop_web.1.{TASK}": "shop_web.1", "shop_web.2.eo20": "shop_web.2"}),
         (12, {"settlement-worker": "settl…worker", "settlement-scheduler": "…scheduler"}),
         (12, {"worker-1.eu.example.com": "worker-1…", "worker-2.eu.example.com": "worker-2…"}),
-        (20, {"keycloak-server, oauth2-proxy and 3 more": "keycloak-server +4"}),
+        (20, {listing(["keycloak-server", "oauth2-proxy", *"abc"], 3): "keycloak-server +4"}),
         (14, {"db.frankfurt.example.com": "db.frankfurt.…", "db.paris.example.com": "db.paris.exam…"}),
         (20, {"localhost:5000/mirror/redis:7.4.0-alpine@sha256:ab12": "…/redis:7.4.0-alpine"}),
         (14, {"localhost:5000/mirror/elasticsearch:8.15.1": "elasti…:8.15.1"}),
@@ -70,6 +71,18 @@ def test_a_stack_is_abbreviated_in_one_way():
     services = ("catalog-api", "web-frontend", "postgres-primary")
     short = shorten_names([f"storefront-{stack}_{one}" for stack in ("production", "staging") for one in services], 26)
     assert {text.partition("_")[0] for text in short.values()} == {"sto…prod…", "sto…stag…"}
+
+
+@pytest.mark.parametrize("services", [["billing-api"], ["web", "celery_worker"], ["celery_worker", "mail_worker"]])
+@pytest.mark.parametrize(
+    "stacks",
+    [["acme_portal_production"], ["acme_portal_production", "acme_portal_staging"], ["eu_a_shop", "us_a_shop"]],
+)
+def test_a_stack_with_underscores_is_dropped_before_the_service(stacks, services):
+    names = {f"{stack}_{service}.5": f"{service}.5" for stack in stacks for service in services}
+    for cells in range(max(map(len, names.values())) + len("…prod…_"), 40):
+        for name, short in shorten_names(names, cells).items():
+            assert short.endswith(names[name])
 
 
 def test_text_that_is_taken_is_not_used_again():
