@@ -49,8 +49,6 @@ _FIELD = re.compile(r"([A-Za-z][\w-]*)(!?=)(.*)", re.DOTALL)
 _TIMED = frozenset({"age", "since", "updated", "created", "cpu", "memory", "net", "disk"})
 #: Columns that were added later, and would change the results of ``--filter``.
 _NOT_FOR_SCRIPTS = frozenset({"reserved"})
-#: Columns that the ``haystack`` of tasks and containers covers. These lists are too long to render them again.
-_COVERED = frozenset({"name", "task", "state", "node", "image", "id", "container", "error"})
 #: Shorter words would match, and so cause the redaction of, almost every container's command.
 _MIN_REDACTED = 3
 #: Maximum number of cached row texts; more than any table has.
@@ -133,16 +131,14 @@ def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False, scr
         else:
             matcher, problem = _matcher(body)
             error = error or problem
-            test = haystack.test(matcher)
+            redacted = None if script else next((column for column in spec.columns if column.unredacted), None)
+            if redacted and len(body) < _MIN_REDACTED:
+                redacted, only_words = None, False  # a longer word may match more rows
+            test = haystack.test(matcher, redacted)
             only_words = only_words and not negative and not _REGEX.search(body)
             # A plain word such as "db" could match the random ending of any task container's name.
             if spec.kind is Kind.CONTAINER and _FULL_NAME.search(body):
                 test, only_words = _or_field(test, matcher, spec.filters.get("name")), False
-            if not script and (slow := next((column for column in spec.columns if column.unredacted), None)):
-                if len(body) < _MIN_REDACTED:
-                    only_words = False  # a longer word may match more rows
-                else:
-                    test = haystack.or_redacted(test, matcher, slow)
             if not script and _ID.fullmatch(body):
                 test, only_words = _or_field(test, matcher, spec.filters.get("id")), False
             if not negative:
@@ -400,21 +396,6 @@ class _Haystack:
         self._texts: dict[int, tuple[Any, str, str]] = {}
         self._ctx: RenderContext | None = None
 
-    def of(self, row: Any, ctx: RenderContext) -> tuple[str, str]:
-        """Returns the text that the filter searches in ``row``, as is and in lowercase."""
-        if ctx is not self._ctx:
-            self._ctx = ctx
-            self._invalidate(ctx.snapshot)
-        cached = self._texts.get(id(row))
-        if cached is not None and cached[0] is row:
-            return cached[1], cached[2]
-        whole = "\n".join([read(row, ctx) for read in self._readers])
-        if len(self._texts) >= _MAX_CACHED:
-            self._texts.clear()
-        lowered = whole.lower()
-        self._texts[id(row)] = (row, whole, lowered)
-        return whole, lowered
-
     def _invalidate(self, snapshot: Snapshot) -> None:
         """Discards the cached search text of all rows if other objects that the table displays have changed.
 
@@ -424,19 +405,29 @@ class _Haystack:
         maps = (snapshot.links, *(getattr(snapshot, f"{kind.value}s", None) for kind in depends)) if depends else ()
         self._texts = _TEXTS.get(snapshot, (self._spec, self.script, *maps), dict)
 
-    def test(self, matcher: Callable[[str, str], bool]) -> Test:
-        of = self.of
-        return lambda row, ctx: matcher(*of(row, ctx))
+    def test(self, matcher: Callable[[str, str], bool], redacted: Column[Any] | None = None) -> Test:
+        """Returns a test of a row's text, and of the column ``redacted``, which is rendered only if it might match."""
+        readers, unredacted = self._readers, redacted and redacted.unredacted
 
-    def or_redacted(self, test: Test, matcher: Callable[[str, str], bool], column: Column[Any]) -> Test:
-        def in_cell(row: Any, ctx: RenderContext) -> bool:
-            if column.unredacted is None or not matcher(raw := column.unredacted(row), raw.lower()):
+        def matches(row: Any, ctx: RenderContext) -> bool:
+            if ctx is not self._ctx:
+                self._ctx = ctx
+                self._invalidate(ctx.snapshot)
+            texts = self._texts
+            if (cached := texts.get(id(row))) is None:
+                if len(texts) >= _MAX_CACHED:
+                    texts.clear()
+                whole = "\n".join([read(row, ctx) for read in readers])
+                cached = texts[id(row)] = (row, whole, whole.lower())
+            if matcher(cached[1], cached[2]):
+                return True
+            if not (redacted and unredacted and matcher(raw := unredacted(row), raw.lower())):
                 return False
-            if -id(row) not in self._texts:  # negated, to share the cache with the row's other text
-                self._texts[-id(row)] = (row, text := _text(column, row, ctx), text.lower())
-            return matcher(*self._texts[-id(row)][1:])
+            if -id(row) not in texts:  # negated, to share the cache with the row's other text
+                texts[-id(row)] = (row, text := _text(redacted, row, ctx), text.lower())
+            return matcher(*texts[-id(row)][1:])
 
-        return lambda row, ctx: test(row, ctx) or in_cell(row, ctx)
+        return matches
 
 
 def _searched(spec: TableSpec[Any], script: bool) -> list[Reader]:
@@ -445,12 +436,11 @@ def _searched(spec: TableSpec[Any], script: bool) -> list[Reader]:
     columns = {column.id: column for column in spec.columns if column.id not in _TIMED}
     if script:
         return own or [partial(_text, column) for id, column in columns.items() if id not in _NOT_FOR_SCRIPTS]
-    covered = _COVERED if own and spec.kind in (Kind.TASK, Kind.CONTAINER) else ()
     own += [spec.filters[id] for id in ("address", "port") if id in spec.filters and _plural(id) not in columns]
     return own + [
         column.text or partial(_text, column)
         for id, column in columns.items()
-        if id not in covered and not (column.group or column.unredacted)
+        if id not in spec.in_haystack and not (column.group or column.unredacted)
     ]
 
 

@@ -87,6 +87,7 @@ class TableLayout:
         self._content: rows.ColumnMeasurements | None = None
         """Column measurements. ``None`` until a cell is truncated, since most lists never need measuring."""
         self._measured_filters: object = None
+        self._measured_matches: set[Key] | None = None
         self._measured_at = -inf
         self.measure_at = inf
         """Time at which the columns are next measured."""
@@ -384,7 +385,7 @@ class TableLayout:
         if key.kind is Kind.PROJECT and key.id in ctx.snapshot.stacks:
             label = (*label, (" (Compose)", "muted"))
         if by is None or key not in model.folded:
-            return (fit(label, room),)
+            return (cut_line(label, room),)
         members = [model.rows[member] for member in model.members(key)]
         ready = by.ready(members, ctx)
         before = ready + " " * rows.GAP if ready else ""
@@ -401,7 +402,10 @@ class TableLayout:
         model = self.model
         filters = (model.predicate, model.faults, model.stack_scope)
         if self._content is not None and filters != self._measured_filters:
-            self._content, self.measure_at = rows.ColumnMeasurements(), -inf
+            # A list that stays long keeps its columns, since they are only estimated from its first rows.
+            matches = set(model.matches) if len(model.matches) <= rows.MEASURED_ROWS else None
+            if matches != self._measured_matches:
+                self._content, self.measure_at, self._measured_matches = rows.ColumnMeasurements(), -inf, matches
         self._measured_filters = filters
         if clock < self.measure_at or model.ctx is None:
             return False
@@ -539,7 +543,11 @@ class TableLayout:
                 lines.append(((bar, (shift[1:], ""), *line), base))
             out += lines[first_line - self.row_lines.start(index) :] if not out else lines
         if out and (heading := self._pinned_heading()):
-            out[0] = (self._block(heading, clock).plain_line, "")
+            above = f"  {self.visible().start - model.index(heading):,} above"
+            out[0] = (
+                cut_line((*self._block(heading, clock).plain_line, (above, "muted")), self.width - rows.RIGHT),
+                "",
+            )
         return [*out, *((line, "") for line in self._end)]
 
     def _empty(self, view: TableLook) -> list[Painted]:

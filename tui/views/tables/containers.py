@@ -131,7 +131,7 @@ def _searched_names(row: ContainerRow) -> str:
     matches.
     """
     container = row.container
-    generated = container.task_id and container.name.endswith(container.task_id)
+    generated = (task_id := container.task_id) and container.name.endswith(task_id)
     return row.name + row.suffix if generated else f"{row.name}{row.suffix}\n{container.name}"
 
 
@@ -157,10 +157,12 @@ def _style(row: ContainerRow, ctx: RenderContext) -> str:
 
 
 def _addresses(row: ContainerRow, ctx: RenderContext) -> str:
-    return " ".join(a.ipv4 or a.ipv6 for a in row.container.networks if a.ipv4 or a.ipv6)
+    return " ".join([a.ipv4 or a.ipv6 for a in row.container.networks if a.ipv4 or a.ipv6])
 
 
-def _ports(row: ContainerRow) -> str:
+def _ports(row: ContainerRow, ctx: RenderContext) -> str:
+    if not row.container.ports:
+        return ""
     shown = {f"{p.host_port}:{p.container_port}" for p in row.container.ports if p.host_port}
     return " ".join(sorted(shown))
 
@@ -232,7 +234,7 @@ _COLUMNS: tuple[Column[ContainerRow], ...] = (
         wide=True,
         unredacted=lambda r: r.container.command,
     ),
-    text_column("ports", "PORTS", 12, lambda r, ctx: _ports(r), wide=True, sort_key="P"),
+    text_column("ports", "PORTS", 12, _ports, wide=True, sort_key="P"),
     Column("id", "ID", 12, lambda r, ctx: muted(r.container.id[:12]), lambda r, ctx: r.container.id, wide=True),
     text_column(
         "stack", "STACK", 12, lambda r, ctx: r.container.stack or r.container.project, "muted", wide=True, sort_key="Z"
@@ -268,7 +270,7 @@ CONTAINERS: TableSpec[ContainerRow] = TableSpec(
         "project": lambda r, ctx: r.container.project,
         "network": lambda r, ctx: " ".join(a.network for a in r.container.networks),
         "address": _addresses,
-        "port": lambda r, ctx: _ports(r),
+        "port": _ports,
         "label": lambda r, ctx: labels_text(r.container.labels),
         "id": lambda r, ctx: r.container.id,
     },
@@ -276,6 +278,7 @@ CONTAINERS: TableSpec[ContainerRow] = TableSpec(
         f"{_searched_names(r)}\n{ctx.snapshot.node_name(r.container.node_id)}\n{_status(r, ctx)}\n"
         f"{r.container.status}\n{r.container.image}\n{_addresses(r, ctx)}\n{r.container.id[:12]}"
     ),
+    in_haystack=("name", "state", "node", "image", "addresses", "id"),
     fault=_fault,
     record=_record,
     fields=_FIELDS,

@@ -231,8 +231,8 @@ class TableModel(Generic[R]):
             return False
         if not self._rank_cache and self.settled and len(self._ranks) == len(rows):
             self._rank_cache = {entry[-1]: entry for entry in self._ranks}
-        rank = self._rank
-        new = [rank(key, row, ctx) for key, row in rows.items() if key not in self._rank_cache]
+        missing = rows.keys() - self._rank_cache.keys() if len(rows) != len(self._rank_cache) else ()
+        new = [self._rank(key, rows[key], ctx) for key in missing]
         if len(new) == len(rows):
             self.sorted_ctx = ctx
         if new:
@@ -240,14 +240,18 @@ class TableModel(Generic[R]):
         self.settled = True
         if self.predicate is None and not self.faults and not self.stack_scope:
             return self._set_order(list(self._rank_cache.values()), by_user=True)
-        shown = [entry for key, entry in self._rank_cache.items() if self._shows(rows[key], ctx)]
-        return self._set_order(shown, by_user=True)
+        return self._show_matching(self._rank_cache.values(), ctx)
+
+    def _show_matching(self, ranks: Iterable[Rank], ctx: RenderContext) -> bool:
+        rows, shows = self.rows, self._shows if self.faults or self.stack_scope else self.predicate or self._shows
+        return self._set_order([entry for entry in ranks if shows(rows[entry[-1]], ctx)], by_user=True)
 
     def _set_order(self, ranks: list[Rank], *, by_user: bool = False) -> bool:
         before = self.order
-        self._ranks = ranks
-        self.matches = [entry[-1] for entry in ranks]
-        self._rank_of = dict(zip(self.matches, ranks, strict=True))
+        if ranks != self._ranks:
+            self._ranks = ranks
+            self.matches = [entry[-1] for entry in ranks]
+            self._rank_of = dict(zip(self.matches, ranks, strict=True))
         self._outline()
         self._keep_cursor(before, by_user)
         return before != self.order
@@ -386,10 +390,7 @@ class TableModel(Generic[R]):
         if predicate is not None and self.lost is not None and self.lost[0] not in self.rows:
             self.lost = None  # the user is searching for another row
         chosen, rows, ctx = self._displaced.get(self.cursor, self.cursor), self.rows, self.ctx
-        if not narrower or ctx is None:
-            changed = self._refilter()
-        else:
-            changed = self._set_order([one for one in self._ranks if self._shows(rows[one[-1]], ctx)], by_user=True)
+        changed = self._show_matching(self._ranks, ctx) if narrower and ctx is not None else self._refilter()
         if predicate is not None and self.cursor is not None:
             self.cursor = chosen if self.chosen and chosen in self._rank_of else self.matches[0]
             if prefer is not None and ctx is not None:

@@ -158,6 +158,8 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
 
     A script's ``--filter`` searches only this text if it is set, so that new columns do not change its results.
     """
+    in_haystack: tuple[str, ...] = ()
+    """IDs of the columns whose text ``haystack`` already has, so that a filter need not render them."""
     fault: Callable[[R, RenderContext], bool] = never
     """Returns whether a row has a problem. The ``F2`` key hides all other rows."""
     record: Callable[[R, RenderContext], Record] | None = None

@@ -235,7 +235,7 @@ def _fault(row: TaskRow, ctx: RenderContext) -> bool:
 
 
 def _addresses(row: TaskRow, ctx: RenderContext) -> str:
-    return ", ".join(a.partition("/")[0] for n in row.task.networks for a in n.addresses)
+    return ", ".join([a.partition("/")[0] for n in row.task.networks for a in n.addresses])
 
 
 def _service(row: TaskRow, ctx: RenderContext) -> str:
@@ -300,7 +300,14 @@ _SHARED: tuple[Column[TaskRow], ...] = (
     image_column(24, lambda r: r.task.image, wide=True),
     text_column("addresses", "ADDRESSES", 20, _addresses, "muted", wide=True),
     Column(
-        "exit", "EXIT", 4, _exit, lambda r, ctx: -1 if r.task.exit_code is None else r.task.exit_code, "r", wide=True
+        "exit",
+        "EXIT",
+        4,
+        _exit,
+        lambda r, ctx: -1 if r.task.exit_code is None else r.task.exit_code,
+        "r",
+        wide=True,
+        text=_exit,
     ),
     Column("error", "ERROR", 0, _error_cell, keep=True),
 )
@@ -343,6 +350,7 @@ TASKS: TableSpec[TaskRow] = TableSpec(
         f"{r.name}\n{task_state(r.task, ctx)}\n{ctx.snapshot.node_name(r.task.node_id)}\n{r.task.image}\n"
         f"{error_text(r.task)}\n{r.task.container_id[:12]}\n{r.task.id[:12]}"
     ),
+    in_haystack=("task", "state", "node", "image", "container", "error"),
     fault=_fault,
     record=_record,
     fields=_FIELDS,
