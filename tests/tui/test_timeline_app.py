@@ -19,8 +19,9 @@ from backends.engine.client import SdkEngine
 from backends.history.timeline.incident import Lane, Timeline
 from backends.model import Changes, Event, EventSource, Key, Kind, KnownCause, Snapshot
 from backends.util.errors import Unreachable
-from tests.tui.stage import cluster_of, live, make_app, screen_text
+from tests.tui.stage import all_changed, cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
+from tests.tui.test_groups_app import swarm
 from tests.unit.tui.views.details.timeline_world import DEPLOY, HOUR, NIGHT, NOW, REBOOT, WORKER
 from tui.app.app import Appearance
 from tui.app.workspace import Workspace
@@ -284,3 +285,19 @@ async def test_a_better_diagnosis_replaces_the_quoted_one(history: ScriptedHisto
         await until(pilot, shows(app, "a guess"))
         cluster_of(app).change(diagnosed("a fact"), Changes(links=True))
         await until(pilot, shows(app, "a fact"))
+
+
+async def test_the_overview_reads_again_when_a_problem_ends(
+    history: ScriptedHistory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("tui.screens.pages.overview.RECAP_DELAY", 0.0)
+    monkeypatch.setattr("tui.screens.pages.timeline.visit.CHECK_INTERVAL", 0.01)
+    history.timeline = replace(NIGHT, incidents=(replace(REBOOT, end=None, past_title="worker-1 was down"),))
+    app = make_app(swarm(), view="overview")
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, shows(app, "ongoing at"))
+        history.timeline = replace(NIGHT, incidents=(REBOOT,))
+        repaired = dataclasses.replace(swarm(), services={}, tasks={})
+        cluster_of(app).publish(repaired, all_changed(swarm()))
+        await until(pilot, shows(app, "worker-1 rebooted"))
+        assert len(history.reads) == 2

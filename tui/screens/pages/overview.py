@@ -167,7 +167,8 @@ class OverviewPage(ListPage):
         if self._recap is not None:
             recap = self._recap.beside(self.reported, ctx)
             title, key = recap.title(ctx.now), self.ui.keymap.key("overview.timeline")
-            self.recap_rule.show(title, recap.counts(height, key, self.size.width - line_width(title) - 9))
+            shown = len(recap.fitting(ctx.now, self.size.width - 4, height))
+            self.recap_rule.show(title, recap.counts(shown, key, self.size.width - line_width(title) - 9))
             self.recap_view.show(recap.lines(ctx.now, self.size.width - 4, height))
             return len(self.recap_view.lines)
         if not self._recap_started and self.is_listed(ctx) and session.replay is None:

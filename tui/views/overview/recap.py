@@ -9,6 +9,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from backends.model import Key
+from backends.util.wording import listing
 from tui.text import hints
 from tui.text.ago import duration, moment, plural
 from tui.text.fit import cut_line, fit, line_width, wrap_line
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
 def _as_of(incident: Incident, time: str) -> Incident:
     """Rewords an ongoing incident in the past tense: ``web is down`` becomes ``web was down (ongoing at 14:32)``.
 
-    The Overview's list of past incidents ends at start-up, so the present tense could become wrong.
+    The Overview's list of past incidents is rarely read again, so the present tense could become wrong.
     """
     is_ongoing = incident.end is None and incident.past_title
     title = f"{incident.past_title} (ongoing at {time})" if is_ongoing else incident.title
@@ -42,7 +43,7 @@ def _order(incident: Incident) -> tuple[int, bool, int, float]:
 
 
 class Recap(Struct, frozen=True):
-    """The incidents from before dnet-tui started, as listed on the Overview page."""
+    """The past incidents, as listed on the Overview page."""
 
     timeline: Timeline
     since_visit: bool
@@ -80,33 +81,48 @@ class Recap(Struct, frozen=True):
     def counts(self, shown: int, key: str, cells: int) -> Line:
         """Returns the text for the right end of the pane's title bar, such as ``3 of 7 incidents`` and a key hint.
 
-        ``shown`` is the number of rows in the pane. ``key`` is the key that opens the timeline. The text is
+        ``shown`` is the number of incidents in the pane. ``key`` is the key that opens the timeline. The text is
         shortened if it exceeds ``cells``.
         """
         total = len(self.incidents)
-        part, has_gaps = "" if shown >= total else f"{shown} of ", bool(self.timeline.gaps)
+        part, sources = "" if shown >= total else f"{shown} of ", sorted({gap.source for gap in self.timeline.gaps})
         hint = hints.keys((key, "timeline") if key else (":timeline", "details"))
-        count = part + plural(total, "incident")
-        texts = (count + ", list incomplete" * has_gaps, f"{part}{total}{', incomplete' * has_gaps}")
-        text = next(
-            (text for text in texts if len(text) + 3 + line_width(hint) <= cells), f"{part}{total}{'+' * has_gaps}"
-        )
+        notes = (f"; gaps in {listing(sources)}", "; history has gaps", "; gaps in data") if sources else ("",)
+        texts = (f"{part}{count}{note}" for note in notes for count in (plural(total, "incident"), total))
+        shortest = f"{part}{total}{'+' * bool(sources)}"
+        text = next((text for text in texts if len(text) + 3 + line_width(hint) <= cells), shortest)
         return ((f"{text}   " if total else "", ""), *hint)
 
+    def fitting(self, now: float, cells: int, height: int) -> list[tuple[Incident, int]]:
+        """Returns the most severe incidents that fit with their whole causes, and the rows that each needs."""
+        worst = sorted(self.incidents, key=_order)[:height]
+        chosen: list[tuple[Incident, int]] = []
+        until = moment(self.timeline.until, now, seconds=False)
+        cells -= max((len(start_text(incident, now)) for incident in worst), default=0) + 2
+        for incident in worst:
+            head = summary_line(replace(_as_of(incident, until), changes=(), effects=()))
+            needed = len(wrap_line((*head, (";…", "")), cells, indent=2))
+            if chosen and needed > height:
+                break
+            chosen.append((incident, min(needed, height)))
+            height -= needed
+        return chosen
+
     def lines(self, now: float, cells: int, height: int) -> list[Line]:
-        """Renders the ``height`` most severe incidents in chronological order. They wrap while rows are left."""
+        """Renders the most severe incidents in chronological order. Their effects wrap while rows are left."""
         timeline, incidents = self.timeline, self.incidents
         if not incidents:
             none = "No other incidents" if self.is_partial else "No incidents"
             if timeline.gaps or timeline.pending:
                 return [(bullet("unknown"), (f"{none} found, but parts of this period are unknown.", "muted"))]
             return [(bullet("check"), (f"{none}.", "muted"))]
-        worst = sorted(sorted(incidents, key=_order)[:height], key=lambda incident: incident.start)
-        times = [start_text(incident, now) for incident in worst]
+        worst = sorted(self.fitting(now, cells, height), key=lambda each: each[0].start)
+        times = [start_text(incident, now) for incident, _ in worst]
         until = moment(timeline.until, now, seconds=False)
         time_width = max(map(len, times), default=0)
-        rows, spare = list[Line](), height - len(worst)
-        for time, incident in zip(times, worst, strict=True):
+        rows, spare = list[Line](), height - sum(needed for _, needed in worst)
+        for time, (incident, needed) in zip(times, worst, strict=True):
+            spare += needed - 1
             row = ((f"{fit(time, time_width, 'r')}  ", "muted"), *summary_line(_as_of(incident, until)))
             whole = wrap_line(row, cells, indent=time_width + 4)
             if len(whole) > spare + 1:

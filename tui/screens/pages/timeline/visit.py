@@ -7,9 +7,11 @@ import logging
 from collections.abc import Callable
 from typing import Protocol
 
+from backends.model import Key
+from backends.state.findings import findings
 from backends.util.errors import BackendError
 from tui.actions.keys.input_guard import InputGuard
-from tui.screens.pages.timeline.reader import TimelineUi, readings, until_loaded
+from tui.screens.pages.timeline.reader import MAX_INTERVAL, TimelineUi, readings, until_loaded
 from tui.views.details.timeline.axis import DEFAULT_SPAN, MAX_SPAN
 from tui.views.overview.last_visit import last_visit, save_visit, visit_paths
 from tui.views.overview.recap import Recap
@@ -29,7 +31,7 @@ async def follow_visit(ui: VisitUi, show: Callable[[Recap], None], is_shown: Cal
 
     Then keeps saving the time of the user's latest key press as the new "last viewed" time, until the cluster is
     closed. Key presses are used because the UI may be left open overnight with nobody watching. Nothing is saved until
-    ``is_shown()`` reports that the incidents have been on screen.
+    ``is_shown()`` reports that the incidents have been on screen. They are read again after a problem has ended.
     """
     session = ui.session
     await until_loaded(ui)
@@ -38,15 +40,21 @@ async def follow_visit(ui: VisitUi, show: Callable[[Recap], None], is_shown: Cal
     visited = max(filter(None, visits), default=None)
     until = session.clock()
     since = until - DEFAULT_SPAN if visited is None else max(visited, until - MAX_SPAN)
-    try:
-        timelines = [
-            timeline async for timeline in readings(ui, since, until, node_logs=False, on_problem=_log.warning)
-        ]
-    except BackendError as error:
-        _log.warning("The incidents since the last visit could not be read: %s", error)
-        return
-    show(Recap(timelines[-1], since == visited))
-    if not paths:
+
+    def problems() -> set[Key]:
+        return {finding.key for finding in findings(ui.cluster.snapshot, ui.cluster.snapshot.taken)}
+
+    async def read(end: float) -> bool:
+        try:
+            timelines = [each async for each in readings(ui, since, end, node_logs=False, on_problem=_log.warning)]
+        except BackendError as error:
+            _log.warning("The incidents since the last visit could not be read: %s", error)
+            return False
+        show(Recap(timelines[-1], since == visited))
+        return True
+
+    seen, due = problems(), until
+    if not await read(until):
         return
     looked, saved, was_shown = until, None, False
     while True:
@@ -55,6 +63,9 @@ async def follow_visit(ui: VisitUi, show: Callable[[Recap], None], is_shown: Cal
             for path in paths:
                 await asyncio.to_thread(save_visit, path, saved := looked, session.clock())
         started = session.clock()
+        seen |= (current := problems() if ui.on_screen else seen)
+        if seen != current and started >= due and is_shown():
+            seen, due = current if await read(started) else seen, started + MAX_INTERVAL
         await asyncio.sleep(CHECK_INTERVAL)
         if ui.on_screen and ui.input_guard.count != keys:
             looked = started

@@ -166,7 +166,7 @@ def test_the_recap_is_in_the_past_tense_and_leaves_out_created_services() -> Non
     recap = Recap(replace(NIGHT, incidents=(loop, replace(DEPLOY, title="pay was created", is_creation=True))), True)
     (row,) = map(plain, recap.lines(NOW + HOUR, 100, 5))
     assert re.fullmatch(r"≤[\d:]{8}  ▲ pay was in a crash loop \(ongoing at [\d:]{5}\); pay was still down", row)
-    assert plain(recap.counts(1, "h", 80)).startswith("1 incident,")
+    assert plain(recap.counts(1, "h", 80)).startswith("1 incident; gaps in events")
 
 
 @pytest.mark.parametrize(("age", "span"), [(0, 300), (400, 900), (2 * HOUR, 3 * HOUR), (4 * HOUR, 12 * HOUR)])
@@ -234,7 +234,16 @@ def test_a_newer_version_and_an_unwritable_folder_are_left_alone(tmp_path: Path)
 
 
 @pytest.mark.parametrize(
-    ("cells", "text"), [(47, "3 of 10 incidents, list incomplete"), (46, "3 of 10, incomplete"), (31, "3 of 10+")]
+    ("cells", "text"), [(38, "3 of 10; history has gaps"), (37, "3 of 10; gaps in data"), (31, "3 of 10+")]
 )
 def test_the_recap_shortens_its_count_to_leave_room_for_the_title(cells: int, text: str) -> None:
     assert plain(Recap(replace(NIGHT, incidents=(DEPLOY,) * 10), True).counts(3, "h", cells)) == f"{text}   h timeline"
+
+
+@pytest.mark.parametrize("words", range(1, 22))
+def test_the_recap_drops_an_incident_rather_than_cut_a_cause(words: int) -> None:
+    loop = replace(LOOP, cause="word " * words + "END", effects=("effect " * 30,))
+    recap = Recap(replace(NIGHT, incidents=(loop,) * 5), True)
+    rows = recap.lines(NOW, 76, 3)
+    assert len(rows) == 3
+    assert joined(rows).count("END") == joined(rows).count(LOOP.title) == len(recap.fitting(NOW, 76, 3))
