@@ -20,7 +20,7 @@ from backends.engine.chunks import STDOUT, Frames
 from backends.engine.http import HttpClient, OpenResponse
 from backends.engine.paths import segment, target
 from backends.model.api import ExecRequest, Json
-from backends.model.relay import INTERNAL_EXECS
+from backends.model.relay import EXEC_SHELL_SCRIPT, INTERNAL_EXECS, SHELLS
 from backends.util.errors import ApiError, BackendError, Disconnected, NotFound, TimedOut
 from backends.util.versions import is_older
 
@@ -39,14 +39,6 @@ async def hijack(engine: Caller, path: str, body: bytes) -> OpenResponse:
         raise Disconnected("The engine closed the connection instead of starting the command.") from error
 
 
-#: Shells in the order in which they are tried.
-SHELLS = ("bash", "ash", "sh")
-#: ``sh`` script that prints the first working shell and its process ID on one line, then execs it. Each shell prints
-#: its own path, so one that is installed but cannot start, for example for lack of a library, is skipped.
-_EXEC_SHELL_SCRIPT = (
-    f"for _shell in {' '.join(SHELLS)}; do "
-    '$_shell -c "echo \\$(command -v $_shell) $$" 2>/dev/null && exec $_shell; done'
-)
 #: Variables that every ``sh`` passes on unchanged: dash drops names like ``node.role``, and bash drops its prompts.
 _PRESERVED_ENV = re.compile(r"(?!PS\d=|IFS=|BASH|SHELLOPTS=)[A-Za-z_]\w*=", re.ASCII)
 #: Detach sequence that is never typed (NUL). The engine holds back the first key of the sequence until the next key
@@ -116,7 +108,7 @@ class HijackedExec:
     async def read_shell_name(self, container_id: str, user: str) -> bool:
         """Finds out which shell this ``docker exec`` has started, and stores the shell's name in ``self.command``.
 
-        The exec must be running ``_EXEC_SHELL_SCRIPT``, whose first line of output is the shell's path and process ID.
+        The exec must be running ``EXEC_SHELL_SCRIPT``, whose first line of output is the shell's path and process ID.
         Returns ``False`` if that line does not name a known shell.
         """
         output = b""
@@ -348,7 +340,7 @@ async def _start_shell_directly(engine: Caller, container_id: str, request: Exec
             _PRESERVED_ENV.match(str(variable)) for variable in (*env, *request.env)
         ):
             return None
-        session = await _start(engine, container_id, request, ("sh", "-c", _EXEC_SHELL_SCRIPT))
+        session = await _start(engine, container_id, request, ("sh", "-c", EXEC_SHELL_SCRIPT))
     except ApiError:
         return None  # find_shell distinguishes a missing shell from other causes
     is_shell = False

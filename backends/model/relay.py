@@ -14,8 +14,17 @@ from backends.model.base import Value
 
 #: Label on the temporary containers that dnet-tui runs on nodes, and on the images that it imports for them.
 HELPER = "dnet-tui.helper"
-#: IDs of the latest execs that this process ran for its own purposes. An exec cannot have a label.
+#: IDs of the latest execs that this process ran for its own purposes. Their events hold only the ID and the command,
+#: and marking a command such as ``cat`` would take a wrapper that the image may lack.
 INTERNAL_EXECS: deque[str] = deque(maxlen=2048)
+#: Shells in the order in which they are tried.
+SHELLS = ("bash", "ash", "sh")
+#: ``sh`` script that prints the first working shell and its process ID on one line, then execs it. Each shell prints
+#: its own path, so one that is installed but cannot start, for example for lack of a library, is skipped.
+EXEC_SHELL_SCRIPT = (
+    f"for _shell in {' '.join(SHELLS)}; do "
+    '$_shell -c "echo \\$(command -v $_shell) $$" 2>/dev/null && exec $_shell; done'
+)
 #: Label on every object created for the relay service. Its value identifies one run of the relay, which lasts until the
 #: relay container on the manager (hub) exits.
 RUN_LABEL = "dnet-tui.relay"

@@ -12,10 +12,10 @@ import msgspec
 import pytest
 
 from backends.cluster.combined import EngineCluster
-from backends.engine.exec import _EXEC_SHELL_SCRIPT
 from backends.engine.responses import timeout_error
 from backends.model import Image, Ipam, IpamConfig, Key, Kind, ManagerStatus, Network
 from backends.model.api import ExecRequest, LogLine, LogOptions
+from backends.model.relay import EXEC_SHELL_SCRIPT
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Dirty, EngineEvents, Listing, NetworkInspected
 from backends.util.errors import BackendError, TimedOut
@@ -109,7 +109,7 @@ def test_a_broken_bash_is_skipped(tmp_path) -> None:
     (tmp_path / "bash").chmod(0o755)
     os.symlink("/bin/sh", tmp_path / "sh")
     # WHEN the shell is looked up THEN sh is named and started
-    command, env = ["/bin/sh", "-c", _EXEC_SHELL_SCRIPT], {"PATH": str(tmp_path)}
+    command, env = ["/bin/sh", "-c", EXEC_SHELL_SCRIPT], {"PATH": str(tmp_path)}
     result = subprocess.run(command, env=env, input="echo $$", capture_output=True, text=True, check=True)
     pid = result.stdout.split()[-1]
     assert (result.stdout, result.stderr) == (f"{tmp_path}/sh {pid}\n{pid}\n", "")

@@ -71,6 +71,8 @@ class Noise:
             if command in (probe, f"/bin/sh -c {probe}"):
                 self._probes[event.id] = command
                 return True
+            if not command.endswith(probe):  # the image may name another shell
+                return False
         container = snapshot.containers.get(event.id)
         is_unchecked = container and container.state == "running" and container.status and not container.health
         if not is_unchecked:

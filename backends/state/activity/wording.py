@@ -7,7 +7,8 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from backends.model import Event, Service, Snapshot
+from backends.model import Event, Snapshot
+from backends.model.relay import EXEC_SHELL_SCRIPT
 from backends.state.activity.fold import STEPS, UNHEALTHY, Activity, run_of, slot_of
 from backends.state.exits import keeps_running
 from backends.state.health_checks import has_health_check
@@ -78,7 +79,7 @@ def _tasks(events: Sequence[Event], started: str = "started") -> list[str]:
     return [f"{plural(counts[step], 'task')} {word}" for step, word in steps if counts[step]]
 
 
-def _life(activity: Activity, service: Service | None) -> tuple[str, str]:
+def _life(activity: Activity) -> tuple[str, str]:
     result, ends, is_task = activity.result, activity.ends, bool(service_id_of(activity.lead))
     removed = " and was removed" if not is_task and activity.events[-1].action == "destroy" else ""
     if not ends:
@@ -87,9 +88,6 @@ def _life(activity: Activity, service: Service | None) -> tuple[str, str]:
     if result == "stopped" and {e.attributes.get("signal") for e in activity.events if e.action == "kill"} == {"9"}:
         what = "was killed"
     severity = "" if result in (0, "stopped") else "err"
-    # Swarm reports a task that its health check stopped as complete. Only the container's events tell them apart.
-    if result == 0 and service and has_health_check(service) and all(e.action != "die" for e in activity.events):
-        what = "exited with 0 or was unhealthy"
     if not activity.is_up:
         ran = "ran, " if not is_task and ends == 1 and activity.events[0].action == "create" else ""
         return f"{ran}{what}{_times(ends)}{removed}", severity
@@ -149,10 +147,13 @@ def sentence(activity: Activity, snapshot: Snapshot) -> Sentence:
         return Sentence(name, what, severity, ", ".join(_tasks(events, "replaced")))
     if activity.topic == "life":
         service = snapshot.services.get(service_id_of(lead))
-        what, severity = _life(activity, service)
+        what, severity = _life(activity)
+        detail = detail if activity.result in ("failed", "rejected") and not activity.is_up else ""
         if activity.result == 0 and service:
             severity = "warn" if keeps_running(service) else ""
-        detail = detail if activity.result in ("failed", "rejected") and not activity.is_up else ""
+            # A task's status names a failed health check only if the exit code is not 0.
+            if has_health_check(service) and all(event.action != "die" for event in events):
+                detail = "its health check may have stopped it"
         # A replacement may run on another node.
         nodes = {event.node_id for event in events if STEPS.get(event.action) == "end"} - {""}
         node = plural(len(nodes), "node") if len(nodes) > 1 else snapshot.node_name(*nodes) if nodes else node
@@ -160,7 +161,7 @@ def sentence(activity: Activity, snapshot: Snapshot) -> Sentence:
         code = events[-1].attributes.get("exitCode", "0")
         what = "ran a command" + _times(len({event.attributes.get("execID") for event in events}))
         detail = detail if code == "0" else f"{detail} (exit {code})"
-        if "_shell" in lead.action.split()[4:5]:  # the loop with which dnet-tui starts the best shell
+        if lead.action == f"exec_start: sh -c {EXEC_SHELL_SCRIPT}":
             what, detail = "had a shell opened", ""
     elif not lead.type or lead.is_marker:
         return Sentence(node, f"was reconnected {detail}" if lead.action == "back" else detail, severity)

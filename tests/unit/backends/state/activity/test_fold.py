@@ -9,7 +9,7 @@ import pytest
 
 from backends.model import Event, EventSource, Healthcheck, MountSpec, Service, Snapshot, Task
 from backends.model.container import TASK_LABEL
-from backends.model.relay import HELPER
+from backends.model.relay import EXEC_SHELL_SCRIPT, HELPER
 from backends.model.snapshot import Caches
 from backends.model.wire.service import services
 from backends.state.activity.fold import LIMIT, STEPS, UNHEALTHY, Activity, activities
@@ -17,6 +17,7 @@ from backends.state.activity.noise import Noise
 from backends.state.activity.wording import sentence
 from backends.state.describe import describe
 from backends.state.store import EventRing, identity
+from backends.util.redaction import redacted_text
 
 WEB = Service(id="web", name="web", healthcheck=Healthcheck(test=("CMD-SHELL", "check")))
 TASKS = {f"t{n}": Task(id=f"t{n}", service_id="web", slot=1, node_id=f"w{n + 1}", created=n + 1.0) for n in (0, 1)}
@@ -87,7 +88,7 @@ CASES = {
     ],
     "w2 was reconnected after 10 s": [Event.marker(EventSource.STREAM, 1, "w2", "after 10 s", action="back")],
     "box was stopped": [box(0, "kill", signal="15"), box(1, "stop"), box(1.1, "die", exitCode="0")],
-    "web.1 exited with 0 or was unhealthy": [task(0, "complete", 0), task(1, "created", 1)],
+    "web.1 exited with code 0: its health check may have stopped it": [task(0, "complete", 0), task(1, "created", 1)],
     "web.1 exited with code 137": [
         replica(0, "kill", 0, signal="9"), replica(1, "die", 0, exitCode="137"),
         task(2, "failed", 0, "task: non-zero exit (137)"),
@@ -170,3 +171,13 @@ def test_a_task_does_not_create_its_volume_again() -> None:
         services={"s": Service(id="s", name="s", mounts=(MountSpec(type="volume", source="v", target="/d"),))}
     )
     assert [Noise().hides(event(0, "volume", "create", name, {}), snapshot) for name in "vw"] == [True, False]
+
+
+def test_only_our_own_script_is_called_a_shell() -> None:
+    assert lines([box(0, redacted_text(f"exec_start: sh -c {EXEC_SHELL_SCRIPT}"))]) == ["box had a shell opened"]
+    assert lines([box(0, "exec_start: grep -r -i _shell /app")]) == ["box ran a command: grep -r -i _shell /app"]
+
+
+@pytest.mark.parametrize(("command", "is_shown"), [("ls", True), ("/bin/bash -c check", False)])
+def test_a_regular_command_is_no_probe_if_the_service_defines_another(command: str, is_shown: bool) -> None:
+    assert bool(lines([replica(2 * n, f"exec_start: {command}", 0, execID=str(n)) for n in range(5)])) == is_shown
