@@ -91,17 +91,14 @@ def service_row(world: World, service: Obj, *, counts: bool) -> Obj:
         return service
     tasks = world.tasks_of(service["ID"])
     mode = service["Spec"]["Mode"]
-    running = [t for t in tasks if t["Status"]["State"] == "running" and t["DesiredState"] == "running"]
-    desired_tasks = [t for t in tasks if t["DesiredState"] == "running"]
-    slots = {t.get("Slot") for t in running}
-    desired = len(desired_tasks)
+    desired = sum(t["DesiredState"] == "running" for t in tasks)
     if "Replicated" in mode:
         desired = mode["Replicated"].get("Replicas", 1)
     elif "ReplicatedJob" in mode:
         desired = mode["ReplicatedJob"].get("MaxConcurrent", 1)
     completed = sum(t["Status"]["State"] == "complete" for t in tasks)
     service_status = {
-        "RunningTasks": len(slots) if "Replicated" in mode else len(running),
+        "RunningTasks": sum(t["Status"]["State"] == "running" for t in tasks),  # also on a node that is down
         "DesiredTasks": desired,
         "CompletedTasks": completed if "Job" in next(iter(mode)) else 0,
     }

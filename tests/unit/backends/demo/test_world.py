@@ -268,3 +268,7 @@ def test_the_demo_is_the_same_on_every_run() -> None:
 )
 def test_durations_are_formatted_like_docker(seconds: float, text: str) -> None:
     assert human(seconds) == text
+
+
+def test_tasks_on_a_down_node_still_count_as_running(demo: Simulation) -> None:
+    assert demo.counts("shop_web") == (8, 6)
