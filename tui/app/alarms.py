@@ -11,6 +11,7 @@ import json
 import os
 import signal
 import tempfile
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -235,5 +236,9 @@ class AlarmWatcher:
 def _format_alarms(alarms: Sequence[Alarm], more: int = 0) -> str:
     if len(alarms) == 1:
         return clean(f"{alarms[0].name}: {alarms[0].reason}")
-    names = [one.name for one in alarms] + [""] * more
-    return f"{len(names)} alarms: {clean(listing(names, _MAX_LISTED))}"
+    counts, total = Counter(one.name for one in alarms), len(alarms) + more
+    if counts[alarms[0].name] == total:
+        return clean(f"{total} alarms for {alarms[0].name}, the latest: {alarms[-1].reason}")
+    named = counts.most_common(_MAX_LISTED - (total > _MAX_LISTED))
+    names, rest = [name + f" ({count})" * (count > 1) for name, count in named], total - sum(dict(named).values())
+    return clean(f"{total} alarms: {listing(names + [f'{rest} more'] * bool(rest), _MAX_LISTED)}")

@@ -27,7 +27,7 @@ from backends.model import SwarmMembership as Membership
 from backends.model.load import NodeLoad
 from backends.state.alarms import REFIRE_DELAY, RULES, Alarm, Alarms, advance, mute
 from backends.state.findings import findings
-from tui.app.alarms import AlarmWatcher
+from tui.app.alarms import AlarmWatcher, _format_alarms
 from tui.app.toast import ToastMessage
 
 NOW = 1_700_000_000.0
@@ -347,3 +347,12 @@ async def test_unread_alarms_are_counted_with_bounded_storage() -> None:
     assert toast.messages[0].text.startswith("20 alarms: n0, n1, n2 and 17 more")
     assert toast.show_alarms.call_args.args[2] == "err"
     assert len(watch._unread) == 5
+
+
+@pytest.mark.parametrize(
+    ("names", "text"),
+    [("aa", "2 alarms for a, the latest: r1"), ("aba", "3 alarms: a (2) and b"), ("ab", "2 alarms: a and b")],
+)
+def test_a_toast_names_each_object_once(names: str, text: str) -> None:
+    alarm = Alarm(rule="leader", subject_id="", key=Key(Kind.NODE, ""), name="", severity="warn", reason="", since=NOW)
+    assert _format_alarms([replace(alarm, name=name, reason=f"r{n}") for n, name in enumerate(names)]) == text
