@@ -8,9 +8,10 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
-from backends.model import STACK_LABEL, Container, Key, Kind, Node, Service, Snapshot, Stack, Task
+from backends.model import STACK_LABEL, Container, Key, Kind, Network, Node, Service, Snapshot, Stack, Task
 from backends.model.load import Load, NodeLoad
 from tests.tui.stage import NOW, all_changed, cluster_of, live, make_app, screen_text
+from tests.tui.test_app_start import shows, until
 from tests.unit.tui.actions.support import MANAGER, by_id
 from tui.views.locations import Location
 
@@ -259,3 +260,20 @@ async def test_node_names_come_before_optional_columns():
     async with app.run_test(size=(160, 48)) as pilot:
         await pilot.pause()
         assert nodes[1].name in rows(app)[1]
+
+
+async def test_past_tasks_of_a_node_follow_all_current_ones():
+    base = swarm()
+    old = structs.replace(base.tasks["t-blog_web"], id="old", state="failed", desired_state="shutdown", created=1.0)
+    app = make_app(replace(base, tasks={**base.tasks, **by_id(old)}))
+    async with app.run_test(size=(80, 40)) as pilot:
+        app.workspace.go(Location("tasks", scope=(Key(Kind.NODE, MANAGER),)))
+        await until(pilot, shows(app, "Past tasks"))
+        assert [name.strip() for name in names(app)[-3:]] == ["cron.1", "Past tasks", "blog_web.1"]
+
+
+async def test_topology_says_how_to_see_its_hidden_networks():
+    networks = (Network(id=f"n{n}", name=f"net{n}", driver="overlay", scope="swarm") for n in range(12))
+    app = make_app(replace(swarm(), networks=by_id(*networks)), view="topology")
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, shows(app, "6 of 12 networks  ← → more"))

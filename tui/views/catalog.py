@@ -230,8 +230,14 @@ INNER = (
     ),
     ViewSpec("forwards", "container ports forwarded to this machine", table="network.forwards"),
     ViewSpec("sessions", "open shells of all clusters", table="sessions"),
-    ViewSpec("revisions", "revisions of a stack, and their differences", table="stack.revisions", loads="config"),
-    ViewSpec("updates", "images of a stack, and their newer digests", table="stack.updates"),
+    ViewSpec(
+        "revisions",
+        "revisions of a stack, and their differences",
+        table="stack.revisions",
+        loads="config",
+        from_manager="config",
+    ),
+    ViewSpec("updates", "images of a stack, and their newer digests", table="stack.updates", from_manager="service"),
     ViewSpec("disk", "docker's disk usage on every node", kinds="node", table="disk", loads="container volume image"),
 )
 

@@ -62,6 +62,7 @@ class TopologyModel:
         self._outside = 0
         self.drawn: dict[int, Key] = {}
         """The services on screen, by line."""
+        self.networks_drawn = 0
         self._top = 0
         self._left = 0
 
@@ -157,7 +158,7 @@ class TopologyModel:
 
         The grid scrolls to keep the cursor visible within ``cells`` terminal columns and ``height`` lines.
         """
-        self.drawn = {}
+        self.drawn, self.networks_drawn = {}, 0
         if self.ctx is None:
             return ()
         if not self.services:
@@ -170,7 +171,7 @@ class TopologyModel:
         )
         short = fit_names(texts, names - GAP)
         shown = self._columns(cells - 2 - names)
-        out = self._head(shown, names)
+        out, self.networks_drawn = self._head(shown, names), len(shown)
         body: list[Service | str] = []
         for stack, members in groupby(self.services, lambda s: s.stack):
             body += filter(None, (stack, *members))

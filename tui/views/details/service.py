@@ -13,6 +13,7 @@ from backends.state.known_causes import service_cause
 from backends.state.load import history_key, replicas
 from backends.state.relations import relations
 from backends.state.service_health import ServiceHealth, service_health
+from backends.state.severity import rank
 from backends.state.slots import SlotHealth
 from backends.util.quoting import command_line, join
 from backends.util.redaction import redacted
@@ -111,9 +112,9 @@ def _replicas(sheet: Sheet, service: Service, h: ServiceHealth) -> None:
     if not h.slots:
         sheet.head("Replicas", "none")
         return
-    shown = h.slots if sheet.full else sorted(h.slots, key=_problems_first)[:_REPLICAS]
+    shown = sheet.first(_worst_first(h.slots, snapshot), _REPLICAS)
     rows: list[tuple[Line, ...]] = []
-    for slot in _in_order(shown, snapshot):
+    for slot in shown:
         task = slot.current
         number = f"{slot.slot}  " if slot.slot else ""
         status = task_state(task, sheet.ctx)
@@ -132,13 +133,8 @@ def _loading(ctx: RenderContext) -> Line:
     return ((f"{sym('changing')} loading tasks", "chg"),)
 
 
-def _in_order(slots: Iterable[SlotHealth], snapshot: Snapshot) -> list[SlotHealth]:
-    """Sorts a service's replicas by slot number, or by node name for a global service."""
-    return sorted(slots, key=lambda s: (s.slot, "" if s.slot else snapshot.node_name(s.node_id), s.node_id))
-
-
-def _problems_first(slot: SlotHealth) -> tuple[int, int, str]:
-    return (1 if slot.state in ("running", "complete") else 0, slot.slot, slot.node_id)
+def _worst_first(slots: Iterable[SlotHealth], snapshot: Snapshot) -> list[SlotHealth]:
+    return sorted(slots, key=lambda s: (not s.problem, rank(s.state), s.slot, snapshot.node_name(s.node_id), s.node_id))
 
 
 def _addresses(task: Task, show_all: bool) -> str:
@@ -291,22 +287,23 @@ def _settings(sheet: Sheet, service: Service) -> None:
 def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     """Summarises the service in six rows for 80x24 terminals, starting with any error."""
     related = relations(ctx.snapshot)
-    rows: list[Line] = []
+    rows, reason = list[Line](), list[Line]()
     if h.severity != "ok" and (cause := service_cause(ctx.snapshot, service.id, ctx.now)):
-        rows += (*excerpt(cause, cells, "strong bold", limit=2), *excerpt(h.reason, cells, limit=2))
+        rows += excerpt(cause, cells, "strong bold", limit=2)
+        reason += excerpt(h.reason, cells, limit=2)
     elif h.severity in ("err", "warn", "chg") and (h.error or h.reason):
         rows += excerpt(h.reason, cells, limit=2)
         if h.error and h.error not in h.reason:
             rows += excerpt(h.error, cells, "err" if h.severity == "err" else "", limit=3)
     slots: list[Line] = []
-    for slot in _in_order(h.slots, ctx.snapshot):
+    for slot in _worst_first(h.slots, ctx.snapshot):
         address = _addresses(slot.current, False) if slot.current else ""
         status = task_state(slot.current, ctx) if slot.current else slot.state
         symbol = health_state(status)[0]
         node_name = ctx.snapshot.node_name(slot.node_id) if slot.node_id else status
         slots.append(line(f"#{slot.slot} " if slot.slot else "", symbol, f" {node_name}", (f" {address}", "muted")))
     unread = listed_tasks(service, ctx.snapshot) is None
-    rows.append(one_row("replicas", _loading(ctx) if unread else spaced(*slots), cells=cells))
+    rows += (one_row("replicas", _loading(ctx) if unread else spaced(*slots), cells=cells), *reason)
     if load := load_row(ctx, service.key, cells):
         rows.append(load)
     vips = {v.network_id: host(v.address) for v in service.virtual_ips}

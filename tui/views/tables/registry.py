@@ -48,10 +48,10 @@ def table_of(
         from tui.views.tables.custom_columns import with_columns
 
         return with_columns(table_of(Location(location.view)), columns[location.view])
-    if location.view == "tasks" and location.scope and location.scope[-1].kind is Kind.SERVICE:
-        from tui.views.tables.tasks import SERVICE_TASKS
+    if location.view == "tasks" and location.scope and location.scope[-1].kind in (Kind.SERVICE, Kind.NODE):
+        from tui.views.tables.tasks import NODE_TASKS, SERVICE_TASKS
 
-        return SERVICE_TASKS
+        return NODE_TASKS if location.scope[-1].kind is Kind.NODE else SERVICE_TASKS
     if location.view == "overview":
         from tui.views.tables.findings import FINDINGS
 

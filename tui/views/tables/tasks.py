@@ -312,7 +312,13 @@ _SHARED: tuple[Column[TaskRow], ...] = (
     Column("error", "ERROR", 0, _error_cell, keep=True),
 )
 
-#: Tasks of the whole swarm, or of a node, network or stack: by name.
+_BY_STACK: ByStack[TaskRow] = ByStack(
+    lambda r, ctx: stack_key(_stack(r, ctx)),
+    lambda r, ctx: "failed" if r.past and r.task.failed else task_state(r.task, ctx),
+    lambda r, ctx: r.past,
+)
+
+#: Tasks of the whole swarm, or of a network or stack: by name.
 TASKS: TableSpec[TaskRow] = TableSpec(
     id="tasks",
     title="Tasks",
@@ -324,11 +330,7 @@ TASKS: TableSpec[TaskRow] = TableSpec(
     columns=(name_column("task", "TASK", 22, lambda r, ctx: r.name, _name_sort, narrow=18), *_SHARED),
     order=("task", "since"),
     group=_group,
-    by_stack=ByStack(
-        lambda r, ctx: stack_key(_stack(r, ctx)),
-        lambda r, ctx: "failed" if r.past and r.task.failed else task_state(r.task, ctx),
-        lambda r, ctx: r.past,
-    ),
+    by_stack=_BY_STACK,
     extra_lines=_under,
     style=lambda r, ctx: "faint" if r.past else "",
     measures=load_measures(lambda r: r.key),
@@ -360,6 +362,11 @@ TASKS: TableSpec[TaskRow] = TableSpec(
     detail_rows=5,
     empty=("No tasks in this swarm yet.", "Create a service to run tasks."),
     needs=frozenset({Kind.TASK, Kind.SERVICE, Kind.NODE}),
+)
+
+#: Tasks of one node: the past ones follow the last stack.
+NODE_TASKS: TableSpec[TaskRow] = replace(
+    TASKS, by_stack=replace(_BY_STACK, owner=lambda r, ctx: stack_key(ctx.stack_scope if r.past else _stack(r, ctx)))
 )
 
 #: Tasks of one service: by slot.

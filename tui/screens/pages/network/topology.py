@@ -177,11 +177,14 @@ class TopologyPage(Page):
     def _show_rules(self, ctx: RenderContext, stale: bool, empty: bool) -> None:
         old = titles.as_of(states.read_at(ctx.snapshot, "topology"), ctx.now)
         count = f"{plural(len(self.model.services), 'service')} on {plural(len(self.model.networks), 'network')}"
+        key, drawn, total = self.ui.keymap.key, self.model.networks_drawn, len(self.model.networks)
         right: Line = old if stale else ((count, ""),)
+        if 0 < drawn < total and not stale:
+            arrows = f"{key('move.left')} {key('move.right')}".strip()
+            right = ((f"{drawn} of {total} networks  ", ""), *hints.keys((arrows, "more")))
         left = (("Services × networks", ""), *titles.filter_part(self.location.filter, self._edit))
         self.rule.show(left, () if empty else right, active=not self._on_detail, warn=stale)
         title = self._shown.title if self._shown else ""
-        key = self.ui.keymap.key
         yaml = key("yaml") if self.ui.session.replay is None else ""
         keys = hints.keys((key("describe"), "describe"), (yaml, "yaml")) if title else ()
         self.detail_rule.show(((title, ""),) if title else (), keys, active=self._on_detail, warn=stale)

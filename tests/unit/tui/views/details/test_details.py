@@ -470,3 +470,13 @@ def test_large_task_list_watches_only_visible_services() -> None:
     many = world(tasks={**few.tasks, **{f"t{n}": task for n in range(200)}})
     watched = [interest_of(TABLES["tasks"], Location("tasks"), (task.key,), None, one).services for one in (few, many)]
     assert watched == [frozenset(), {task.service_id}]
+
+
+def test_the_worst_replica_comes_first() -> None:
+    task = next(t for t in world().tasks.values() if t.service_id == "svc-mysql" and t.state == "running")
+    service = msgspec.structs.replace(world().services["svc-mysql"], replicas=9)
+    tasks = {f"t{n}": msgspec.structs.replace(task, id=f"t{n}", slot=n) for n in range(1, 10)}
+    tasks["t9"] = msgspec.structs.replace(tasks["t9"], state="failed")
+    detail = describe(service.key, render_context(world(services={service.id: service}, tasks=tasks)), 76)
+    assert detail is not None
+    assert "replicas  #9 ✗" in joined(detail.compact[:4])
