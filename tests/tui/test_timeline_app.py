@@ -298,6 +298,6 @@ async def test_the_overview_reads_again_when_a_problem_ends(
         await until(pilot, shows(app, "ongoing at"))
         history.timeline = replace(NIGHT, incidents=(REBOOT,))
         repaired = dataclasses.replace(swarm(), services={}, tasks={})
-        cluster_of(app).publish(repaired, all_changed(swarm()))
+        cluster_of(app).change(repaired, all_changed(swarm()))
         await until(pilot, shows(app, "worker-1 rebooted"))
         assert len(history.reads) == 2

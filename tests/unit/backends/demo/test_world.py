@@ -174,7 +174,7 @@ def test_draining_a_node_moves_its_tasks(demo: Simulation) -> None:
     demo.advance(20)
     node_tasks = [t for t in demo.world.tasks.values() if t.get("NodeID") == node["ID"] and t.get("ServiceID")]
     assert {t["DesiredState"] for t in node_tasks} <= {"shutdown"}
-    assert demo.counts("webapp1") == (3, 3)
+    assert demo.counts("webapp1") == (4, 3)  # one is on the node that is down
 
 
 def test_adding_a_node_label_schedules_a_pending_task(demo: Simulation) -> None:
@@ -234,7 +234,7 @@ def test_running_demo_stays_bounded() -> None:
     updates = [e for e in simulation.events if e["Actor"]["Attributes"].get("updatestate.new") == "completed"]
     assert len(updates) >= 2 * 3
     assert simulation.counts("shop_api")[1] == 8
-    assert simulation.counts("shop_web") == (6, 6)
+    assert simulation.counts("shop_web") == (8, 6)
     # AND old tasks and containers are forgotten
     assert len(simulation.world.tasks) < 130
     assert sum(len(h.containers) for h in simulation.world.hosts.values()) < 130

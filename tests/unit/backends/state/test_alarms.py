@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Any
 from unittest.mock import MagicMock
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
