@@ -12,6 +12,7 @@ from backends.model import STACK_LABEL, Container, Key, Kind, Network, Node, Ser
 from backends.model.load import Load, NodeLoad
 from tests.tui.stage import NOW, all_changed, cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
+from tests.tui.test_states_pure import worker
 from tests.unit.tui.actions.support import MANAGER, by_id
 from tui.views.locations import Location
 
@@ -277,3 +278,11 @@ async def test_topology_says_how_to_see_its_hidden_networks():
     app = make_app(replace(swarm(), networks=by_id(*networks)), view="topology")
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "6 of 12 networks  ← → more"))
+
+
+async def test_routes_do_not_wait_for_services_on_a_worker():
+    app = make_app(replace(worker(), listed={Kind.NETWORK: NOW, Kind.CONTAINER: NOW}))
+    async with app.run_test(size=(80, 24)) as pilot:
+        app.workspace.go(Location("routes"))
+        await until(pilot, shows(app, "[Routes]"))
+        assert app.workspace.page.is_listed(app.workspace.page.ctx)

@@ -282,6 +282,6 @@ def test_state_without_automatic_retry_names_the_retry_key() -> None:
     assert "retry in" not in shown
 
 
-@pytest.mark.parametrize("view", ["revisions", "updates"])
-def test_the_pages_of_a_stack_need_a_manager(view: str) -> None:
+@pytest.mark.parametrize("view", ["revisions", "updates", "grid", "tree"])
+def test_pages_about_the_swarm_need_a_manager(view: str) -> None:
     assert "This node is a worker" in joined(states.notice(at(worker()), view, 100))

@@ -182,8 +182,11 @@ LISTS = (
         kinds=_ALL_KINDS,
         table="tree",
         loads="task volume config secret",
+        from_manager="service",
     ),
-    ViewSpec("grid", "nodes, with a symbol for each task", kinds="node", table="grid", loads="task"),
+    ViewSpec(
+        "grid", "nodes, with a symbol for each task", kinds="node", table="grid", loads="task", from_manager="node"
+    ),
     ViewSpec(
         "rollouts",
         "services that are updating, paused, rolled back or recently changed",

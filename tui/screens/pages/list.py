@@ -154,7 +154,7 @@ class ListPage(Page):
         state = states.state_of(ctx.snapshot)
         self.disconnected = state is LinkState.STALE
         self.stale = self.disconnected or states.leaderless(ctx.snapshot, self.spec.id)
-        notice = states.notice(ctx, self.spec.id, max(20, self.table.size.width or self.size.width))
+        notice = states.notice(ctx, self.spec.id, max(20, self.table.size.width or self.app.size.width))
         if ctx.replay and not notice and not self.is_listed(ctx):
             notice = states.not_recorded(ctx, self.spec.needs)
         self.table.set_state(
@@ -167,7 +167,7 @@ class ListPage(Page):
         if self.spec.id == "contexts":
             return True
         return snapshot.engine is not None and (
-            all(kind in snapshot.listed for kind in self.spec.needs)
+            all(kind in snapshot.listed for kind in self.spec.needs if snapshot.is_manager or kind is not Kind.SERVICE)
             or any(key.kind is Kind.SERVICE and key.id in snapshot.tasks_of for key in self.location.scope)
         )
 
