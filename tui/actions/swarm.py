@@ -128,7 +128,7 @@ SWARM: tuple[ActionSpec, ...] = (
         run=_join,
     ),
     opens_form("node.edit", "node-update", "Edits labels, role and availability of the node.", footer=6),
-    _init(id="swarm.begin", keys=("ctrl+n",), views=NEEDS_MANAGER | {"overview", "info"}),
+    _init(id="swarm.begin", keys=("ctrl+n",), low_priority=True, views=NEEDS_MANAGER | {"overview", "info"}),
     _manage(
         id="swarm.join",
         title="join machines",

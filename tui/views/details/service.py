@@ -291,7 +291,7 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
     if h.severity != "ok" and (cause := service_cause(ctx.snapshot, service.id, ctx.now)):
         rows += excerpt(cause, cells, "strong bold", limit=2)
         reason += excerpt(h.reason, cells, limit=2)
-    elif h.severity in ("err", "warn", "chg") and (h.error or h.reason):
+    elif (h.severity in ("err", "warn", "chg") or h.shown[0] > h.running) and (h.error or h.reason):
         rows += excerpt(h.reason, cells, limit=2)
         if h.error and h.error not in h.reason:
             rows += excerpt(h.error, cells, "err" if h.severity == "err" else "", limit=3)

@@ -157,7 +157,7 @@ def not_a_manager(ctx: RenderContext, view: str, width: int) -> tuple[Line, ...]
     if view == "stacks" and not snapshot.in_swarm:
         return ()  # its compose projects are listed
     room = max(20, min(90, width - 8))
-    view_title = tabs.title(view)
+    view_title = tabs.title(next(id for id, spec in VIEWS.items() if view in spec.modes))
     if not snapshot.in_swarm:
         head = f"{engine.name or 'This engine'} is not part of a swarm: it has no {view_title.lower()}."
         key = ctx.hint("^n")
