@@ -146,7 +146,7 @@ async def test_demo_has_the_expected_services_and_nodes(demo: FakeServer, client
     assert counts["shop_worker"] == (1, 4)
     assert counts["observe_loki"] == (0, 1)
     assert counts["shop_api"] == (8, 8)
-    assert counts["observe_node-exporter"] == (6, 6)
+    assert counts["observe_node-exporter"] == (7, 6)  # one is on the node that is down
     assert services["shop_api"].update is not None
     assert services["shop_api"].update.state == "updating"
     assert services["backup-nightly"].is_job
@@ -464,7 +464,7 @@ async def test_scaling_starts_tasks_and_containers(demo: FakeServer, client: Cli
     [scaled] = decode.services(
         (await client.raw("GET", "/services?status=1&filters=" + quote('{"name":["webapp1"]}')))[2]
     )
-    assert (scaled.running, scaled.desired) == (5, 5)
+    assert (scaled.running, scaled.desired) == (6, 5)  # one is on the node that is down
 
 
 async def test_a_container_is_stopped_started_and_removed(demo: FakeServer, client: Client) -> None:
