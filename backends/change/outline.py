@@ -57,14 +57,14 @@ class Outline:
 
 def outline(plan: Plan, snapshot: Snapshot, *, full: bool = False) -> Outline:
     """With ``full``, the result keeps the text that repeats its rows."""
-    omitted = set(() if full else plan.asides)
     severe = {*plan.losses, *summary.warnings([e for e in plan.effects if e.risk_level is RiskLevel.LOSES])}
     losses = [*([plan.refusal.message] if plan.refusal else ()), *map(format_diagnostic, plan.errors)]
-    losses += [text for text in plan.all_warnings if text in severe]
+    losses += [text for text in (*plan.all_warnings, *plan.main) if text in severe]
     warnings = [f"Instead, {step}" for step in plan.refusal.alternatives] if plan.refusal else []
-    warnings += sorted((text for text in plan.all_warnings if text not in severe), key=plan.footnotes.__contains__)
+    warnings += sorted(plan.all_warnings, key=plan.footnotes.__contains__)
     if plan.drain is not None and not full:
         losses += plan.drain.losses()
+    omitted = severe.union(() if full else plan.asides)
     rows = [*_quorum(plan), *_moves(plan, snapshot, full), *_settings(plan, snapshot), *_objects(plan, snapshot)]
     removes = plan.compiled is not None and any(step.method == "DELETE" for step in plan.compiled.writes)
     return Outline(
@@ -190,7 +190,8 @@ def _objects(plan: Plan, snapshot: Snapshot) -> Iterator[Row]:
     sizes = {image.image_id: size(image.size) for image in snapshot.images.values()}
     for effect in {(e.kind, e.name, e.node, e.owner, e.path): e for e in effects}.values():
         name, now, after = effect.name, sizes.get(effect.id, "exists"), _AFTER[effect.action]
-        if effect.kind == "service" and effect.action is Action.STOP:
+        moves = plan.drain and effect.kind == "container" and effect.risk_level is not RiskLevel.LOSES
+        if moves or (effect.kind == "service" and effect.action is Action.STOP):
             continue
         if effect.kind == "service" and effect.id in snapshot.services:
             now = f"{snapshot.services[effect.id].running} running"

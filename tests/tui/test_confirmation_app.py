@@ -35,7 +35,8 @@ PLANS = {
     f"dnet-tui stop {STACK}": ("NOW AFTER", "replicas 2 0", "y stop"),
     "docker node update --availability drain worker-1": ("not move", "AFTER", "no node", "downtime", "y drain"),
     "docker node demote manager-2": ("managers up 3 of 3 2 of 2", "role manager worker", "y demote"),
-    "docker swarm leave --force": ("NOW AFTER", "y leave"),
+    "docker swarm leave --force": ("NOW AFTER managers up", "y leave"),
+    "docker swarm init --force-new-cluster": ("✗ Changes that only", "permanently dropped", "becomes the only manager"),
     "docker swarm join-token --rotate worker": ("y rotate",),
 }
 
@@ -89,6 +90,12 @@ async def test_clean_up_runs_only_the_ticked_commands() -> None:
         await s.until(lambda: s.outcomes == ["done"], "the container")
         text = await first_screen(s, "docker container prune", "docker builder prune --all")
         assert_in_order(text, ("[x]", "stopped container", "logs and files are lost", "[x] build cache", "y remove"))
+        await s.pilot.resize_terminal(80, 24)
+        for length in range(20, 70):
+            s.app.workspace.dialog.content._title = title = f"Go {'n' * length}"
+            s.app.workspace.dialog.redraw()
+            await s.see(f"{title}?")
+            assert "cannot be undone" in screen_text(s.app)
         await s.pilot.press("space", "down", "space", "y")
         await s.see("nothing is ticked")
         await s.pilot.press("space", "y")

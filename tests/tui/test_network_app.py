@@ -226,7 +226,7 @@ async def test_network_in_use_lists_its_users_and_detaches_by_number() -> None:
         await s.press("ctrl+d")
         # THEN all who hold it are named, and nothing was sent
         await s.see("The network is in use by 2 services. Nothing was removed.", "webapp1.3", "10.0.9.8")
-        await s.see("mysql and webapp1 lose connections", "not checked")
+        await s.see("mysql and webapp1 would lose connections", "not checked")
         assert s.journal() == []
         # WHEN a number is pressed THEN that one needs confirmation
         await s.press("2")

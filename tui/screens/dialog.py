@@ -137,9 +137,6 @@ class Dialog:
     def title(self) -> str:
         raise NotImplementedError
 
-    def title_room(self, cells: int) -> int:
-        return cells - 4 - (len(self.note()) + 2 if self.status_is_warning else 0)
-
     def note(self) -> str:
         """Returns the text shown at the right end of the dialog's top border."""
         return self.status
@@ -253,6 +250,7 @@ def titled(ui: OverlayUi, dialog: Dialog, cells: int, border: Span, *, only_clus
         cluster = (border, (" cluster ", "muted"), (name, style or "strong"), (" ", ""))
     if only_cluster:
         return cluster[1:]
+    cells -= len(dialog.note()) + 2 if dialog.status_is_warning else 0
     return line(" ", shorten_line(((dialog.title(), "strong bold"),), cells - line_width(cluster) - 2), " ", cluster)
 
 
@@ -407,7 +405,7 @@ class DialogWidget(Widget):
         inner = max(10, cells - 6)
         foot = list(content.foot(ui.ctx, inner))
         self._tail = [*foot, BLANK, button_row(content, active=self.active)] if content.buttons() else foot
-        title = self._title = [] if content.fills_screen else long_title(ui, content, content.title_room(cells))
+        title = self._title = [] if content.fills_screen else long_title(ui, content, cells - 4)
         content.room = max_rows - 2 - len(self._tail) - len(title)
         self._rows = [*title, *content.body(ui.ctx, inner)]
         excess = len(self._rows) - len(title) - content.room
@@ -440,8 +438,9 @@ class DialogWidget(Widget):
         color = content.border_color if self.active or content.border_color == "err" else "line"
         base = "on_raised"
         if y == 0:
-            cells = content.title_room(width)
-            title = titled(self._ui, content, cells, ("─", color), only_cluster=bool(self._title) and not content.top)
+            title = titled(
+                self._ui, content, width - 4, ("─", color), only_cluster=bool(self._title) and not content.top
+            )
             return painter.strip(_edge("╭", "╮", title, content.note(), width, color), width, base)
         if y == height - 1:
             hints = key_line(*self._keys) if self.active else (("list has focus", "muted"),)

@@ -208,7 +208,7 @@ def lost_connections(network: Network, snapshot: Snapshot) -> tuple[str, ...]:
         for service in index.services_on(network)
         if any(all(n.id == network.id for n in peer.networks) for peer in index.reaches(service))
     )
-    lines = [f"{listing(names, 3)} lose connections that exist over this network only."] if names else []
+    lines = [f"{listing(names, 3)} would lose connections that exist over this network only."] if names else []
     if network.ingress:
         lines.append("Ports published through the routing mesh stop responding on every node.")
     return tuple(lines)

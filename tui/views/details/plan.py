@@ -63,7 +63,7 @@ def outline_rows(outline: Outline, cells: int, room: int | None = None, cursor: 
     left -= len(top)
     text = _leading(sentences, max(min(lead, left - least), left - min(height, max(least, _MIN_TABLE, left // 2))))
     left -= len(text)
-    gap = [BLANK] if left >= min(height, max(least, _MIN_TABLE)) + 2 else []
+    gap = [BLANK] if left >= height + 2 else []
     top, text = (top + text, []) if outline.leads else (top, text)
     left -= len(gap) * (bool(top) + bool(rows))
     table = _table(rows, cells, cursor, left - (bool(facts) and left > height))

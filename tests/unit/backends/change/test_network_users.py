@@ -122,7 +122,7 @@ def test_network_users_have_commands_to_detach_them() -> None:
         "ghost": ("docker network disconnect --force app ghost", "safe to remove: its container is gone"),
     }
     # THEN the lost connections are listed
-    assert lost_connections(app, snapshot) == ("db and web lose connections that exist over this network only.",)
+    assert lost_connections(app, snapshot) == ("db and web would lose connections that exist over this network only.",)
 
 
 def test_ingress_sandboxes_are_not_stale_endpoints() -> None:
