@@ -133,7 +133,8 @@ def _value(value: ChangedValue) -> Row:
 
 def _settings(plan: Plan, snapshot: Snapshot) -> Iterator[Row]:
     for service in plan.services:
-        risk, values = RiskLevel.STOPS if service.stops else RiskLevel.NONE, tuple(map(_value, service.values))
+        risk = RiskLevel.STOPS if service.stops else RiskLevel.NONE
+        values = tuple(sorted(map(_value, service.values), key=lambda row: -row.risk))
         if service.action in (DeployAction.CHANGED, DeployAction.CREATED):
             yield Row(service.name, note=f"{service.action}, {service.tasks}", risk=risk, children=values)
     if plan.services or plan.compiled is None:

@@ -159,9 +159,8 @@ def _force_new_cluster(snapshot: Snapshot) -> PlanSummary:
         ("workers", "reconnect to this manager automatically"),
         ("managers", "3 managers are needed to tolerate one failure"),
     )
-    return PlanSummary(
-        "Force a new cluster", tuple(lines), cautions=tuple(cautions), facts=facts, action="Force a new cluster"
-    )
+    title, main = "Force a new cluster", tuple(lines)
+    return PlanSummary(title, main, cautions=tuple(cautions), facts=facts, action=title, losses=main[2:])
 
 
 def undo_rotation(request: Request, compiled: Compiled, snapshot: Snapshot) -> Undo:

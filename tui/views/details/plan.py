@@ -18,7 +18,7 @@ from backends.util import folders
 from backends.util.redaction import redacted
 from backends.util.wording import plural, truncate_at_difference
 from tui.text.fit import cut_line, fit, line_width, width, wrap, wrap_line, wrapped
-from tui.text.names import share_width, shorten_line, shorten_names
+from tui.text.names import share_width, shorten_line, shorten_name
 from tui.text.span import BLANK, Line, line, muted
 from tui.text.symbols import bullet, sym
 from tui.views.details.sheet import grid, hanging_rows
@@ -98,50 +98,47 @@ def _table(rows: Sequence[Row], cells: int, cursor: int, room: int) -> list[Line
     first = max(0, cursor + 1 - count)
     shown = flat[first : first + count]
     measured = [pair for pair in (shown if cursor < 0 else flat) if pair[1].after]  # scrolling moves no column
-    heads = ("", "NOW", "AFTER", "")
+    heads, labels = ("", "NOW", "AFTER", ""), {row.label for _, row in measured}
     texts = [(mark + row.label, row.now, row.after, row.note) for mark, row in measured]
     sizes = [max(map(width, column)) for column in zip(heads, *texts, strict=True)]
     if spare < count and all(row.risk is RiskLevel.NONE for _, row in flat):  # names matter more than harmless notes
         sizes[3] = min(sizes[3], max(cells // 5, cells - 6 - sum(sizes[:3])))
     sizes = share_width(sizes, cells - (6 if sizes[3] else 4))
-    indents = {len(mark) for mark, _ in measured}
-    names = {n: _labels([row for mark, row in measured if len(mark) == n], sizes[0] - n) for n in indents}
-
-    def joined(parts: Sequence[str], *styles: str) -> Line:
-        spans = (
-            (f"{fit(text, size)}  ", style) for text, size, style in zip(parts, sizes, styles, strict=True) if size
-        )
-        *first, (last, style) = spans
-        return (*first, (last.rstrip(), style))
-
-    out = [joined(heads, *["muted"] * 4)] if texts else []
+    out = [_joined(heads, sizes, ["muted"] * 4)] if texts else []
     for number, (mark, row) in enumerate(shown, first):
         if row.after:
             mark = sym("cursor") + mark[1:] if number == cursor else mark
             styles = ("accent bold" if number == cursor else "", "", "strong bold", _STYLES[row.risk])
-            parts = zip((row.label, row.now, row.after, row.note), (sizes[0] - len(mark), *sizes[1:]), strict=True)
+            lent = max(0, sizes[1] - max(1, width(row.now))) * (row.is_setting and width(mark + row.label) > sizes[0])
+            own = (sizes[0] + lent, sizes[1] - lent, *sizes[2:])  # a long key takes the room that its value leaves
+            parts = zip((row.label, row.now, row.after, row.note), (own[0] - len(mark), *own[1:]), strict=True)
             columns = [wrap(text, max(1, size)) for text, size in parts]
+            if max(map(len, columns)) > max(1, spare + 1):
+                now, after = fit(row.now, own[1], truncate="m"), fit(row.after, own[2], truncate="m")
+                if width(row.now) > own[1] and width(row.after) > own[2]:
+                    now, after = truncate_at_difference(row.now, row.after, min(own[1:3]))
+                columns = [[_label(row, own[0] - len(mark), labels)], [now], [after], [row.note]]
             columns[0] = [(" " * len(mark) if n else mark) + text for n, text in enumerate(columns[0])]
-            whole = [joined(each, *styles) for each in zip_longest(*columns, fillvalue="")]
-            now, after = fit(row.now, sizes[1], truncate="m"), fit(row.after, sizes[2], truncate="m")
-            if width(row.now) > sizes[1] and width(row.after) > sizes[2]:
-                now, after = truncate_at_difference(row.now, row.after, min(sizes[1:3]))
-            short = joined((mark + names[len(mark)][row.label], now, after, row.note), *styles)
+            item = [_joined(each, own, styles) for each in zip_longest(*columns, fillvalue="")]
         else:  # a heading for the rows below it
             heading = line((row.label, "strong bold"), (f"  {row.note}", _STYLES[row.risk]))
-            whole, short = wrap_line(heading, cells), shorten_line(heading, cells)
-        item = whole if len(whole) <= spare + 1 else [short]
+            item = whole if len(whole := wrap_line(heading, cells)) <= spare + 1 else [shorten_line(heading, cells)]
         out += item
         spare -= len(item) - 1
     return [*out, muted(f"{len(flat) - count} more")] if count < len(flat) else out
 
 
-def _labels(rows: Sequence[Row], cells: int) -> dict[str, str]:
-    """Shortens the labels. Unlike a host name, a dotted key keeps its end: ``label …tls.certresolver``."""
-    keys = {row.label: row.label.rpartition(" ") for row in rows if row.is_setting and "." in row.label}
-    ends = {k: f"{kind} {fit(key, max(8, cells - width(kind) - 1), 'l', 'l')}" for k, (kind, _, key) in keys.items()}
-    distinct = {label: end for label, end in ends.items() if [*ends.values()].count(end) == 1 and width(end) <= cells}
-    return shorten_names((row.label for row in rows), cells) | distinct
+def _joined(parts: Sequence[str], sizes: Sequence[int], styles: Sequence[str]) -> Line:
+    *first, (last, style) = ((f"{fit(text, n)}  ", s) for text, n, s in zip(parts, sizes, styles, strict=True) if n)
+    return (*first, (last.rstrip(), style))
+
+
+def _label(row: Row, cells: int, among: set[str]) -> str:
+    """Unlike a host name, a dotted key keeps its end, if that sets it apart: ``label …tls.certresolver``."""
+    kind, _, key = row.label.rpartition(" ")
+    end = fit(key, max(0, cells - width(kind) - 1), truncate="l")
+    is_clear = row.is_setting and "." in key and sum(other.endswith(end[1:]) for other in among) == 1
+    return f"{kind} {end}" if is_clear else shorten_name(row.label, cells, among)
 
 
 def detail_rows(plan: Plan, outline: Outline, cells: int) -> list[Line]:
