@@ -191,7 +191,7 @@ def _objects(plan: Plan, snapshot: Snapshot) -> Iterator[Row]:
     sizes = {image.image_id: size(image.size) for image in snapshot.images.values()}
     for effect in {(e.kind, e.name, e.node, e.owner, e.path): e for e in effects}.values():
         name, now, after = effect.name, sizes.get(effect.id, "exists"), _AFTER[effect.action]
-        moves = plan.drain and effect.kind == "container" and effect.risk_level is not RiskLevel.LOSES
+        moves = plan.drain and effect.kind == "container" and effect.recoverable and not effect.certain
         if moves or (effect.kind == "service" and effect.action is Action.STOP):
             continue
         if effect.kind == "service" and effect.id in snapshot.services:

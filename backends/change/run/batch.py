@@ -218,6 +218,7 @@ def merge_plans(parts: Sequence[Prepared]) -> Prepared:
         tuple(replace(value, label=f"{_name(plan)}: {value.label}") for plan in plans for value in plan.values),
         action=first.plan.action if len({plan.action for plan in plans}) == 1 else "",
         asides=tuple(asides),
+        losses=tuple(text for plan in plans for text in plan.losses),
         request=request,
         command=" && ".join(plan.command for plan in plans),
         findings=tuple(dict.fromkeys(finding for plan in plans for finding in plan.findings)),

@@ -288,6 +288,7 @@ def rollback(
     if service is not None and service.previous_image and "@" not in service.previous_image:
         unpinned = f"{service.previous_image} has no digest, so a rebuild is not rolled back"
         facts.append(("image", unpinned))
+    asides = (*lines, *(text for _, text in facts if image))
     if compiled is None:
         lines.append("Tasks that do not match that spec restart.")
     else:
@@ -300,7 +301,7 @@ def rollback(
             path_label(tuple(path.split("."))) for effect in compiled.effects for path in effect.fields
         ]:
             facts.append(("changes", listing(changed_labels, 8)))
-    asides = (lines[0], *(text for label, text in facts if image or label == "changes"))
+            asides += (facts[-1][1],)
     # The engine swaps the two specs: a second rollback undoes the first one.
     rolled = service is not None and service.is_rolled_back
     notes = (f"{name} was already rolled back; a second rollback undoes the first.",) if rolled else ()

@@ -43,6 +43,7 @@ class PlanDialog(ConfirmDialog):
         super().__init__(ui, answer, plan.confirmation_text if typed else None)
         self._safer = verb_of(plan.request).safer_alternative(plan.request)
         self._title = title or plan.title
+        self.width = 140 if plan.services else self.width  # a stack's label keys are long
         self._rendered: tuple[object, Sequence[Line]] = (None, ())
         self.confirm_label = "remove" if choices else plan.confirm_label
         if plan.fatal:

@@ -109,7 +109,7 @@ def _table(rows: Sequence[Row], cells: int, cursor: int, room: int) -> list[Line
         if row.after:
             mark = sym("cursor") + mark[1:] if number == cursor else mark
             styles = ("accent bold" if number == cursor else "", "", "strong bold", _STYLES[row.risk])
-            lent = max(0, sizes[1] - max(1, width(row.now))) * (row.is_setting and width(mark + row.label) > sizes[0])
+            lent = max(0, min(sizes[1] - max(1, width(row.now)), width(mark + row.label) - sizes[0])) * row.is_setting
             own = (sizes[0] + lent, sizes[1] - lent, *sizes[2:])  # a long key takes the room that its value leaves
             parts = zip((row.label, row.now, row.after, row.note), (own[0] - len(mark), *own[1:]), strict=True)
             columns = [wrap(text, max(1, size)) for text, size in parts]
@@ -134,11 +134,10 @@ def _joined(parts: Sequence[str], sizes: Sequence[int], styles: Sequence[str]) -
 
 
 def _label(row: Row, cells: int, among: set[str]) -> str:
-    """Unlike a host name, a dotted key keeps its end, if that sets it apart: ``label …tls.certresolver``."""
-    kind, _, key = row.label.rpartition(" ")
-    end = fit(key, max(0, cells - width(kind) - 1), truncate="l")
-    is_clear = row.is_setting and "." in key and sum(other.endswith(end[1:]) for other in among) == 1
-    return f"{kind} {end}" if is_clear else shorten_name(row.label, cells, among)
+    """Unlike a host name, a setting keeps both ends, if they set it apart: ``label traefik…tls.certresolver``."""
+    ends = fit(row.label, cells, truncate="m")
+    is_clear = row.is_setting and sum(fit(other, cells, truncate="m") == ends for other in among) == 1
+    return ends if is_clear else shorten_name(row.label, cells, among)
 
 
 def detail_rows(plan: Plan, outline: Outline, cells: int) -> list[Line]:

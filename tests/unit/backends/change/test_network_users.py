@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 from dataclasses import replace
-from types import MappingProxyType
+from types import MappingProxyType, SimpleNamespace
 from typing import Any, cast
 
 from msgspec.structs import replace as changed
@@ -262,6 +262,13 @@ class MultiEngineCluster(FakeCluster):
         if node_id not in self.engines:
             await asyncio.Event().wait()
         return self.engines[node_id]
+
+
+async def test_survey_says_why_ssh_does_not_reach_a_node() -> None:
+    cluster = MultiEngineCluster(replace(world(), links={"w1": Link(endpoint="w1")}), {"mgr": FakeEngine({})})
+    status = SimpleNamespace(obstacle=SimpleNamespace(reason="no SSH key or agent"), relay=None)
+    cluster.nodes = SimpleNamespace(access_status={"w1": status}.get)
+    assert dict((await survey(cast(Cluster, cluster))).missing)["w1"] == "no SSH key or agent"
 
 
 async def test_survey_queries_every_connected_node() -> None:

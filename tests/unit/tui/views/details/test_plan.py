@@ -67,7 +67,7 @@ def test_removals_take_room_from_changes_and_warnings() -> None:
 def test_a_label_key_is_whole_while_there_is_room_and_then_keeps_its_end() -> None:
     content = Outline((), (), [Row(f"label {KEY}", "letsencrypt-staging", "letsencrypt", is_setting=True)])
     assert "…" not in text_of(content, 18)
-    assert re.search(r"label …\S+https.tls.certresolver", text_of(content, 2))
+    assert re.search(r"label traefik\S+…\S*tls.certresolver", text_of(content, 2))
 
 
 def test_hidden_rows_take_no_width() -> None:
