@@ -35,6 +35,8 @@ MAX_SUGGESTIONS = 6
 #: Width in terminal cells to which a long value is truncated when an error message quotes it.
 _QUOTED_VALUE = 16
 _MIN_VALUE = 16
+#: A first page with at most this many fields wraps long values even on a small screen.
+_FEW_FIELDS = 6
 #: Number of dots shown in place of a secret value, whatever its length.
 _DOTS = 12
 #: Visible lines of a multi-line field, normally and on a tall screen.
@@ -129,6 +131,7 @@ def _parts(
     digits = {place: str(digit) for digit, place in enumerate(form.numbered, 1)}
     saved = {field.syntax.join([value]) for value in form.saved.get(field.name, ()) if form.by_rows(field)}
     is_secret = field.flag is not None and field.flag.secret
+    spare_rows = roomy or form.page > 0 or len(form.group.fields) <= _FEW_FIELDS
     for number, text in enumerate(texts):
         focused = active and number == form.row
         label = field.label + ("*" if field.required else "") if number == 0 else ""
@@ -140,8 +143,9 @@ def _parts(
             (digit and f"{digit} ", "strong bold" if form.picking else "faint"),
         )
         visible = text if is_secret else redacted_text(secrets.text(text))
-        wraps = (roomy or form.by_rows(field)) and (form.picking or not focused) and not is_secret
-        pieces = wrap(visible, size.value, limit=4) if wraps and width(visible) > size.value else []
+        wraps = (spare_rows or form.by_rows(field)) and (form.picking or not focused) and not is_secret
+        pieces = wrap(visible, size.value - 2, limit=4) if wraps and width(visible) > size.value else []
+        pieces[1:] = [f"  {piece}" for piece in pieces[1:]]  # or they would look like further values
         value, *rest = (_value(form, field, piece, focused, size.value) for piece in pieces or [visible])
         rows = [line(shown, value, "  ", () if number else cut_line(hint, size.hint))]
         rows += [line(" " * (1 + size.label), piece) for piece in rest]
@@ -427,7 +431,7 @@ def section_rows(form: Form, cells: int, height: int = 99) -> list[Line]:
     rows.append(BLANK)
     key = form.keys.shown
     sections = f"{key('form.section-before')} {key('form.section')}".strip()
-    keys = [(sections, "section"), (key("form.find"), "find a field"), (key("form.values"), "suggestions")]
+    keys = [(sections if len(groups_of(form.spec)) > 1 else "", "section"), (key("form.find"), "find a field")]
     if form.spec.edits:
         rows += [line("  ", (sym("marked"), "accent"), (" changed", "muted")), BLANK]
         keys += [(key("form.as-read"), "reset field"), (key("form.changed"), "show changed")]
@@ -453,14 +457,19 @@ def _count(form: Form, group: FieldGroup) -> Line:
 
 
 def command_rows(form: Form, cells: int, max_rows: int) -> list[Line]:
-    """Draws the docker command that is equivalent to the form's values, truncated to ``max_rows``."""
+    """Draws the docker command that is equivalent to the form's values.
+
+    Beyond ``max_rows``, rows are left out of the middle, because the end names the image or the object.
+    """
     text = redacted_text(form_secrets(form).text(form.validation.line))
     if not text or (form.spec.edits and not form.touched):
         return [(("no changes" if form.spec.edits else "nothing yet", "faint"),)]
     rows = command_lines(text, cells)
     if len(rows) > max_rows:
-        more = f" … {plural(len(rows) - max_rows, 'more row')}"
-        rows = [*rows[: max_rows - 1], line(*cut_line(rows[max_rows - 1], max(8, cells - len(more))), (more, "faint"))]
+        more = f" ({plural(len(rows) - max_rows, 'more row')})"
+        tail = min(2, max_rows - 1)
+        *head, last = rows[: max_rows - tail]
+        rows = [*head, line(cut_line(last, max(8, cells - len(more))), (more, "faint")), *rows[len(rows) - tail :]]
     return rows
 
 

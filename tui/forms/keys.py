@@ -28,6 +28,18 @@ def modes(form: Form) -> tuple[str, ...]:
     return (*active, *(["values.entered"] if form.entered_list else []), "form")
 
 
+def idle_actions(form: Form) -> frozenset[str]:
+    """Returns the actions that would do nothing now, and so get no hint."""
+    useful = {
+        "form.offer": form.can_suggest,
+        "form.error": form.validation.errors or form.refused,
+        "form.section": len(form.groups) > 1,
+        **dict.fromkeys(("form.send", "values.review"), form.touched or not form.spec.edits),
+        **dict.fromkeys(("values.change", "values.delete"), form.edit.text),
+    }
+    return frozenset(action for action, applies in useful.items() if not applies)
+
+
 def _select_match(form: Form, step: int) -> None:
     form.search_at = (form.search_at + step) % max(1, len(form.matches))
 

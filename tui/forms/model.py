@@ -604,6 +604,19 @@ class Form:
         field = self.field
         return field.spec.offer(self.view) if field is not None else None
 
+    @property
+    def can_suggest(self) -> bool:
+        """Whether ``accept_offer`` would do anything. Files are assumed to exist, which saves reading the disk."""
+        field = self.field
+        if field is None or self.read_only_reason:
+            return False
+        if self.suggestions or self.offer or field.source is Source.FILE:
+            return True
+        typed = self._item(field).value
+        if typed and self._suggest is not None:
+            return False  # typing has just looked for some
+        return any(item.text != typed or item.creates for item in _candidates(field, typed, self.view))
+
     def accept_offer(self) -> bool:
         """Handles Ctrl+O, which helps the user fill in the focused field. Returns ``False`` if nothing happened.
 

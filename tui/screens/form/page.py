@@ -39,7 +39,7 @@ from tui.forms.draw import (
     side_rows,
 )
 from tui.forms.fields import all_fields
-from tui.forms.keys import HANDLERS, modes, type_key
+from tui.forms.keys import HANDLERS, idle_actions, modes, type_key
 from tui.forms.lines import wrapped
 from tui.forms.model import Form, new_form
 from tui.forms.registry import BY_SUBCOMMAND, form, form_location, split_argument
@@ -67,13 +67,13 @@ from tui.widgets.rule import TitleRule, VLine
 _VALIDATED_KINDS = frozenset({Kind.SERVICE, Kind.NETWORK, Kind.NODE, Kind.SECRET, Kind.CONFIG, Kind.VOLUME, Kind.IMAGE})
 #: Seconds from a key press until the draft is saved.
 SAVE_AFTER = 0.5
-#: Minimum width for sections and right column beside the fields.
-THREE_COLUMN_WIDTH = 120
+#: Minimum widths for the right column, and for the list of sections too.
+TWO_COLUMN_WIDTH, THREE_COLUMN_WIDTH = 120, 140
 #: Minimum height for a blank line below each field.
 SPACIOUS_HEIGHT = 38
 #: Widths of the list of sections and of the right column. The latter grows on screens wider than 160 columns.
-_SECTIONS, _SIDE = 25, 46
-_MIN_FIELDS = 60
+_SECTIONS, _SIDE = 26, 46
+_MIN_FIELDS = 80
 _RPC = re.compile(r"(?:rpc error: code = \w+ desc = )+")
 
 
@@ -124,7 +124,10 @@ class FormPage(OwnKeysPage):
         self.lines = (VLine(id="form-line-left"), VLine(id="form-line-right"))
         self.equal_rule = TitleRule(id="form-equal-rule")
         self.equal = LinesView(id="form-equal", margin=0)
-        self.lay_out(regions)
+        self._idle: frozenset[str] = frozenset()
+        self._grown = 0
+        """Rows that a long command takes from the unused space above it."""
+        self.lay_out(lambda width, height: regions(width, height, self._grown))
 
     def compose(self) -> ComposeResult:
         yield self.rule
@@ -385,17 +388,13 @@ class FormPage(OwnKeysPage):
         if current is None:
             return None
         verb = current.spec.button.lower().split()[0]
-        without = frozenset({"form.beside"}) if self.wide else frozenset({"form.section", "form.error"})
+        without = {"form.beside"} if self.wide else {"form.section", "form.error"}
         if current.one_section:
-            without = frozenset({"form.next", "form.section", "form.error", "form.beside", "form.about"})
+            without = {"form.next", "form.section", "form.error", "form.beside", "form.about"}
             without |= {"form.offer" if current.picking or current.field is None else "form.send"}
-        if current.spec.edits and not current.touched:
-            without |= {"form.send", "values.review"}
-        if not current.edit.text:
-            without |= {"values.change", "values.delete"}
         leave = "" if current.search is not None or "values.opened" in self.modes else "leave"
         leave = "back" if leave and current.entered_list else leave
-        return self.mode_footer(width, labels={"form.send": verb}, without=without, leave=leave)
+        return self.mode_footer(width, labels={"form.send": verb}, without=self._idle | without, leave=leave)
 
     def _toggle_side_only(self) -> None:
         self._side_only = not self._side_only
@@ -639,7 +638,11 @@ class FormPage(OwnKeysPage):
 
     @property
     def wide(self) -> bool:
-        """Whether the page is wide enough to show the section list, the fields and the side panel side by side."""
+        """Whether the side panel fits beside the fields."""
+        return self.size.width >= TWO_COLUMN_WIDTH
+
+    @property
+    def _lists_sections(self) -> bool:
         return self.size.width >= THREE_COLUMN_WIDTH
 
     def _show(self) -> None:
@@ -649,10 +652,12 @@ class FormPage(OwnKeysPage):
         with self.app.batch_update():
             self._show_title(current, ctx)
             self._show_fields(current)
-            self._show_command(current)
-            if self.wide:
+            if self._lists_sections:
                 self.sections.show(section_rows(current, _SECTIONS, regions(*self.size)["form-sections"].height))
+            if self.wide:
                 self._show_side(current, self.side)
+            self._show_command(current)
+        self._idle = idle_actions(current)
         self.ui.redraw_footer()
 
     def _key_of(self, name: str) -> str:
@@ -661,7 +666,7 @@ class FormPage(OwnKeysPage):
     def _show_title(self, current: Form, ctx: RenderContext) -> None:
         spec, since = current.spec, current.draft_since
         steps = [current.object_name, spec.title]
-        if self.wide:
+        if self._lists_sections:
             steps.insert(0, tabs.title(spec.view))
             note = f"draft from {clock(since, ctx.now)}  {self._key_of('anew')} discard   " if since else ""
             right = line((note, "accent"), "leaving keeps a draft")
@@ -686,7 +691,8 @@ class FormPage(OwnKeysPage):
             self.fields.reveal(at)
         else:
             self._drawn = drawn = field_rows(current, cells, roomy=self.size.height >= SPACIOUS_HEIGHT)
-            self.fields.show([*drawn.lines, *([BLANK] if not self.wide else []), *_foot(current, cells, self.wide)])
+            gap = [BLANK] if drawn.lines[-1] else []
+            self.fields.show([*drawn.lines, *gap, *_foot(current, cells, self._lists_sections)])
             self.fields.reveal(drawn.focus_range[1])
             self.fields.reveal(drawn.focus_range[0])
 
@@ -703,10 +709,15 @@ class FormPage(OwnKeysPage):
         width, height = self.size
         areas = regions(width, height)
         keys = hints.keys((self._key_of("copy"), "copy"), (self._key_of("text"), "edit as text"))
-        junctions = {areas[f"form-line-{side}"].x: "┴" for side in ("left", "right")} if self.wide else {}
+        junctions = {areas[rule.id].x: "┴" for rule in self.lines if rule.id in areas}
         self.equal_rule.show((("Equivalent command", "strong bold"),), keys, active=False, junctions=junctions)
         room = areas["form-equal"].height - 1
-        rows = [line("  ", row) for row in command_rows(current, max(20, width - 3) - 2, max(1, room - 1))]
+        used = max(len(view.lines) for view in (self.sections, self.fields, self.side) if view.id in areas)
+        free = max(0, areas["form-fields"].height - used)
+        rows = [line("  ", row) for row in command_rows(current, max(20, width - 3) - 2, room + free)]
+        if (grown := max(0, len(rows) - room)) != self._grown:
+            self._grown = grown
+            self.relayout()
         rows += [BLANK] * (room - len(rows))
         self.equal.show([*rows, button_row(current, self.ui.session.mark, width)])
 
@@ -739,7 +750,7 @@ def _list_with(spec: FormSpec, location: Location, outcome: Outcome) -> Location
     return Location(spec.view, cursor=location.scope[-1] if spec.edits and location.scope else created)
 
 
-def _foot(current: Form, cells: int, wide: bool) -> list[Line]:
+def _foot(current: Form, cells: int, lists_sections: bool) -> list[Line]:
     """Renders the notes below the fields of a form's first page, such as ``* required``."""
     if current.one_section:
         return one_section_notes(current, cells)
@@ -747,35 +758,35 @@ def _foot(current: Form, cells: int, wide: bool) -> list[Line]:
         return []
     original = current.fetched.original
     note = current.fetched.note or (original.note if original is not None else "")
-    indexed = current.spec.edits and not wide and len(current.groups) > 2
+    indexed = current.spec.edits and not lists_sections and len(current.groups) > 2
     return [
         *(section_index(current, cells) if indexed else [foot_row(current)]),
         *wrapped(note, cells - 1, "faint", indent=1),
     ]
 
 
-def regions(width: int, height: int) -> dict[str, Region]:
+def regions(width: int, height: int, grown: int = 0) -> dict[str, Region]:
     """Returns the screen region of each widget on the form page, by widget ID.
 
-    A wide page has three columns: sections, fields and a side panel. A narrow page has only the fields. The equivalent
-    docker command and the submit button are at the bottom.
+    A wide page has three columns: sections, fields and a side panel. A narrower one drops the sections, then the side
+    panel. The equivalent docker command, with ``grown`` extra rows, and the submit button are at the bottom.
     """
-    foot = 7 if height >= SPACIOUS_HEIGHT else 5 if height >= 16 else 3
+    foot = grown + (7 if height >= SPACIOUS_HEIGHT else 5 if height >= 16 else 3)
     body = max(1, height - foot - 1)
     equal = {
         "form-title": Region(0, 0, width, 1),
         "form-equal-rule": Region(0, height - foot, width, 1),
         "form-equal": Region(0, height - foot + 1, width, foot - 1),
     }
-    if width < THREE_COLUMN_WIDTH:
+    if width < TWO_COLUMN_WIDTH:
         return {**equal, "form-fields": Region(0, 1, width, body)}
-    side = min(64, _SIDE + max(0, width - 160) // 2, width - _SECTIONS - _MIN_FIELDS - 2)
-    middle = width - _SECTIONS - side - 2
+    left = _SECTIONS + 1 if width >= THREE_COLUMN_WIDTH else 0
+    side = min(64, _SIDE + max(0, width - 160) // 2, width - left - _MIN_FIELDS - 1)
+    sections = {"form-sections": Region(0, 1, _SECTIONS, body), "form-line-left": Region(_SECTIONS, 1, 1, body)}
     return {
         **equal,
-        "form-sections": Region(0, 1, _SECTIONS, body),
-        "form-line-left": Region(_SECTIONS, 1, 1, body),
-        "form-fields": Region(_SECTIONS + 1, 1, middle, body),
-        "form-line-right": Region(_SECTIONS + 1 + middle, 1, 1, body),
-        "form-side": Region(_SECTIONS + middle + 2, 1, side, body),
+        **(sections if left else {}),
+        "form-fields": Region(left, 1, width - left - side - 1, body),
+        "form-line-right": Region(width - side - 1, 1, 1, body),
+        "form-side": Region(width - side, 1, side, body),
     }
