@@ -19,7 +19,7 @@ from tui.forms.model import Form, Suggestions
 from tui.forms.registry import sent_as
 from tui.text import hints
 from tui.text.clean import clean
-from tui.text.fit import cut_line, cut_text, fit, line_width, width, wrap, wrap_line
+from tui.text.fit import chop_line, cut_line, cut_text, fit, line_width, width, wrap, wrap_line
 from tui.text.line_edit import LineEdit
 from tui.text.names import fit_names, shorten_name
 from tui.text.span import BLANK, Line, Span, line
@@ -37,6 +37,7 @@ _QUOTED_VALUE = 16
 _MIN_VALUE = 16
 #: A first page with at most this many fields wraps long values even on a small screen.
 _FEW_FIELDS = 6
+_WRAPPED_ROWS = 4
 #: Number of dots shown in place of a secret value, whatever its length.
 _DOTS = 12
 #: Visible lines of a multi-line field, normally and on a tall screen.
@@ -131,7 +132,7 @@ def _parts(
     digits = {place: str(digit) for digit, place in enumerate(form.numbered, 1)}
     saved = {field.syntax.join([value]) for value in form.saved.get(field.name, ()) if form.by_rows(field)}
     is_secret = field.flag is not None and field.flag.secret
-    spare_rows = roomy or form.page > 0 or len(form.group.fields) <= _FEW_FIELDS
+    wraps = roomy or form.page > 0 or form.by_rows(field) or len(form.group.fields) <= _FEW_FIELDS
     for number, text in enumerate(texts):
         focused = active and number == form.row
         label = field.label + ("*" if field.required else "") if number == 0 else ""
@@ -143,10 +144,7 @@ def _parts(
             (digit and f"{digit} ", "strong bold" if form.picking else "faint"),
         )
         visible = text if is_secret else redacted_text(secrets.text(text))
-        wraps = (spare_rows or form.by_rows(field)) and (form.picking or not focused) and not is_secret
-        pieces = wrap(visible, size.value - 2, limit=4) if wraps and width(visible) > size.value else []
-        pieces[1:] = [f"  {piece}" for piece in pieces[1:]]  # or they would look like further values
-        value, *rest = (_value(form, field, piece, focused, size.value) for piece in pieces or [visible])
+        value, *rest = _input_rows(form, field, visible, focused, size.value, _WRAPPED_ROWS if wraps else 1)
         rows = [line(shown, value, "  ", () if number else cut_line(hint, size.hint))]
         rows += [line(" " * (1 + size.label), piece) for piece in rest]
         if focused and form.suggestions is not None:
@@ -196,31 +194,32 @@ def _row_problem(form: Form, field: Field, number: int, texts: tuple[str, ...]) 
     )
 
 
-def _value(form: Form, field: Field, text: str, focused: bool, cells: int) -> Line:
+def _input_rows(form: Form, field: Field, text: str, focused: bool, cells: int, limit: int) -> list[Line]:
+    """Draws one value in up to ``limit`` rows. A longer one is cut, or scrolls while it is edited."""
     tint = "on_fieldf" if focused else "on_field"
     bar = (sym("cursor") if focused else " ", "accent" if field.spec.read_only_reason else f"accent {tint}")
-    if field.spec.read_only_reason:
-        return line(bar, *fit(((text, "muted"),), cells))
     default = field.spec.default(form.view) or (field.flag.default if field.flag is not None else "")
-    if field.input_type is InputType.SWITCH:
-        text, default = {"true": "on", "false": "off"}.get(text, ""), "on" if default == "true" else "off"
-    if field.input_type in (InputType.SWITCH, InputType.CHOICE):
-        style = ("strong bold" if text else "bold") if focused else "strong" if text else "muted"
-        return line(bar, (fit(text or default, cells), f"{style} {tint}"))
-    if field.flag is not None and field.flag.secret:
-        return line(bar, (fit(sym("ok") * _DOTS if text else "", cells), tint))
-    if focused and (form.picking or form.sending):
-        return line(bar, (fit(text, cells), "strong bold on_sel"))
-    if focused:
-        return line(bar, form.edit.render(cells, f"strong {tint}", pad=True))
-    shown = shorten_name(text, cells) if field.input_type is InputType.TEXT else text
-    return line(
-        bar,
-        (
-            fit(shown or default, cells, truncate="m" if form.changed(field.name) else "r"),
-            f"{'strong' if text else 'faint'} {tint}",
-        ),
-    )
+    style = f"{'strong' if text else 'faint'} {tint}"
+    if field.spec.read_only_reason:
+        style, default = "muted", ""
+    elif field.input_type in (InputType.SWITCH, InputType.CHOICE):
+        if field.input_type is InputType.SWITCH:
+            text, default = {"true": "on", "false": "off"}.get(text, ""), "on" if default == "true" else "off"
+        style = f"{('strong bold' if text else 'bold') if focused else 'strong' if text else 'muted'} {tint}"
+    elif field.flag is not None and field.flag.secret:
+        return [line(bar, (fit(sym("ok") * _DOTS if text else "", cells), tint))]
+    elif focused and (form.picking or form.sending):
+        style, default = "strong bold on_sel", ""
+    elif focused:
+        rows = chop_line(form.edit.render(cells * limit, f"strong {tint}"), cells)
+        return [line(bar, row, (" " * (cells - line_width(row)), tint)) for row in rows]
+    if limit > 1 and width(text) > cells:
+        # Without the indent, the further rows would look like further values.
+        pieces = ["  " * bool(at) + piece for at, piece in enumerate(wrap(text, cells - 2, limit=limit))]
+    else:
+        pieces = [(shorten_name(text, cells) if field.input_type is InputType.TEXT else text) or default]
+    changed = form.changed(field.name)
+    return [line(bar, (fit(piece, cells, truncate="m" if changed else "r"), style)) for piece in pieces or [""]]
 
 
 def _hint(form: Form, field: Field, active: bool, rows: int) -> Line:
@@ -284,6 +283,7 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
     key, offer = form.keys.shown("form.offer"), form.offer if active else None
     # A pasted command can cause dozens of errors.
     max_rows = 3 if active or roomy or len(form.findings) <= 3 or form.spec.command is None else 1
+    max_rows = _WRAPPED_ROWS if form.page else max_rows
     for number, finding in enumerate(findings[:3]):
         accept_hint = (key, f" use {offer.label}") if offer is not None and number == 0 else None
         rows += _finding_rows(finding, form.values.get(field.name, ()), size, max_rows, accept_hint)

@@ -27,7 +27,7 @@ _TITLES = {
     Section.UPDATE: "Update policy",
     Section.ROLLBACK: "Rollback policy",
     Section.RESTART: "Restart policy",
-    Section.SECURITY: "Capabilities, ulimits",
+    Section.SECURITY: "Security, ulimits",
     Section.SENDING: "Command options",
 }
 #: Flag prefixes that labels omit because the section implies them.
@@ -40,6 +40,7 @@ _PREFIXES = {
 _ACRONYMS = {"cpu": "CPU", "dns": "DNS", "ip": "IP", "ip6": "IPv6", "ipam": "IPAM", "ipv4": "IPv4", "ipv6": "IPv6"}
 _ACRONYMS |= {"tty": "TTY", "oom": "OOM", "ca": "CA", "pids": "PIDs", "cmd": "command", "addr": "address"}
 _ACRONYMS |= {"opt": "option", "pref": "preference", "cert": "certificate"}
+_ACRONYMS |= {word: word.upper() for word in ("ipc", "pid", "uts", "mac", "iops", "rt")}
 #: By flag type, the patterns that text after ", " must match to count as a new list value. Besides ``KEY=VALUE``, a
 #: variable may be a bare upper-case name (its value comes from the local environment), and a label any bare word.
 _NAMED = re.compile(r"[^\s=]+=.*|[A-Z_][A-Z0-9_]*", re.DOTALL)

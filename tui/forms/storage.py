@@ -53,6 +53,7 @@ VOLUME = FormSpec(
         "opt": FieldSpec("Options", "Such as type=nfs, o=addr=10.0.0.5, device=:/data for a network share."),
         "label": FieldSpec("Labels"),
     },
+    sections={Section.OPTIONS: "Cluster volume"},
     extra=_extra("Node that stores the data; the volume exists only there"),
     engine=_ENGINE,
     fetch_data=_fetch_data,

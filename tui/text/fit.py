@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from functools import lru_cache
+from itertools import accumulate, pairwise
 from typing import overload
 
 from rich.cells import cell_len, chop_cells, get_character_cell_size
@@ -275,6 +276,12 @@ def wrap(text: str, cells: int, *, limit: int = 0) -> list[str]:
 def wrapped(text: str, cells: int, style: str = "", *, limit: int = 0) -> list[Line]:
     """Wraps ``text`` to ``cells`` terminal columns like ``wrap``, and returns styled lines that all use ``style``."""
     return [((row, style),) for row in wrap(text, cells, limit=limit)]
+
+
+def chop_line(row: Line, cells: int) -> list[Line]:
+    """Splits a clean line every ``cells`` columns. Unlike ``wrap_line``, it keeps all spaces, such as a cursor."""
+    ends = accumulate(map(len, chop_cells("".join(text for text, _ in row), cells)), initial=0)
+    return [_slice(row, start, end) for start, end in pairwise(ends)]
 
 
 def wrap_line(row: Line, cells: int, *, indent: int = 0) -> list[Line]:

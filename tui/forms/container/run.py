@@ -67,7 +67,6 @@ SPEC = FormSpec(
     fields=FIELDS,
     sections={
         Section.CONTAINER: "Command, user",
-        Section.SECURITY: "Security, ulimits",
         Section.RESOURCES: "Resources",
         Section.SENDING: "Pulling",
     },

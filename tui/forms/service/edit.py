@@ -185,7 +185,7 @@ def _difference(change: ServiceFieldChange, what: str, cells: int) -> list[Line]
     sides = [("− ", before, "muted")] if before else []
     sides += [("+ ", after or "empty", "bold")] if after or not before else []
     below = (hanging_rows((f"  {sign}", style), text, cells, style, limit=3) for sign, text, style in sides)
-    return [line(what), *(row for part in below for row in part)]
+    return [line(what.removesuffix(f" {after or before}")), *(row for part in below for row in part)]
 
 
 def _shown(change: ServiceFieldChange) -> tuple[str, str]:

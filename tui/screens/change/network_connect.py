@@ -211,7 +211,7 @@ class ConnectDialog(Dialog):
 
     def keys(self) -> Sequence[tuple[str, str]]:
         key = self._form.keys.shown
-        return ((key("form.next"), "next"), (key("form.values"), "suggestions"))
+        return [(key("form.next"), "next"), *[(key("form.values"), "suggestions")] * self._form.can_suggest]
 
     # Keys
 

@@ -59,7 +59,7 @@ class UnlockPage(OwnKeysPage, FactsPage):
             return list(notice) or [BLANK, (("  This manager is not locked.", "strong bold"),)]
         room = max(20, min(90, width - 4))
         edit = self._line if self._revealed else LineEdit("•" * len(self._line.text), self._line.cursor)
-        field = line((" ", "on_fieldf"), edit.render(width - 9, "strong on_fieldf"))
+        field = line((" ", "on_fieldf"), edit.render(room - 7, "strong on_fieldf", pad=True))
         explanation = (
             "It was restarted with autolock on, so its state is encrypted. Get the key with docker swarm unlock-key "
             "on another manager. Until it is unlocked, this node does not act as a manager and runs no tasks."
