@@ -48,17 +48,18 @@ class Completion:
     """The part of the value typed so far."""
 
 
+_SWITCH = ("true", "false")
 #: For each flag type that takes ``key=value,key=value``, such as ``--mount``, its keys and their possible values.
 _FIELDS: Mapping[str, Mapping[str, tuple[str, ...] | Source]] = MappingProxyType(
     {
         "mount": {
             **dict.fromkeys(MOUNT_KEYS, ()),
             "source": Source.VOLUME,
-            "readonly": ("true", "false"),
+            "readonly": _SWITCH,
             "bind-propagation": ("rprivate", "private", "rshared", "shared", "rslave", "slave"),
             "bind-recursive": ("enabled", "disabled", "writable", "readonly"),
-            "bind-create-src": ("true", "false"),
-            "volume-nocopy": ("true", "false"),
+            "bind-create-src": _SWITCH,
+            "volume-nocopy": _SWITCH,
         },
         "port": {"published": (), "target": (), "protocol": ("tcp", "udp", "sctp"), "mode": ("ingress", "host")},
         "network": {"name": Source.NETWORK, "alias": (), "driver-opt": ()},
@@ -186,7 +187,8 @@ def _split_value(
         prefix = f"{done}{comma}"
         if not equals:
             rest = (k for k in keys if f",{k}=" not in f",{done}")
-            return prefix, field, tuple(Candidate(f"{k}=", more=True) for k in rest), Source.NONE, False
+            names = (Candidate(k) if keys[k] is _SWITCH else Candidate(f"{k}=", more=True) for k in rest)
+            return prefix, field, tuple(names), Source.NONE, False
         allowed = _mount_types(flag) if (flag.type.name, key) == ("mount", "type") else keys.get(key.lower(), ())
         if allowed is Source.VOLUME and "type=volume" not in done and "type=" in done:
             allowed = Source.FILE if "type=bind" in done else ()

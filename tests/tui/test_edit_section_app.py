@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import json
 from typing import Any, cast
 
 import pytest
@@ -53,6 +55,7 @@ async def test_any_of_nine_variables_changes_with_eight_keys(number: int) -> Non
         ("env", "down ctrl+d ctrl+s", "--env-rm DATABASE_OPTION_1"),
         ("env", "1 x escape 2 right y enter", "--env-add DATABASE_OPTION_0=x --env-add DATABASE_OPTION_1=a=by"),
         ("labels", "a K = v enter", "--label-add K=v"),
+        *(("mounts", f"a {' '.join(m)} enter", f"--mount-add {m}") for m in ("dst=/d,readonly", "dst=/d,ro")),
         ("memory", "6 4 M enter", "--limit-memory 64M"),
         ("workdir", "/ a enter", "--workdir /a"),
         ("edit", "ctrl+f m e m enter 6 4 M ctrl+s", "--limit-memory 64M"),
@@ -88,7 +91,7 @@ async def test_enter_asks_even_before_a_harmless_change() -> None:
         await s.until(lambda: "k" in s.server.world.nodes[id]["Spec"]["Labels"], "the label")
 
 
-async def test_keys_wait_for_a_slow_engine_and_a_draft_shows_in_other_sections() -> None:
+async def test_keys_wait_for_a_slow_engine_and_a_draft_stays_in_its_section() -> None:
     answer = asyncio.Event()
 
     class Slow(Engine):
@@ -107,9 +110,82 @@ async def test_keys_wait_for_a_slow_engine_and_a_draft_shows_in_other_sections()
         answer.set()
         await until(pilot, shows(app, "--env-add DATABASE_OPTION_1=x web"))
         await pilot.press("escape", "escape", "ctrl+p", *"limits", "enter")
+        await until(pilot, shows(app, "Update     no changes"))
+        await pilot.press("escape", "ctrl+p", *"env", "enter")
+        await until(pilot, shows(app, "--env-add DATABASE_OPTION_1=x web"))
+        await pilot.press("f4")
         await until(pilot, shows(app, "Also changed: Environment."))
         await pilot.press("escape", "e")
         await until(pilot, shows(app, "Essentials"))
+
+
+@contextlib.asynccontextmanager
+async def environment_editor(folder, spec):
+    app, changes = staged(journal=folder / "journal.jsonl")
+    cluster_of(app).engine = Engine(spec)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, shows(app, "web"))
+        app.workspace.go(Location("services", cursor=WEB))
+        await pilot.press("ctrl+p", *"env", "enter")
+        await until(pilot, shows(app, "DATABASE_OPTION_0"))
+        yield app, pilot, changes
+
+
+#: Someone else has changed one variable, removed one, added one and rotated the password.
+THEIR_ENV = [*ENV[:2], "DATABASE_OPTION_2=theirs", *ENV[4:8], "PASSWORD=rotated-rotated", "HOTFIX=1"]
+THEIRS = {**STORED, "TaskTemplate": {"ContainerSpec": {"Image": "shop/web:1", "Env": THEIR_ENV}}}
+EDITS = [
+    ("1 x escape", "--env-add DATABASE_OPTION_0=x"),
+    ("down ctrl+d", "--env-rm DATABASE_OPTION_1"),
+    ("a N = 1 escape", "--env-add N=1"),
+]
+
+
+@pytest.mark.parametrize(
+    ("keys", "flags"), [*EDITS, ("3 x", "--env-add DATABASE_OPTION_2=x"), ("a L I S T = 1", "--env-add LIST=1")]
+)
+async def test_a_stored_draft_does_not_revert_later_changes(tmp_path, keys, flags):
+    async with environment_editor(tmp_path, SPEC) as (_, pilot, _):
+        await pilot.press(*keys.split())
+    (file,) = (tmp_path / "drafts").iterdir()
+    assert "hunter2" not in file.read_text()
+    async with environment_editor(tmp_path, THEIRS) as (_, pilot, changes):
+        await pilot.press("ctrl+s")
+        assert [render(request) for request in changes.requests] == [f"docker service update {flags} web"]
+
+
+@pytest.mark.parametrize("refresh", ["ctrl+r", "escape ctrl+p e n v enter"])
+@pytest.mark.parametrize(("keys", "flags"), EDITS)
+async def test_a_refreshed_form_does_not_revert_later_changes(tmp_path, keys, flags, refresh):
+    async with environment_editor(tmp_path, SPEC) as (app, pilot, changes):
+        await pilot.press(*keys.split())
+        cluster_of(app).engine.spec = THEIRS
+        await pilot.press(*refresh.split())
+        await until(pilot, shows(app, "HOTFIX=1"))
+        await pilot.press("ctrl+s")
+        assert [render(request) for request in changes.requests] == [f"docker service update {flags} web"]
+
+
+async def test_a_conflict_is_left_for_the_submit(tmp_path):
+    async with environment_editor(tmp_path, SPEC) as (app, pilot, changes):
+        await pilot.press("3", "x", "escape")
+        form, cluster_of(app).engine.spec = app.workspace.page.form, THEIRS
+        before = form.fetched
+        await pilot.press("ctrl+r")
+        await until(pilot, lambda: form.fetched is not before)
+        await pilot.press("ctrl+s")
+        assert changes.read["TaskTemplate"]["ContainerSpec"]["Env"] == ENV
+
+
+async def test_a_draft_without_a_base_opens_whole_and_a_changed_secret_is_asked_for_again(tmp_path):
+    async with environment_editor(tmp_path, SPEC) as (_, pilot, _):
+        await pilot.press("1", "x", "escape", "9", *"swordfish")
+    (file,) = (tmp_path / "drafts").iterdir()
+    stored = json.loads(file.read_text())
+    for draft in (stored, {name: value for name, value in stored.items() if name != "base"}):
+        file.write_text(json.dumps(draft))
+        async with environment_editor(tmp_path, SPEC) as (app, _, _):
+            assert app.workspace.page.form.values["env"] == ("DATABASE_OPTION_0=x", *ENV[1:8], "PASSWORD=***")
 
 
 @pytest.mark.parametrize(("name", "text"), [("publish", "target=80,mode=host"), ("mount", "src=v,volume-label=a=b")])

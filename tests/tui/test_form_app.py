@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import re
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -306,7 +307,7 @@ async def test_conflicting_edits_are_merged() -> None:
         changes.on.conflict(_conflict(changes.requests[0], theirs))
         # THEN the three are side by side, and it cannot be sent before one is chosen
         await until(pilot, shows(app, "was changed while you were editing"))
-        assert "A=9" in screen_text(app)
+        assert re.search(r"A +1 +9 +2 ", screen_text(app))
         await pilot.press("ctrl+s")
         assert len(changes.requests) == 1
         # WHEN mine is chosen

@@ -20,6 +20,7 @@ from backends.model import Key
 from backends.util import folders
 from backends.util.redaction import HIDDEN, SecretValues
 from tui.forms.fields import all_fields
+from tui.forms.merging import reapplied
 from tui.forms.model import Form
 from tui.forms.spec import Values
 from tui.forms.values import cleaned
@@ -44,6 +45,8 @@ class StoredDraft:
 
     When the draft is loaded, their real values are copied from the Docker object being edited.
     """
+    base: Values | None = None
+    """What the fields in ``changed`` held before the edit, also masked. Drafts from before 0.20 lack it."""
 
     @property
     def redacted_fields(self) -> tuple[str, ...]:
@@ -56,15 +59,17 @@ class StoredDraft:
 
     def applied_to(self, form: Form) -> dict[str, tuple[str, ...]]:
         """Returns the values to put into the fields of ``form`` in order to restore this saved input."""
-        fields, values = all_fields(form.spec), dict(form.values) if form.spec.edits else {}
-        secrets = form_secrets(form)
+        fields, secrets = all_fields(form.spec), form_secrets(form)
+        values, base = {}, {}
         for name, texts in self.changed.items():
             field = fields.get(name)
             if field is not None:
                 whole = {without_secret(text, field.flag, known=secrets): text for text in form.saved.get(name, ())}
                 same = self.as_before.get(name, ())
                 values[name] = tuple(whole.get(text, text) if text in same else text for text in texts)
-        return values
+                if self.base is not None:
+                    base[name] = tuple(whole.get(text, text) for text in self.base.get(name, ()))
+        return reapplied(form, base, values) if form.spec.edits else values
 
 
 def form_secrets(form: Form) -> SecretValues:
@@ -83,6 +88,7 @@ def draft_of(form: Form, when: float) -> StoredDraft:
     entrypoint, secrets = " ".join(now.get("entrypoint", ())), form_secrets(form)
     changed: dict[str, tuple[str, ...]] = {}
     as_before: dict[str, tuple[str, ...]] = {}
+    base: dict[str, tuple[str, ...]] = {}
     for name in (*saved, *now):
         texts, before = now.get(name, ()), saved.get(name, ())
         if texts == before or name in changed:
@@ -90,6 +96,9 @@ def draft_of(form: Form, when: float) -> StoredDraft:
         field = fields.get(name)
         flag = field.flag if field is not None else None
         changed[name] = tuple(without_secret(text, flag, entrypoint, secrets) for text in texts)
+        base[name] = tuple(
+            without_secret(text, flag, " ".join(saved.get("entrypoint", ())), secrets) for text in before
+        )
         pairs = zip(changed[name], texts, strict=True)
         # If two values look the same once masked, their secrets could not be restored, so both are left out.
         same = [
@@ -97,7 +106,7 @@ def draft_of(form: Form, when: float) -> StoredDraft:
         ]
         if same:
             as_before[name] = tuple(same)
-    return StoredDraft(when, changed, as_before)
+    return StoredDraft(when, changed, as_before, base)
 
 
 class Drafts:

@@ -267,7 +267,7 @@ def _suggestion_rows(suggestions: Suggestions, size: _Size) -> list[Line]:
 
 
 def _entry(candidate: Candidate) -> str:
-    return f"+ create “{candidate.creates}”" if candidate.creates else candidate.text
+    return f"+ create “{candidate.creates}”" if candidate.creates else re.sub(r".*=.*,(?=.)", "…,", candidate.text)
 
 
 def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> list[Line]:

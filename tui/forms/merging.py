@@ -20,7 +20,7 @@ from backends.model.spec import as_object
 from tui.forms.fields import InputType, all_fields
 from tui.forms.model import Form
 from tui.forms.service.facts import ports_in
-from tui.forms.spec import Original, Values
+from tui.forms.spec import FormData, Original, Values
 from tui.forms.validation import validate
 
 
@@ -111,8 +111,35 @@ def merge(form: Form, outcome: Outcome) -> EditMerge | None:
         return None
     target = outcome.retry.targets[0]
     now = edit.rebase(form.view, as_object(target.before), target.version)
-    lists = [field.name for field in all_fields(form.spec).values() if field.input_type is InputType.LIST]
-    return EditMerge(form, now, merge_rows(original.values, now.values, form.values, lists))
+    return EditMerge(form, now, merge_rows(original.values, now.values, form.values, _lists(form)))
+
+
+def _lists(form: Form) -> list[str]:
+    return [field.name for field in all_fields(form.spec).values() if field.input_type is InputType.LIST]
+
+
+def reload(form: Form, fetched: FormData) -> None:
+    """Loads new data into a form, and moves its edits onto the object's current state.
+
+    If they conflict, the form keeps the older state, so that submitting it asks the user.
+    """
+    original, now = form.fetched.original, fetched.original
+    form.load(replace(fetched, original=original or now))
+    if original is not None and now is not None:
+        rows = merge_rows(original.values, now.values, form.values, _lists(form))
+        if not any(row.conflict for row in rows):
+            form.rebase(now, merged(now.values, rows, {}))
+
+
+def reapplied(form: Form, base: Values, yours: Values) -> dict[str, tuple[str, ...]]:
+    """Applies the edits from ``base`` to ``yours`` to the form's object. Where both changed a value, yours wins."""
+    lists = _lists(form)
+    rows = list(merge_rows({**form.saved, **base}, form.saved, {**form.saved, **yours}, lists))
+    for at, row in enumerate(rows):
+        if row.field in lists and not row.key:  # an unfinished list may have invalid or duplicate items
+            kept = [text for text in row.yours if text in row.theirs or text not in row.base]
+            rows[at] = replace(row, yours=(*kept, *(text for text in row.theirs if text not in (*row.base, *kept))))
+    return merged(form.saved, rows, {at: Side.YOURS for at, row in enumerate(rows) if row.conflict})
 
 
 def merge_rows(base: Values, theirs: Values, yours: Values, lists: Sequence[str]) -> tuple[MergeRow, ...]:

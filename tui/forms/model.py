@@ -201,8 +201,11 @@ class Form:
         ``original`` is the object's new state, and the fields are set to ``values``. From now on, the user's changes
         are computed relative to ``original``.
         """
-        self.fill(values)
+        if original.values != self.saved:
+            self._undo.clear()  # those values lack the other person's change
         self.fetched = replace(self.fetched, original=original)
+        if cleaned(values) != self.values:
+            self.fill(values, undo=False)
 
     def set(self, name: str, values: Sequence[str]) -> None:
         self._raw = {**self._raw, name: tuple(values)}

@@ -146,9 +146,11 @@ class ConflictDialog(Dialog):
 
     def _cells(self, row: MergeRow) -> tuple[str, str, str, str]:
         field = all_fields(self._merge.form.spec).get(row.field)
-        name = f"{field.label if field is not None else row.field} {row.key}".strip()
+        sides, prefix = (row.base, row.theirs, row.yours), f"{row.key}="
+        label = field.label if field is not None else row.field
+        name = row.key if row.field == "env" and row.key else f"{label} {row.key}".strip()
         read, theirs, yours = (
-            ", ".join(map(redacted_text, side)) or "none" for side in (row.base, row.theirs, row.yours)
+            ", ".join(redacted_text(text).removeprefix(prefix) or '""' for text in side) or "none" for side in sides
         )
         return name, read, theirs, yours
 
@@ -156,7 +158,7 @@ class ConflictDialog(Dialog):
         resolved = self._unresolved == 0
         return (
             Button("Keep as draft", "cancel"),
-            Button("Update" if resolved else f"({plural(self._unresolved, 'choice')} left)", "go"),
+            Button("Merge" if resolved else f"({plural(self._unresolved, 'choice')} left)", "go"),
         )
 
     def keys(self) -> Sequence[tuple[str, str]]:
@@ -224,7 +226,7 @@ _HEADERS = ("VALUE", "ORIGINAL", "THEIRS", "YOURS", "KEEP")
 
 
 def _widths(cells: int) -> tuple[int, ...]:
-    name = max(12, min(20, cells // 5))
+    name = max(12, cells // 3)
     takes = 21 if cells >= 90 else 10
     rest = max(8, (cells - 4 - name - takes) // 3)
     return name, rest, rest, rest, takes

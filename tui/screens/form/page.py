@@ -38,9 +38,10 @@ from tui.forms.draw import (
     section_rows,
     side_rows,
 )
-from tui.forms.fields import all_fields
+from tui.forms.fields import all_fields, section_of
 from tui.forms.keys import HANDLERS, idle_actions, modes, type_key
 from tui.forms.lines import wrapped
+from tui.forms.merging import reload
 from tui.forms.model import Form, new_form
 from tui.forms.registry import BY_SUBCOMMAND, form, form_location, split_argument
 from tui.forms.spec import FormSpec, FormView
@@ -145,7 +146,9 @@ class FormPage(OwnKeysPage):
         """Opens the form named in ``location.argument``, and restores any input that the user left unsubmitted."""
         ui, session = self.ui, self.ui.session
         name, filled = split_argument(location)
-        key = (session.endpoint or session.context, name, location.scope)
+        # Each section's editor has its own draft, so that it never submits what was abandoned in another.
+        section = f" {section_of(form(name), location.field).fields[0].name}" if location.field else ""
+        key = (session.endpoint or session.context, name + section, location.scope)
         self._ctx, self.location, self._typed_ahead = ctx, replace(location, argument=name), []
         self.stored = Drafts(session.journal.parent / "drafts" if session.journal is not None else None)
         if key != self._key or self.form is None or filled:
@@ -169,6 +172,9 @@ class FormPage(OwnKeysPage):
         if draft is not None:
             draft.ctx, draft.keys = ctx, self.ui.keymap.mode_keys
             draft.refresh_suggestions()
+            if draft.one_section and not draft.sending:
+                draft.ready = False  # keys wait, because the rows may get other numbers
+                self.load_data()
             return
         spec = form(name)
         spec = spec.for_cluster(spec, ctx.snapshot)
@@ -205,7 +211,7 @@ class FormPage(OwnKeysPage):
         if current is not self.form:
             return
         first = not current.ready
-        current.load(fetched)
+        reload(current, fetched)
         if fetched.original is not None:
             self._restore(current)
             waiting, self._waiting = self._waiting, None
@@ -553,7 +559,8 @@ class FormPage(OwnKeysPage):
                 self.location.scope if spec.edits else (),
                 node=spec.engine.node(validation.view),
                 read=original.spec if original is not None else None,
-                confirm=current.one_section,  # enter submits there, and may have been meant to end the row
+                # In one section, Enter may have been meant to end the row. A draft may hold forgotten edits.
+                confirm=current.one_section or (spec.edits and bool(current.draft_since)),
                 on=ChangeCallbacks(
                     refused=partial(self._refused, current),
                     done=partial(self._done, current),
