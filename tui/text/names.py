@@ -70,6 +70,12 @@ def shorten_name(name: str, cells: int, among: Iterable[str] = ()) -> str:
     return text if width(text := clean(name)) <= cells else shorten_names((name, *among), cells)[name]
 
 
+def width_without_domains(names: Iterable[str]) -> int:
+    """Returns the cells that ``names`` need if a host name keeps its domain only where that sets it apart."""
+    short = {name: name[: name.index(".") + 1] if _HOST.fullmatch(name) else name for name in set(names)}
+    return max(map(width, short.values() if len(set(short.values())) == len(short) else short), default=0)
+
+
 def fit_names(names: Iterable[str], cells: int) -> dict[str, str]:
     """Like ``shorten_names``, but pads each text to ``cells`` columns."""
     return {name: fit(text, cells) for name, text in shorten_names(names, cells).items()}

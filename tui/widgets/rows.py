@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from tui.text.clean import clean
 from tui.text.fit import ELLIPSIS, fit, head, line_width, width, without_head, words_within, wrap_line
-from tui.text.names import share_width, shorten_name, styled_like
+from tui.text.names import share_width, shorten_name, styled_like, width_without_domains
 from tui.text.span import Line, Span, plain, restyle
 from tui.views.render import RenderContext
 from tui.views.tables.spec import Column, TableSpec
@@ -81,6 +81,8 @@ def measure(
             if column.truncate == "l" and widths[column.id] > column.width:
                 sizes = (width(text.rpartition("/")[2]) for text in texts)
                 essential[column.id] = max([essential.get(column.id, 0), *sizes])
+            elif column.truncate == "m":
+                essential[column.id] = max(essential.get(column.id, 0), width_without_domains(texts))
     return ColumnMeasurements(widths, frozenset(filled), essential)
 
 

@@ -115,6 +115,9 @@ def help_groups(
     if view == "dock":
         return (dock,)
     visible = unshadowed(keymap, view, keymap.actions_in(view=view, kind=kind))
+    if fold and kind is None:  # without a selection, a key that depends on the object is explained for a service
+        of_services = {key for action in visible if Kind.SERVICE in action.kinds for key in action.keys}
+        visible = [a for a in visible if not a.kinds or Kind.SERVICE in a.kinds or of_services.isdisjoint(a.keys)]
     by_heading: dict[str, list[ActionSpec]] = {name: [] for name in (title(view), *_HEADINGS)}
     for action in sorted(visible, key=lambda action: (action.heading != "Page", action.rank)):
         by_heading.setdefault(_heading(action, view), []).append(action)

@@ -96,7 +96,7 @@ def _line(activity: Activity, ctx: RenderContext, cells: int) -> Line:
     if said.detail:
         if width(name) + width(said.detail) + 2 > room and width(name) > cells // 3:
             node, room = "", room + width(node)
-        room = min(room, max(width(bare) + _STACK, room - width(said.detail) - 2))
+        room = min(room, max(width(bare) + _STACK if bare else width(name), room - width(said.detail) - 2))
     others = namesakes(said.name, activity.stack, ctx.snapshot)
     if name == activity.stack + bare and bare.startswith("_") and width(bare) + _STACK <= room < width(name):
         room, others = width(bare) + _STACK, (stack + bare for stack in ctx.snapshot.stacks)

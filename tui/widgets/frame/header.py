@@ -14,7 +14,7 @@ from backends.state.severity import severity
 from tui.text.ago import date_time, duration, ordinal, plural
 from tui.text.bar import BarItem
 from tui.text.fit import line_width
-from tui.text.names import shorten_name
+from tui.text.names import shorten_name, width_without_domains
 from tui.text.span import Line, line
 from tui.text.symbols import sym
 from tui.views import tabs
@@ -344,9 +344,11 @@ def _local_node(ctx: RenderContext, wide: bool) -> Line:
     name = node.hostname if node and node.hostname else engine.name
     if not name:
         return ()
+    managers = (one.hostname for one in ctx.snapshot.nodes.values() if one.role == "manager")
+    name = shorten_name(name, max(_MAX_NAME, width_without_domains([name]) if wide else 0), managers)
     role = (" (leader)" if wide and node and node.is_leader else "", "muted")
     how, style = ("via ", "warn") if ctx.snapshot.failover else ("on ", "")
-    return line((how, "muted"), (shorten_name(name, _MAX_NAME), style), role, "   " if wide else "  ")
+    return line((how, "muted"), (name, style), role, "   " if wide else "  ")
 
 
 def _quorum(ctx: RenderContext, wide: bool, gap: str) -> list[BarItem]:

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from backends.util.wording import listing
 from tui.text.clean import clean
 from tui.text.fit import width
-from tui.text.names import shorten_line, shorten_name, shorten_names
+from tui.text.names import shorten_line, shorten_name, shorten_names, width_without_domains
 from tui.text.span import plain
 
 TASK = "xr5n0k2m9q7w3e1t8y6u4i0op"
@@ -83,6 +83,11 @@ def test_a_stack_with_underscores_is_dropped_before_the_service(stacks, services
     for cells in range(max(map(len, names.values())) + len("…prod…_"), 40):
         for name, short in shorten_names(names, cells).items():
             assert short.endswith(names[name])
+
+
+def test_a_domain_is_needed_only_where_it_sets_hosts_apart():
+    assert width_without_domains(["db-1.eu.example.com", "db-2.eu.example.com", "web"]) == len("db-1…")
+    assert width_without_domains(["db.eu.example.com", "db.us.example.com"]) == len("db.eu.example.com")
 
 
 def test_text_that_is_taken_is_not_used_again():
