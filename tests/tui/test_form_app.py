@@ -572,3 +572,17 @@ async def test_quit_prompts_if_a_form_is_half_filled(tmp_path: Path) -> None:
         # WHEN it is confirmed, THEN the program ends
         await pilot.press("y")
         await until(pilot, lambda: not app.is_running)
+
+
+@pytest.mark.parametrize("size", [(80, 24), (120, 48), (140, 48)])
+async def test_inputs_stay_wide_and_a_long_command_takes_the_free_rows(size: tuple[int, int]) -> None:
+    app, _ = staged()
+    labels = [f"--label com.example.platform-engineering.cost-center-{n}=storefront-emea" for n in range(6)]
+    async with app.run_test(size=size) as pilot:
+        await until(pilot, shows(app, " web "))
+        await pilot.press("n")
+        await until(pilot, shows(app, "new service"))
+        paste(app, f"docker service create {' '.join(labels)} nginx")
+        await pilot.press("f4")
+        await until(pilot, lambda: all(label in screen_text(app) for label in labels))
+        assert page(app).fields.size.width >= 80

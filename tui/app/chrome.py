@@ -134,7 +134,7 @@ def _tab_of(view: str, outer: Kind | None) -> str:
     """
     if outer is not None and f"{outer.value}s" in VIEWS:
         return f"{outer.value}s"
-    return "nodes" if view in ("join", "tokens", "unlock") else view
+    return "nodes" if view in ("join", "unlock") else view
 
 
 def _list_of(form: str) -> str:

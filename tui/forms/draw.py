@@ -36,7 +36,7 @@ MAX_SUGGESTIONS = 6
 _QUOTED_VALUE = 16
 _MIN_VALUE = 16
 #: A first page with at most this many fields wraps long values even on a small screen.
-_FEW_FIELDS = 6
+_FEW_FIELDS = 8
 _WRAPPED_ROWS = 4
 #: Number of dots shown in place of a secret value, whatever its length.
 _DOTS = 12
@@ -144,7 +144,7 @@ def _parts(
             (digit and f"{digit} ", "strong bold" if form.picking else "faint"),
         )
         visible = text if is_secret else redacted_text(secrets.text(text))
-        value, *rest = _input_rows(form, field, visible, focused, size.value, _WRAPPED_ROWS if wraps else 1)
+        value, *rest = _input_rows(form, field, visible, focused, size.value, _WRAPPED_ROWS if wraps or focused else 1)
         rows = [line(shown, value, "  ", () if number else cut_line(hint, size.hint))]
         rows += [line(" " * (1 + size.label), piece) for piece in rest]
         if focused and form.suggestions is not None:
@@ -283,7 +283,6 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
     key, offer = form.keys.shown("form.offer"), form.offer if active else None
     # A pasted command can cause dozens of errors.
     max_rows = 3 if active or roomy or len(form.findings) <= 3 or form.spec.command is None else 1
-    max_rows = _WRAPPED_ROWS if form.page else max_rows
     for number, finding in enumerate(findings[:3]):
         accept_hint = (key, f" use {offer.label}") if offer is not None and number == 0 else None
         rows += _finding_rows(finding, form.values.get(field.name, ()), size, max_rows, accept_hint)
@@ -459,7 +458,7 @@ def _count(form: Form, group: FieldGroup) -> Line:
 def command_rows(form: Form, cells: int, max_rows: int) -> list[Line]:
     """Draws the docker command that is equivalent to the form's values.
 
-    Beyond ``max_rows``, rows are left out of the middle, because the end names the image or the object.
+    Beyond ``max_rows``, a single command loses rows in the middle, because its end names the image or the object.
     """
     text = redacted_text(form_secrets(form).text(form.validation.line))
     if not text or (form.spec.edits and not form.touched):
@@ -467,7 +466,7 @@ def command_rows(form: Form, cells: int, max_rows: int) -> list[Line]:
     rows = command_lines(text, cells)
     if len(rows) > max_rows:
         more = f" ({plural(len(rows) - max_rows, 'more row')})"
-        tail = min(2, max_rows - 1)
+        tail = 0 if " && docker " in text else min(2, max_rows - 1)
         *head, last = rows[: max_rows - tail]
         rows = [*head, line(cut_line(last, max(8, cells - len(more))), (more, "faint")), *rows[len(rows) - tail :]]
     return rows

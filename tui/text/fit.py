@@ -229,7 +229,7 @@ def _breaks(text: str, first: int, cells: int) -> list[tuple[int, int]]:
         end = start + len(piece)
         if end < length and text[end] != " ":
             space = piece.rfind(" ")
-            if space > 0 and piece[:space].strip():
+            if space > 1 and piece[:space].strip():  # a leading symbol gets no row of its own
                 end = start + space
             elif (joint := max(map(piece.rfind, "," if "," in piece else "/_"))) > len(piece) // 3:
                 end = start + joint + 1

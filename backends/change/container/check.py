@@ -116,7 +116,7 @@ def create(request: ContainerCreate, snapshot: Snapshot, context: CheckContext) 
             yield from check_versions(request.flags["mount"].type.parse(text), context.env.api_version, "mount")
     yield from _networks(request, snapshot)
     taken = taken_ports(snapshot)
-    for port, protocol in requested_ports(request):
+    for _, port, protocol in requested_ports(request):
         if (port, protocol) in taken:
             node_name = snapshot.node_name(snapshot.node_id) if snapshot.nodes else "this node"
             yield error(
@@ -147,17 +147,16 @@ def accepts_containers(network: Network) -> bool:
     return is_user_defined(network.name) and network.name != GATEWAY and (network.attachable or not network.is_swarm)
 
 
-def requested_ports(request: ContainerCreate) -> list[tuple[int, str]]:
-    """Returns the host ports that ``docker run --publish`` asks for, as (port, protocol) pairs. For example, ``-p
-    8080:80`` gives ``(8080, "tcp")``.
-    """
+def requested_ports(request: ContainerCreate) -> list[tuple[str, int, str]]:
+    """Returns the (host address, port, protocol) of each ``--publish``: ``8080:80`` gives ``("", 8080, "tcp")``."""
     ports = []
     for text in request.options.values("publish"):
         try:
             bindings = request.flags["publish"].type.parse(text)
         except BadValue:
             continue
-        ports += [(int(b["HostPort"]), port.partition("/")[2]) for port, b in bindings if b["HostPort"].isdecimal()]
+        fixed = ((port, host) for port, host in bindings if host["HostPort"].isdecimal())
+        ports += [(host["HostIp"], int(host["HostPort"]), port.partition("/")[2]) for port, host in fixed]
     return ports
 
 

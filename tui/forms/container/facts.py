@@ -15,6 +15,7 @@ from backends.change.service.check import next_free_port
 from backends.model import Network, Node
 from backends.state.health import skip_reason
 from backends.state.relations import relations
+from backends.state.traffic.flow import is_loopback
 from backends.util.wording import bracketed, listing
 from tui.forms.lines import caution, good, heading, pair, quiet, wrapped
 from tui.forms.network.connect import network_candidate
@@ -58,14 +59,14 @@ def _image(view: FormView, id: str) -> bool | None:
     return has_image(view, id) if view.is_valid("IMAGE") else None
 
 
-def _ports(view: FormView) -> Sequence[tuple[int, str]]:
+def _ports(view: FormView) -> Sequence[tuple[str, int, str]]:
     return requested_ports(view.request) if isinstance(view.request, ContainerCreate) else ()
 
 
 def _ports_taken(view: FormView, id: str) -> list[int]:
     requested = _ports(view)
     taken = taken_ports(view.ctx.snapshot, id) if requested else {}
-    return [port for port, protocol in requested if (port, protocol) in taken]
+    return [port for _, port, protocol in requested if (port, protocol) in taken]
 
 
 def node_list(view: FormView, typed: str, *, only_free_ports: bool = False) -> Sequence[Candidate]:
@@ -264,10 +265,12 @@ def _addresses(view: FormView, cells: int) -> Iterator[Line]:
     node, ports = _node(view), _ports(view)
     address = node.address if node is not None and node.address not in ("", "0.0.0.0") else ""
     address = address or (node.name if node is not None else "localhost")
-    for port, protocol in ports:
-        yield ((f"{bracketed(address)}:{port}" + ("" if protocol == "tcp" else f"/{protocol}"), ""),)
+    for bound, port, protocol in ports:
+        host = address if bound in ("", "0.0.0.0", "::") else bound
+        yield ((f"{bracketed(host)}:{port}" + ("" if protocol == "tcp" else f"/{protocol}"), ""),)
     if ports:
         name = view.snapshot.node_name(view.snapshot.node_id) if node is not None else "this machine"
-        yield caution(f"by anyone who can reach {name}")
+        local = all(is_loopback(bound) for bound, _, _ in ports)
+        yield quiet(f"only from {name} itself") if local else caution(f"by anyone who can reach {name}")
     else:
         yield from wrapped("its IPs on its networks only: no published ports", cells)

@@ -35,6 +35,7 @@ from backends.util.wording import listing, plural
 from tui.forms.lines import caution, good, heading, quiet, wrapped
 from tui.forms.network import create, facts
 from tui.forms.spec import ExtraFields, FieldSpec, FormSpec, FormView, TargetEngine, Values, cached
+from tui.text.names import shorten_names
 from tui.text.span import BLANK, Line
 
 #: The prefix of the per-node field names (``on-worker-1``), and the text that the user types there to skip the node.
@@ -277,8 +278,8 @@ def _for_cluster(spec: FormSpec, snapshot: Snapshot) -> FormSpec:
     )
     about = f"An interface, a range or both: eth0 10.30.130.16/28. {_EXCLUDE} excludes the node."
     fields = {
-        f"{_NODE_PREFIX}{name}": FieldSpec(name, about, hint=partial(_node_hint, f"{_NODE_PREFIX}{name}"))
-        for name in names
+        f"{_NODE_PREFIX}{name}": FieldSpec(label, about, hint=partial(_node_hint, f"{_NODE_PREFIX}{name}"))
+        for name, label in sorted(shorten_names(names, cells=24).items())
     }
     return replace(
         spec,

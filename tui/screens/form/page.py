@@ -716,6 +716,7 @@ class FormPage(OwnKeysPage):
         width, height = self.size
         areas = regions(width, height)
         keys = hints.keys((self._key_of("copy"), "copy"), (self._key_of("text"), "edit as text"))
+        keys = keys if current.validation.line else ()
         junctions = {areas[rule.id].x: "┴" for rule in self.lines if rule.id in areas}
         self.equal_rule.show((("Equivalent command", "strong bold"),), keys, active=False, junctions=junctions)
         room = areas["form-equal"].height - 1

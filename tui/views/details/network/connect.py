@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from backends.change.network.paths import gateway_network, peers
 from backends.model import Container, Network, Snapshot
 from backends.util.wording import listing
-from tui.text.fit import cut_line, wrapped
+from tui.text.fit import wrapped
 from tui.text.span import BLANK, Line, line
 
 
@@ -42,7 +42,6 @@ def effect_rows(
     name, unchanged = gateway_network(container, network, priority, snapshot)
     if name:
         rows.append(line(("gateway ", "muted"), name, (", unchanged" if unchanged else "", "muted")))
-    rows[1:] = [cut_line(row, cells) for row in rows[1:]]
     reached = peers(container, network, snapshot)
     names = listing([*aliases, container.name, container.id[:12]], 5)
     who = f"{listing(reached, 3) or 'containers connected later'}, using the names {names}"
