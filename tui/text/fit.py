@@ -235,6 +235,8 @@ def _breaks(text: str, first: int, cells: int) -> list[tuple[int, int]]:
                 end = start + joint + 1
             elif ":" in piece[1:] and width(text[start + piece.rfind(":") + 1 :].partition(" ")[0]) <= cells:
                 end = start + piece.rfind(":") + 1  # keeps an image's tag whole
+            elif (joint := piece.rfind("-")) > len(piece) * 2 // 3:
+                end = start + joint + 1
         if _UNIT.match(text, end) and (space := text.rfind(" ", start, end)) > start and text[start:space].strip():
             end = space
         stop = end
@@ -251,7 +253,7 @@ def _breaks(text: str, first: int, cells: int) -> list[tuple[int, int]]:
 def wrap(text: str, cells: int, *, limit: int = 0) -> list[str]:
     """Wraps ``text`` into lines of at most ``cells`` terminal columns.
 
-    Existing line breaks are kept. Words longer than a line are split, preferably after ``,``, ``/`` or ``_``.
+    Existing line breaks are kept. Words longer than a line are split, preferably after ``,``, ``/``, ``_`` or ``-``.
     Empty text gives an empty list.
 
     A nonzero ``limit`` is the maximum number of lines. If text is cut off, the last line ends in ``…``.

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import sys
 from bisect import bisect
 from collections.abc import Iterable, Sequence
+from difflib import SequenceMatcher
 from itertools import accumulate, zip_longest
 
 from backends.change.effects import RiskLevel
@@ -114,10 +116,10 @@ def _table(rows: Sequence[Row], cells: int, cursor: int, room: int) -> list[Line
             parts = zip((row.label, row.now, row.after, row.note), (own[0] - len(mark), *own[1:]), strict=True)
             columns = [wrap(text, max(1, size)) for text, size in parts]
             if max(map(len, columns)) > max(1, spare + 1):
-                now, after = fit(row.now, own[1], truncate="m"), fit(row.after, own[2], truncate="m")
-                if width(row.now) > own[1] and width(row.after) > own[2]:
-                    now, after = truncate_at_difference(row.now, row.after, min(own[1:3]))
-                columns = [[_label(row, own[0] - len(mark), labels)], [now], [after], [row.note]]
+                values = [[fit(row.now, own[1], truncate="m")], [fit(row.after, own[2], truncate="m")]]
+                if row.is_setting and width(row.now) > own[1] and width(row.after) > own[2]:
+                    values = _differences(row.now, row.after, min(own[1:3]), max(1, spare + 1))
+                columns = [[_label(row, own[0] - len(mark), labels)], *values, [row.note]]
             columns[0] = [(" " * len(mark) if n else mark) + text for n, text in enumerate(columns[0])]
             item = [_joined(each, own, styles) for each in zip_longest(*columns, fillvalue="")]
         else:  # a heading for the rows below it
@@ -126,6 +128,20 @@ def _table(rows: Sequence[Row], cells: int, cursor: int, room: int) -> list[Line
         out += item
         spare -= len(item) - 1
     return [*out, muted(f"{len(flat) - count} more")] if count < len(flat) else out
+
+
+def _differences(now: str, after: str, cells: int, room: int) -> list[list[str]]:
+    """Returns two columns with a row for each line or word that differs. Those beyond ``room`` are counted."""
+    old, new = (re.split(r"\s*\n\s*" if "\n" in now.strip() else r"[,;\s]+", value) for value in (now, after))
+    edits = [edit for edit in SequenceMatcher(None, old, new).get_opcodes() if edit[0] != "equal"]
+    pairs = [pair for _, a, b, c, d in edits for pair in zip_longest(old[a:b], new[c:d], fillvalue="")]
+    pairs = [(f"…{was}", f"…{will}") for was, will in pairs] if pairs[1:] else [(now, after)]
+    rows = [truncate_at_difference(*pair, cells) for pair in pairs[:room]]
+    if pairs[room:]:
+        more = f" +{len(pairs) - room} more"
+        was, will = truncate_at_difference(*pairs[room - 1], max(2, cells - len(more)))
+        rows[-1] = (was, will + more)
+    return [list(column) for column in zip(*rows, strict=True)]
 
 
 def _joined(parts: Sequence[str], sizes: Sequence[int], styles: Sequence[str]) -> Line:

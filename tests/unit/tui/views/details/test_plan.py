@@ -12,7 +12,7 @@ from backends.change.outline import Outline, Row, outline
 from tests.unit.backends.change.planned import planned
 from tests.unit.backends.change.world import world
 from tui.actions.changing import preview_line
-from tui.text.fit import line_width
+from tui.text.fit import line_width, wrap
 from tui.text.span import plain
 from tui.views.details.plan import outline_rows
 
@@ -68,6 +68,19 @@ def test_a_label_key_is_whole_while_there_is_room_and_then_keeps_its_end() -> No
     content = Outline((), (), [Row(f"label {KEY}", "letsencrypt-staging", "letsencrypt", is_setting=True)])
     assert "…" not in text_of(content, 18)
     assert re.search(r"label traefik\S+…\S*tls.certresolver", text_of(content, 2))
+
+
+@pytest.mark.parametrize("separator", [",", " ", "\n"])
+def test_every_difference_in_a_long_value_is_shown_or_counted(separator: str) -> None:
+    now = separator.join(f"kafka.log{n}=WARN" for n in range(60))
+    after = now.replace("log7=WARN", "log7=INFO").replace("log50=WARN", "log50=DEBUG")
+    content = Outline((), (), [Row("env LOGGERS", now, after, is_setting=True)])
+    assert "…kafka.log7=INFO …kafka.log50=WARN …kafka.log50=DEBUG" in text_of(content, 10)
+    assert "log7=INFO +1 more" in text_of(content, 2)
+
+
+def test_a_long_name_wraps_between_its_words() -> None:
+    assert wrap("sentry_snuba-subscription-consumer-transactions?", 44)[1] == "transactions?"
 
 
 def test_hidden_rows_take_no_width() -> None:
