@@ -163,7 +163,7 @@ class ConflictDialog(Dialog):
 
     def keys(self) -> Sequence[tuple[str, str]]:
         pairs = [pair for pair in self._ui.keymap.mode_keys.pairs(("conflict",)) if pair[0] != self._key("send")]
-        return (*pairs, (self._ui.keymap.key("back") or "esc", "back"))
+        return (*(pairs if self._conflicts else ()), (self._ui.keymap.key("back") or "esc", "back"))
 
     def press(self, key: str, character: str | None) -> bool:
         action = self._ui.keymap.mode_keys.find(key, ("conflict",))

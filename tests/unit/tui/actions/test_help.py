@@ -162,3 +162,9 @@ def test_help_of_an_input_page_lists_only_usable_keys() -> None:
     assert [group.title for group in groups] == ["Unlock", "Typing", "Everywhere", "Symbols"]
     everywhere = next(group for group in groups if group.title == "Everywhere")
     assert {row.key for row in everywhere.rows} == {"^p", "F9", "F6", "esc", "^q"}
+
+
+def test_help_without_a_selection_lists_a_key_once() -> None:
+    keys = [row.key for row in help_groups(KEYMAP, on(view="overview"))[0].rows]
+    assert keys.count("w") == 1
+    assert sorted(keys) == sorted(set(keys))
