@@ -281,6 +281,22 @@ async def test_locked_manager_prompts_for_its_key_and_never_stores_it() -> None:
         await s.see("unlocked: this manager is back in the swarm")
 
 
+async def test_enter_on_a_quorum_problem_shows_the_nodes() -> None:
+    async with stage() as s:
+        workspace = s.app.workspace
+        node = next(n for n in s.server.world.nodes.values() if n["Description"]["Hostname"] == "manager-3")
+        node["ManagerStatus"]["Reachability"] = "unreachable"
+        node["Version"]["Index"] += 1
+        workspace.cluster.refresh()
+        await s.pilot.press("1")
+        await s.see("would break quorum")
+        for _ in range(9):
+            if workspace.page.targets[0].kind.value != "swarm":
+                await s.pilot.press("down")
+        await s.pilot.press("enter")
+        await s.see("[Nodes]")
+
+
 def _entries(s: Stage) -> Any:
     return s.app.workspace.parts.change_flow.changer.journal.tail()
 

@@ -388,7 +388,7 @@ def foot_row(form: Form) -> Line:
     find = form.keys.shown("form.find")
     flags = f"other flags of {command if command.startswith(OWN_PROGRAM) else f'docker {command}'}"
     rest = f"Press {find} for the {flags}." if find else f"See the sections for the {flags}."
-    rest = rest if form.page == 0 and len(form.groups) > 1 else ""
+    rest = rest if len(form.groups) > 1 and len(all_fields(form.spec)) > len(form.group.fields) else ""
     return ((f" {star}{rest}", "faint"),)
 
 
@@ -502,7 +502,7 @@ def _state(form: Form) -> Line:
     if errors:
         if not errors[0].flag:
             return bad(errors[0].message)
-        where = next((g.title for g in form.groups if errors[0].flag in {x.name for x in g.fields}), "")
+        where = next((g.title for g in (form.group, *form.groups) if errors[0].flag in {x.name for x in g.fields}), "")
         text = f"{sym('fail')} {plural(len(errors), 'error')}{f' in {where}' if where else ''}"
         return line(
             (text, "err"), ("   ", ""), (form.keys.shown("form.error"), "strong bold"), (" go to error", "muted")

@@ -689,7 +689,8 @@ class Form:
         ]
 
         def rank(field: Field) -> tuple[bool, ...]:
-            names = (field.label, field.name, *section_of(self.spec, field.name).title.split())
+            flag = f"--{field.name}" if text.startswith("-") else field.name
+            names = (field.label, flag, *section_of(self.spec, field.name).title.split())
             label, *others = (name.lower().startswith(text) for name in names)
             return not label, not (label or any(others)), field.name not in self.spec.essentials, not others[0]
 

@@ -5,12 +5,7 @@ from __future__ import annotations
 from backends.model import Kind
 from backends.state.findings import DOCTOR
 from tui.actions.handlers import OpenHandler, page_key, program_command
-from tui.actions.spec import ActionContext, ActionSpec, Applies
-
-
-def _is_doctor_row(context: ActionContext) -> Applies:
-    return True if context.target == DOCTOR else "only available on problems found by :doctor"
-
+from tui.actions.spec import ActionSpec
 
 DOCTOR_ACTIONS: tuple[ActionSpec, ...] = (
     program_command(
@@ -23,14 +18,13 @@ DOCTOR_ACTIONS: tuple[ActionSpec, ...] = (
     ActionSpec(
         id="open.doctor",
         title="evidence",
-        help="Shows the network problems that :doctor found, with evidence and fixes.",
+        help="Shows the network problems that :doctor found; for another swarm problem, the nodes.",
         keys=("enter",),
         low_priority=True,
         kinds=frozenset({Kind.SWARM}),
         views=frozenset({"overview"}),
         footer=1,
-        when=_is_doctor_row,
-        run=OpenHandler("doctor"),
+        run=lambda context: OpenHandler("doctor" if context.target == DOCTOR else "nodes")(context),
     ),
     page_key("doctor.open", "evidence", "Shows the evidence for the problem.", "enter", call="activate", footer=1),
     page_key(

@@ -15,7 +15,6 @@ from backends.change.service.check import next_free_port
 from backends.model import Network, Node
 from backends.state.health import skip_reason
 from backends.state.relations import relations
-from backends.state.traffic.flow import is_loopback
 from backends.util.wording import bracketed, listing
 from tui.forms.lines import caution, good, heading, pair, quiet, wrapped
 from tui.forms.network.connect import network_candidate
@@ -270,7 +269,9 @@ def _addresses(view: FormView, cells: int) -> Iterator[Line]:
         yield ((f"{bracketed(host)}:{port}" + ("" if protocol == "tcp" else f"/{protocol}"), ""),)
     if ports:
         name = view.snapshot.node_name(view.snapshot.node_id) if node is not None else "this machine"
-        local = all(is_loopback(bound) for bound, _, _ in ports)
+        local = all(text.startswith(("127.", "[::1]")) for text in view.list("publish")) and not view.text(
+            "publish-all"
+        )
         yield quiet(f"only from {name} itself") if local else caution(f"by anyone who can reach {name}")
     else:
         yield from wrapped("its IPs on its networks only: no published ports", cells)

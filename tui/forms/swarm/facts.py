@@ -17,7 +17,6 @@ from backends.util.wording import listing, with_port
 from tui.forms.lines import and_more, bad, caution, good, heading, quiet, wrapped
 from tui.forms.spec import FieldOffer, FormView, cached
 from tui.text.ago import number
-from tui.text.fit import cut_line
 from tui.text.names import fit_names
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
@@ -325,17 +324,9 @@ def _existing_containers(view: FormView, cells: int) -> list[Line]:
     if not containers:
         return []
     out: list[Line] = [heading("Containers here", quiet("standalone"), cells)]
-    names = fit_names((container.name for container in containers[:_MAX_CONTAINERS]), max(10, cells - 26))
+    names = fit_names((container.name for container in containers[:_MAX_CONTAINERS]), max(10, cells - 13))
     for container in containers[:_MAX_CONTAINERS]:
         up = container.state == "running"
         mark = (f"{sym('ok' if up else 'ended')} ", "ok" if up else "muted")
-        networks = listing([a.network for a in container.networks], 1) or container.network_mode
-        row = line(
-            names[container.name],
-            " ",
-            mark,
-            container.state.ljust(10),
-            (networks, "muted"),
-        )
-        out.append(cut_line(row, cells))
+        out.append(line(names[container.name], " ", mark, container.state))
     return out + and_more(len(containers), _MAX_CONTAINERS)

@@ -211,7 +211,8 @@ class ConnectDialog(Dialog):
 
     def keys(self) -> Sequence[tuple[str, str]]:
         key = self._form.keys.shown
-        return [(key("form.next"), "next"), *[(key("form.values"), "suggestions")] * self._form.can_suggest]
+        suggests = self._form.view.focused in _AUTO_SUGGEST or self._form.can_suggest
+        return [(key("form.next"), "next"), *[(key("form.values"), "suggestions")] * suggests]
 
     # Keys
 

@@ -127,7 +127,7 @@ class FormPage(OwnKeysPage):
         self.equal = LinesView(id="form-equal", margin=0)
         self._idle: frozenset[str] = frozenset()
         self._grown = 0
-        """Rows that a long command takes from the unused space above it."""
+        """Unused rows that a long command takes from the fields; negative if a short one gives them its own."""
         self.lay_out(lambda width, height: regions(width, height, self._grown))
 
     def compose(self) -> ComposeResult:
@@ -721,12 +721,12 @@ class FormPage(OwnKeysPage):
         self.equal_rule.show((("Equivalent command", "strong bold"),), keys, active=False, junctions=junctions)
         room = areas["form-equal"].height - 1
         used = max(len(view.lines) for view in (self.sections, self.fields, self.side) if view.id in areas)
-        free = max(0, areas["form-fields"].height - used)
-        rows = [line("  ", row) for row in command_rows(current, max(20, width - 3) - 2, room + free)]
-        if (grown := max(0, len(rows) - room)) != self._grown:
+        free = areas["form-fields"].height - used
+        rows = [line("  ", row) for row in command_rows(current, max(20, width - 3) - 2, room + max(0, free))]
+        rows += [BLANK] * (room + min(0, free) - len(rows))
+        if (grown := len(rows) - room) != self._grown:
             self._grown = grown
             self.relayout()
-        rows += [BLANK] * (room - len(rows))
         self.equal.show([*rows, button_row(current, self.ui.session.mark, width)])
 
     def on_lines_view_resized(self, message: LinesView.Resized) -> None:

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.backends.change.world import world
-from tests.unit.tui.forms.support import keys, make
+from tests.unit.tui.forms.support import keys, make, type_in
 from tui.forms.draw import command_rows, field_rows, side_rows
 from tui.forms.fields import all_fields
 from tui.forms.keys import idle_actions
@@ -44,6 +44,13 @@ def test_a_suggestion_is_offered_only_where_there_is_one():
         assert ("form.offer" not in idle_actions(form)) == form.accept_offer(), name
 
 
+def test_a_flag_finds_its_own_field_first():
+    form = make("network-create")
+    form.open_search()
+    type_in(form, "--opt")
+    assert form.matches[0].name == "opt"
+
+
 def test_the_fields_of_nodes_have_distinct_labels():
     nodes = {
         id: replace(n, hostname=f"swarm-production-frankfurt-{n.name}.example.com") for id, n in world().nodes.items()
@@ -53,7 +60,7 @@ def test_the_fields_of_nodes_have_distinct_labels():
     assert len({plain(drawn.lines[at.line])[:27] for at in drawn.positions[-3:]}) == 3
 
 
-@pytest.mark.parametrize(("ports", "public"), [([], False), (["9090:90"], True)])
+@pytest.mark.parametrize(("ports", "public"), [([], False), (["9090:90"], True), (["90"], True)])
 def test_a_loopback_port_is_not_called_public(ports, public):
     form = make("container-run")
     form.fill({"IMAGE": ["nginx"], "publish": ["127.0.0.1:18443:80", *ports]})
