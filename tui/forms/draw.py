@@ -9,7 +9,7 @@ from itertools import takewhile
 
 from backends.change.candidates import Candidate
 from backends.change.diagnostic import Diagnostic, DiagnosticLevel
-from backends.change.request import OWN_PROGRAM
+from backends.change.request import OWN_PROGRAM, RequestSequence
 from backends.util.redaction import SecretValues, redacted_text
 from backends.util.wording import listing, plural
 from tui.forms.drafts import form_secrets
@@ -466,7 +466,7 @@ def command_rows(form: Form, cells: int, max_rows: int) -> list[Line]:
     rows = command_lines(text, cells)
     if len(rows) > max_rows:
         more = f" ({plural(len(rows) - max_rows, 'more row')})"
-        tail = 0 if " && docker " in text else min(2, max_rows - 1)
+        tail = 0 if isinstance(form.view.request, RequestSequence) else min(2, max_rows - 1)
         *head, last = rows[: max_rows - tail]
         rows = [*head, line(cut_line(last, max(8, cells - len(more))), (more, "faint")), *rows[len(rows) - tail :]]
     return rows

@@ -412,9 +412,9 @@ class CommandPane(FooterPopup):
         return pane_rows(shown, cells, max(4, width - 6))[-max(1, height - 2) :]
 
     def _preview_rows(self, cells: int) -> list[tuple[str, str]]:
-        room = max(20, cells - 4)
+        room, limit = max(20, cells - 4), max(3, self._ui.size[1] // 3)
         if self._refused:
-            return [(row, "err") for row in wrap(self._refused, room, limit=3)]
+            return [(row, "err") for row in wrap(self._refused, room, limit=limit)]
         message, runs = self._preview
         if self._has_selection and self.candidates:
             from tui.actions.line.command import explain
@@ -428,8 +428,8 @@ class CommandPane(FooterPopup):
             message = command.description if command else f"Press enter or tab to complete :{suggestion.insert.strip()}"
             runs = command is not None
         if isinstance(message, MaybeElsewhere):
-            return [(row, "muted") for row in wrap(message + _SEARCH_HINT, room, limit=3)]
-        return [(row, "" if runs else "muted") for row in wrap(message, room, limit=2)] or [("", "")]
+            return [(row, "muted") for row in wrap(message + _SEARCH_HINT, room, limit=limit)]
+        return [(row, "" if runs else "muted") for row in wrap(message, room, limit=limit)] or [("", "")]
 
     def show_line(self, bar: Bar) -> None:
         edit = self._edit

@@ -359,7 +359,7 @@ def _addresses(view: FormView, svc: Service, cells: int) -> list[Line]:
     for network in networks:
         use = index.addresses(network)
         needed = count + (1 if svc.endpoint_mode != "dnsrr" else 0)
-        free = f" of {number(use.free)} free" if use.free is not None else ""
+        free = f" ({number(use.free)} free)" if use.free is not None else ""
         style = "warn" if use.free is not None and needed > use.free else "muted"
         rows.append(pair(network.name, ((f"{needed}{free}", style),), cells))
     return rows
