@@ -260,7 +260,19 @@ async def test_node_names_come_before_optional_columns():
     app = make_app(replace(swarm(), nodes=by_id(*nodes)), view="nodes")
     async with app.run_test(size=(160, 48)) as pilot:
         await pilot.pause()
-        assert nodes[1].name in rows(app)[1]
+        assert "worker-swarm-prod-1…" in rows(app)[1]
+        assert "ACCESS" in screen_text(app)  # matters more than a domain that all nodes share
+
+
+async def test_a_status_message_does_not_hide_the_selected_row():
+    app = make_app(swarm(*(f"shop_b{number}" for number in range(40)), "zulu"))
+    async with app.run_test(size=(60, 10)) as pilot:
+        await pilot.pause()
+        await pilot.press("end")
+        app.workspace.hint("a message that is long enough to fill a whole row of the screen")
+        await pilot.pause()
+        assert "a message" in screen_text(app)
+        assert "\n▌ zulu" in screen_text(app)
 
 
 async def test_past_tasks_of_a_node_follow_all_current_ones():

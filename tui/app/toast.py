@@ -17,6 +17,7 @@ from tui.text.fit import line_width, wrap, wrap_line
 from tui.text.span import Line
 from tui.text.symbols import bullet
 from tui.widgets.paint import painter_of
+from tui.widgets.table import ResourceTable
 
 if TYPE_CHECKING:
     from tui.app.main import MainScreen
@@ -26,6 +27,8 @@ if TYPE_CHECKING:
 WIDTH, ROWS = 62, 8
 #: Seconds for which a status message is shown.
 STATUS_SECONDS = 4.0
+#: Rows of the header and the tab bar.
+_TOP = 2
 
 
 class ToastMessage(Struct, frozen=True):
@@ -51,14 +54,18 @@ class _Popup(Widget):
         workspace = self._main.workspace
         return workspace.size.height - 1 - max(workspace.command.rows_taken, workspace.prompt_pane.rows_taken)
 
+    def _area(self, rows: list[Line], bottom: int) -> Region:
+        width = self._main.size.width
+        cells = min(width, max(map(line_width, rows)) + 4)
+        return Region(max(0, width - cells - 1), max(0, bottom - len(rows)), cells, len(rows))
+
     def _place(self, rows: list[Line], bottom: int) -> None:
         """Shows ``rows`` above the row ``bottom``, and above an open dialog."""
-        width, dialog = self._main.size.width, self._main.workspace.dialog
+        dialog = self._main.workspace.dialog
         if dialog.content is not None:
             rows = [row for row in rows if row] or rows
             bottom = min(bottom, dialog.make_room_above(len(rows) + isinstance(self, Toast)))  # a status may follow
-        cells = min(width, max(map(line_width, rows)) + 4)
-        self._rows, self.area = rows, Region(max(0, width - cells - 1), max(0, bottom - len(rows)), cells, len(rows))
+        self._rows, self.area = rows, self._area(rows, bottom)
         self.styles.width, self.styles.height = self.area.size
         self.styles.offset = self.area.offset
         self.refresh()
@@ -86,14 +93,22 @@ class StatusMessage(_Popup):
         self._timer = self.set_timer(STATUS_SECONDS, self.announce) if text else None
 
     def fit(self) -> None:
-        """Lays out the message above the toast, and above the dock, whose last row may be a shell's prompt."""
+        """Lays out the message above the toast, and above the dock, whose last row may be a shell's prompt.
+
+        If it would hide a list's rows there, it covers the tab bar instead, since keys still act on those rows.
+        """
         if self.line and self.is_attached:
             workspace, toast = self._main.workspace, self._main.toast
             bottom = toast.area.y if toast.messages else self._bottom
             if workspace.has_dock:
                 page = workspace.pages.page.region
                 bottom = min(bottom, page.bottom if page.width == workspace.size.width else 0)
-            self._place(wrap_line(self.line, max(8, workspace.size.width - 3)), bottom)
+            rows = wrap_line(self.line, max(8, workspace.size.width - 3))
+            area = self._area(rows, bottom)
+            hides_rows = any(
+                area.overlaps(table.names_region) for table in workspace.page.query_children(ResourceTable)
+            )
+            self._place(rows, _TOP if hides_rows and workspace.dialog.content is None else bottom)
 
 
 class Toast(_Popup):

@@ -136,6 +136,9 @@ def place_columns(
         # An empty column gives way to any text, and a mostly empty one to names.
         sparse = [column for column in shown[1:] if column.id in content.widths.keys() - content.filled]
         idle = [column for column in sparse if not content.widths[column.id]]
+        if idle:  # even to a domain
+            sized = zip(shown, sizes, strict=True)
+            cut += [one for one, size in sized if one.truncate == "m" and size < content.widths.get(one.id, 0)]
         idle += [column for column in extras if column in shown]
         if any(column.keep and holds_names(column) for column in cut) and not wide:
             idle += [column for column in droppable if column in sparse]

@@ -331,6 +331,12 @@ class ResourceTable(Scrolled, can_focus=True):
         """The visible columns, each with its offset and width."""
         return self._table.slots
 
+    @property
+    def names_region(self) -> Region:
+        """The part of the screen that shows the cursor and the first cell of each row."""
+        cells = sum(slot.x + slot.width for slot in self._table.slots[:1])
+        return self.region.crop_size((cells, 1 + self._table.row_lines.lines))
+
     # Cursor and marks
 
     @property

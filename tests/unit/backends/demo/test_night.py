@@ -6,6 +6,7 @@ import sys
 
 from backends.demo.past.recording import DemoRecording
 from backends.demo.scenes.demo_night import REBOOT
+from backends.state.evaluation import services_health
 from tests.fake.clock import FIXED_TIME
 
 
@@ -22,7 +23,8 @@ def test_the_recording_shows_the_reboot_and_its_end():
     def down(ago):
         snapshot = recording.state_at(FIXED_TIME - ago)
         nodes = {node.name for node in snapshot.nodes.values() if node.state == "down"}
-        return nodes | {s.name for s in snapshot.services.values() if s.running < s.desired and not s.is_job}
+        short = [id for id, one in services_health(snapshot, FIXED_TIME - ago).items() if one.running < one.desired]
+        return nodes | {snapshot.services[id].name for id in short if not snapshot.services[id].is_job}
 
     assert down(REBOOT + 60) == set()
     assert down(REBOOT - 30) == {"worker-4", "mysql"}
