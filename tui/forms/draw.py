@@ -456,17 +456,14 @@ def _count(form: Form, group: FieldGroup) -> Line:
 
 
 def command_rows(form: Form, cells: int, max_rows: int) -> list[Line]:
-    """Draws the docker command that is equivalent to the form's values.
-
-    Beyond ``max_rows``, a single command loses rows in the middle, because its end names the image or the object.
-    """
+    """Draws the equivalent docker command. A single one is cut in the middle: its end names the image or object."""
     text = redacted_text(form_secrets(form).text(form.validation.line))
     if not text or (form.spec.edits and not form.touched):
         return [(("no changes" if form.spec.edits else "nothing yet", "faint"),)]
     rows = command_lines(text, cells)
     if len(rows) > max_rows:
         more = f" ({plural(len(rows) - max_rows, 'more row')})"
-        tail = 0 if isinstance(form.view.request, RequestSequence) else min(2, max_rows - 1)
+        tail = 0 if isinstance(form.validation.request, RequestSequence) else min(2, max_rows - 1)
         *head, last = rows[: max_rows - tail]
         rows = [*head, line(cut_line(last, max(8, cells - len(more))), (more, "faint")), *rows[len(rows) - tail :]]
     return rows

@@ -192,7 +192,7 @@ class Form:
         if fetched.values is not None and not typed_into:
             self._raw = {**cleaned(fetched.values), **self._raw}
         self._enter()
-        if fresh and self.spec.first and not self.one_section:
+        if fresh and self.field is not None and self.field.name == self.spec.first and not self.one_section:
             self.go(self.spec.first)
 
     def rebase(self, original: Original, values: Values) -> None:

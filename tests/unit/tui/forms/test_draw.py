@@ -11,6 +11,7 @@ from tui.forms.draw import command_rows, field_rows, side_rows
 from tui.forms.fields import all_fields
 from tui.forms.keys import idle_actions
 from tui.forms.network.shared import SPEC as MACVLAN
+from tui.forms.spec import FormData
 from tui.text.fit import line_width
 from tui.text.span import joined, plain
 
@@ -49,6 +50,14 @@ def test_a_flag_finds_its_own_field_first():
     form.open_search()
     type_in(form, "--opt")
     assert form.matches[0].name == "opt"
+
+
+def test_late_data_does_not_move_the_cursor():
+    form = make("network-mesh")
+    form.go("mtu")
+    form.load(FormData(values={"subnet": ("10.0.0.0/24",)}))
+    type_in(form, "1400")
+    assert form.values["mtu"] == ("1400",)
 
 
 def test_the_fields_of_nodes_have_distinct_labels():
