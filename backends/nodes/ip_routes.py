@@ -116,13 +116,18 @@ class RouteCache:
             return "down, skipped"
         if link is not None and link.state not in (LinkState.LIVE, LinkState.CONNECTING):
             return _short(link.problem, "") or "unreachable"
+
+        def obstacle() -> str:
+            status = nodes.access_status(node_id)
+            return _short(status.obstacle.reason, name) if status and status.obstacle and not status.relay else ""
+
+        if link is not None and link.state is LinkState.CONNECTING and obstacle():
+            return obstacle()  # its login waits for the user
         try:
             async with asyncio.timeout(self._limit):
                 done = await nodes.run(node_id, COMMAND, limit=self._limit)
         except TimeoutError:
-            status = nodes.access_status(node_id)
-            obstacle = status.obstacle if status and not status.relay else None
-            return _short(obstacle.reason, name) if obstacle else "no response yet"
+            return obstacle() or "no response yet"
         except BackendError as error:
             _log.debug("routes of %s: %s", name, error)
             return _short(str(error), name)

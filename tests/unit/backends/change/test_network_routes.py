@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, cast
 
 import pytest
@@ -141,7 +142,7 @@ def _route_cache(
 ) -> tuple[RouteCache, FakeNodes, ManualClock]:
     nodes = by_id(node("mgr", manager=True), node("w1"), node("w2"), node("w3"), node("w4", state="down"), node("w5"))
     denied = Link(endpoint="ssh://w5", state=LinkState.DENIED, problem="Its host key has changed.")
-    cluster = FakeCluster(replace(world(nodes=nodes), links={"w5": denied}))
+    cluster = FakeCluster(replace(world(nodes=nodes), links={"w5": more.pop("link", denied)}))
     cluster.engine = cast(Any, type("Local", (), {"endpoint": more.pop("endpoint", "unix:///var/run/docker.sock")})())
     machines, clock = FakeNodes(responses), ManualClock()
     cluster.nodes = cast(Any, machines)
@@ -153,6 +154,14 @@ def _route_cache(
         limit=0.05,
     )
     return cache, machines, clock
+
+
+async def test_a_login_that_waits_for_the_user_is_not_waited_for() -> None:
+    link = Link(endpoint="ssh://w5", state=LinkState.CONNECTING)
+    cache, machines, _ = _route_cache({"w1": LIST, "w2": LIST, "w3": LIST, "w5": None}, link=link)
+    machines.access_status = {"w5": SimpleNamespace(obstacle=SimpleNamespace(reason="no SSH key"), relay=None)}.get
+    assert dict((await cache.fetch()).missing)["w5"] == "not checked: no SSH key"
+    assert "w5" not in machines.queried
 
 
 async def test_routes_are_cached_and_skipped_nodes_are_reported() -> None:
