@@ -154,6 +154,12 @@ def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False, scr
     return Filter(predicate, error, tuple(words), only_words, frozenset(metrics), by_name, needs_tasks)
 
 
+def cache_texts(spec: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext) -> None:
+    read = _Haystack(spec, script=False).test(lambda *_: True)
+    for row in rows:
+        read(row, ctx)
+
+
 def _name_reader(spec: TableSpec[Any]) -> Reader:
     return partial(_text, next((column for column in spec.columns if column.id == "name"), spec.columns[0]))
 

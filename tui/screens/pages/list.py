@@ -24,7 +24,7 @@ from tui.text.span import BLANK, Line
 from tui.views.bridge import Frame
 from tui.views.details.activity import activity_lines, happened
 from tui.views.details.objects import get, short_name
-from tui.views.filter import Filter, available_values, compile_filter
+from tui.views.filter import Filter, available_values, cache_texts, compile_filter
 from tui.views.locations import Location
 from tui.views.render import Detail, RenderContext
 from tui.views.tables.groups import heading_detail
@@ -475,12 +475,19 @@ class ListPage(Page):
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:
         is_new = text != self.location.filter
         self.location = replace(self.location, filter=text)
+        if self.edit is None and edit is not None:
+            self.set_timer(FOLLOW_DELAY, self._prepare_filter)
         self.edit = edit
         error = self._apply_list_filter(text, is_new=is_new)
         self.show_rules()
         if error and edit is None and (self.table.keys or self.pane_layout.only_detail):
             # An empty list shows the error itself.
             self.ui.show_message(error, bad=True)
+
+    def _prepare_filter(self) -> None:
+        """Builds the rows' searchable text while the user reaches for the first letter."""
+        if self.ctx is not None and self.edit is not None and not self.edit.text:
+            cache_texts(self.spec, self.table.rows_shown, self.ctx)
 
     def _apply_list_filter(self, text: str, *, is_new: bool = False) -> str:
         """Filters the list. Returns the filter's syntax error, if any."""
