@@ -280,8 +280,8 @@ FAULTS = {
     "namespace left behind": PacketFault(
         "sidecar cache:80",
         M,
-        "docker run -d --name sidecar --network container:app $BOX sleep 999; docker restart -t 0 app",
-        "docker rm -f sidecar",
+        "docker run -d --name sidecar --network container:app $BOX sleep 999; docker restart app",
+        "docker rm -f sidecar; docker start app",
         "interface-down",
         "was restarted",
     ),
