@@ -47,11 +47,10 @@ FAULTS = {
             M,
             f"{_SERVE} --restart-condition on-failure {_PORT} {_POLITE}",
             W,
-            "sleep 11; docker stop -t 9 $(id_of xapp)",
+            "sleep 36; docker stop -t 9 $(id_of xapp)",  # long enough to count as having worked
         ),
         "not-restarted",
         "--restart-condition any",
-        confirmed=False,
     ),
     "drain": ServiceFault(f"{_SERVE} --restart-condition none $BOX; {_DRAIN}", "not-restarted", "--restart-condition"),
     "attempts": ServiceFault(
