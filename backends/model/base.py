@@ -50,6 +50,8 @@ STACK_LABEL = "com.docker.stack.namespace"
 #: Labels on the configs in which dnet-tui stores a stack's deploy history and its deploy lock. Their values are the
 #: revision number and the stack's name, respectively.
 REVISION_LABEL, LOCK_LABEL = "dnet-tui.revision", "dnet-tui.lock"
+#: Marks a service that is pinned to the node with its data. The value is the constraint that does so.
+PINNED_LABEL = "dnet-tui.pinned"
 #: Label on the services of a stopped stack. Its value is the replica count to restore on start, or ``global``.
 STOPPED_LABEL = "dnet-tui.stopped"
 #: No node meets this constraint. It stops a global service, which has no replica count to set to 0.

@@ -1,0 +1,76 @@
+"""Pins a service to the node that has its data.
+
+A pin is a placement constraint, plus a service label that repeats it. The label tells later deploys to keep the
+constraint. Swarm restarts no task for either, if the task is already on that node.
+"""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Iterable
+
+from backends.model import Node, Snapshot
+from backends.model.base import PINNED_LABEL, STOPPED_CONSTRAINT
+from backends.model.spec import Spec, assign, ensure_dict, nested
+from backends.state.constraints import matching_nodes, parse_constraint
+
+
+def constraint_for(node: Node, snapshot: Snapshot) -> str:
+    """Returns a constraint that only ``node`` meets."""
+    by_name = f"node.hostname=={node.hostname}"
+    return by_name if len(matching_nodes(snapshot.nodes.values(), [by_name])) == 1 else f"node.id=={node.id}"
+
+
+def constraints_of(spec: Spec) -> list[str]:
+    return list(nested(spec, "TaskTemplate", "Placement", "Constraints") or ())
+
+
+def pin_of(spec: Spec) -> str:
+    """Returns the constraint of a service's pin; empty if it has none, or if someone has removed the constraint."""
+    pin = parse_constraint(nested(spec, "Labels", PINNED_LABEL) or "")
+    return pin.text if pin and pin in map(parse_constraint, constraints_of(spec)) else ""
+
+
+def pinned(spec: Spec, node: Node, snapshot: Snapshot) -> Spec:
+    """Returns a copy of ``spec`` that is pinned to ``node``.
+
+    Constraints on the hostname or ID that exclude the node are dropped. Others stay: see ``conflicts``.
+    """
+    return with_pin(spec, constraint_for(node, snapshot), filter(names_node, conflicts(spec, node)))
+
+
+def with_pin(spec: Spec, pin: str, dropped: Iterable[str] = ()) -> Spec:
+    """Returns a copy of ``spec`` with the constraint ``pin`` as its pin, and without the constraints in ``dropped``."""
+    result, unwanted = copy.deepcopy(spec) if pin_of(spec) == pin else unpinned(spec), set(dropped)
+    kept = [text for text in constraints_of(result) if text not in unwanted]
+    _set_constraints(result, kept if parse_constraint(pin) in map(parse_constraint, kept) else [*kept, pin])
+    ensure_dict(result, "Labels")[PINNED_LABEL] = pin
+    return result
+
+
+def unpinned(spec: Spec) -> Spec:
+    """Returns a copy of ``spec`` without its pin. Constraints that the pin replaced do not come back."""
+    result = copy.deepcopy(spec)
+    if pin := parse_constraint(pin_of(spec)):
+        _set_constraints(result, [text for text in constraints_of(spec) if parse_constraint(text) != pin])
+    (result.get("Labels") or {}).pop(PINNED_LABEL, None)
+    return result
+
+
+def conflicts(spec: Spec, node: Node) -> list[str]:
+    """Returns the constraints in ``spec`` that exclude ``node``."""
+    return [text for text in constraints_of(spec) if text != STOPPED_CONSTRAINT and not matching_nodes([node], [text])]
+
+
+def names_node(constraint: str) -> bool:
+    parsed = parse_constraint(constraint)
+    return parsed is not None and parsed.key.lower() in ("node.hostname", "node.id")
+
+
+def compose_line(constraint: str) -> str:
+    """Returns the line that gives a service the same constraint in a Compose file."""
+    return f"deploy: {{placement: {{constraints: [{constraint}]}}}}"
+
+
+def _set_constraints(spec: Spec, constraints: list[str]) -> None:
+    assign(ensure_dict(ensure_dict(spec, "TaskTemplate"), "Placement"), "Constraints", constraints)
