@@ -50,9 +50,15 @@ class Action(StrEnum):
     places tasks.
     """
     ABANDON = "abandon"
-    """A task leaves its node, and the data in its local volume or bind mount stays behind on that node."""
+    """A task starts without its data, or on an old copy. The data in its volume or bind mount stays on ``node``."""
+    FLOAT = "float"
+    """A local volume or bind mount has no known data yet, and nothing will keep its service on one node."""
+    SPLIT = "split"
+    """Tasks that share a local volume or bind mount run on different nodes, and so see different files."""
+    OVERLAP = "overlap"
+    """Two containers can write to one volume or bind mount at the same time."""
     UNMOUNT = "unmount"
-    """A service no longer mounts a named volume that it had mounted read-write."""
+    """A service no longer mounts a named volume or host path that it had mounted read-write."""
     EXPOSE = "expose"
     """A port that the Compose file binds to a loopback address is opened to the network."""
     STALL = "stall"
@@ -143,6 +149,24 @@ class PredictedEffect:
     """ID of the container that this effect removes together with its anonymous volumes; empty if there is none."""
     rollout: RolloutConfig | None = None
     """For a task replaced by an update or rollback, the ``UpdateConfig`` or ``RollbackConfig`` that applies."""
+    home: str = ""
+    """For a volume or bind mount, the ID of the node that has its data; empty if none is known to have any."""
+    old_copies: tuple[str, ...] = ()
+    """The nodes on which the task would start on another copy of its data."""
+    lacking: tuple[str, ...] = ()
+    """The nodes that would reject the task, because they lack the source of its bind mount."""
+    others: tuple[str, ...] = ()
+    """The other writers of a volume or bind mount, or the source that replaces it."""
+
+    @property
+    def service(self) -> str:
+        """The service of ``owner``, which may be a task."""
+        return self.owner.partition(".")[0]
+
+    @property
+    def wants_pin(self) -> bool:
+        """Whether keeping ``service`` on the node with its data would prevent this effect."""
+        return self.action in (Action.ABANDON, Action.FLOAT, Action.SPLIT)
 
     @property
     def risk_level(self) -> RiskLevel:
@@ -197,7 +221,7 @@ _LOSING = frozenset(
 _ADDING = frozenset(
     {
         *(Action.CREATE, Action.START, Action.RENEW, Action.UNPAUSE, Action.CONNECT),
-        *(Action.PULL, Action.TAG, Action.UNTAG, Action.JOIN),
+        *(Action.PULL, Action.TAG, Action.UNTAG, Action.JOIN, Action.FLOAT, Action.SPLIT),
     }
 )
 
