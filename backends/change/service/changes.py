@@ -21,6 +21,7 @@ from backends.change.plan_summary import ChangedValue, Effect
 from backends.change.service.parts import CONTAINER, Path
 from backends.change.service.ports import show_port
 from backends.change.service.task_parts import resource_kind
+from backends.model import STACK_LABEL
 from backends.model.spec import Spec, nested, target_of
 from backends.util.redaction import HIDDEN, SecretValues, redacted, secrets_of
 from backends.util.redaction.values import FINGERPRINTS_LABEL
@@ -388,6 +389,8 @@ def _format_value(path: Path, value: Any) -> str:
         return str(value).partition("=")[2]
     if path[:-1] == ("EndpointSpec", "Ports"):
         return show_port(value)
+    if path[:-1] == (*CONTAINER, "Mounts") and isinstance(value, dict):
+        return _format_mount(value)
     if isinstance(value, int) and path and path[-1] in _UNITS:
         return _UNITS[path[-1]](value)
     if isinstance(value, bool):
@@ -397,6 +400,17 @@ def _format_value(path: Path, value: Any) -> str:
     if isinstance(value, list):
         return " ".join(_format_value((), member) for member in value)
     return str(value)
+
+
+def _format_mount(mount: Spec) -> str:
+    """Formats a mount as ``data:/path:ro``, followed by its other options."""
+    rest = dict(mount)
+    kind, source, target = (rest.pop(key, "") for key in ("Type", "Source", "Target"))
+    text = f"{source}:" * bool(source) + str(target) + ":ro" * bool(rest.pop("ReadOnly", False))
+    options = [
+        f"{path[-1]} {_format_value((), value)}" for path, value in fields(rest).items() if path[-1] != STACK_LABEL
+    ]
+    return ", ".join((text if source and kind in ("", "volume", "bind") else f"{kind or 'volume'} {text}", *options))
 
 
 _ABSENT = object()
