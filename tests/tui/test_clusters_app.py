@@ -27,7 +27,7 @@ from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
 from tui.app import alarms, clusters
 from tui.app import workspace as workspaces
-from tui.app.app import DnetApp
+from tui.app.app import DnetApp, _finish_startup
 from tui.app.cli import parse
 from tui.config.settings import AlarmSettings
 from tui.screens.yes_no import YesNo
@@ -443,7 +443,9 @@ async def test_close_declines_questions_and_frees_the_cluster(monkeypatch: pytes
         assert await answer is False
         await s.see("closed prod")
         assert "prod" not in s.header
-        # and nothing keeps its state alive
+        # and nothing keeps its state alive, even if start-up ends only now
+        await s.until(lambda: not s.app.clusters._closing, "the disconnect")
+        _finish_startup(s.app.clusters)
         cluster = weakref.ref(prod.cluster)
         del prod, answer
         await s.until(lambda: gc.collect() >= 0 and cluster() is None, "the end of the cluster")

@@ -146,7 +146,7 @@ class DnetApp(TerminalApp, inherit_bindings=False):
             first.start_task(self._take_over(self._takeover, first), "startup")
         if self._at:
             self.call_after_refresh(first.call, "replay-at", self._at)
-        self.set_timer(STARTUP_DELAY, _finish_startup)
+        self.set_timer(STARTUP_DELAY, lambda: _finish_startup(self.clusters))
 
     async def _take_over(self, takeover: Takeover, first: Workspace) -> None:
         try:
@@ -180,12 +180,12 @@ class DnetApp(TerminalApp, inherit_bindings=False):
         self.workspace.report_error("An internal operation", error)
 
 
-def _finish_startup() -> None:
+def _finish_startup(clusters: OpenClusters) -> None:
     """Imports the modules for opening a shell in advance, then enables garbage collection.
 
     The objects created during startup are frozen first, so that the collector does not scan them again and again.
     """
     for module in ("tui.app.dock.shell", "backends.engine.exec"):
         import_module(module)
-    gc.freeze()
+    clusters.freeze_heap()
     gc.enable()

@@ -227,6 +227,11 @@ class OpenClusters:
             self._freeze_timer.cancel()
         self._freeze_timer = asyncio.get_running_loop().call_later(FREEZE_DELAY, _freeze)
 
+    def freeze_heap(self) -> None:
+        """Calls ``gc.freeze``, unless closing a cluster has scheduled that for after its collection."""
+        if self._freeze_timer is None:
+            gc.freeze()
+
     def quit(self) -> None:
         """Quits, asking first if any cluster has a change in progress or a form that is partly filled in."""
         confirm_leaving(self.current, self.all, self._exit, quitting=True)
