@@ -155,9 +155,9 @@ def compile_filter(text: str, spec: TableSpec[Any], *, typing: bool = False, scr
 
 
 def cache_texts(spec: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext) -> None:
-    read = _Haystack(spec, script=False).test(lambda *_: True)
+    haystack = _Haystack(spec, script=False)
     for row in rows:
-        read(row, ctx)
+        haystack.entry(row, ctx)
 
 
 def _name_reader(spec: TableSpec[Any]) -> Reader:
@@ -411,20 +411,24 @@ class _Haystack:
         maps = (snapshot.links, *(getattr(snapshot, f"{kind.value}s", None) for kind in depends)) if depends else ()
         self._texts = _TEXTS.get(snapshot, (self._spec, self.script, *maps), dict)
 
+    def entry(self, row: Any, ctx: RenderContext) -> tuple[Any, str, str]:
+        """Returns the row, its text, and that text in lower case."""
+        if ctx is not self._ctx:
+            self._ctx = ctx
+            self._invalidate(ctx.snapshot)
+        if (cached := self._texts.get(id(row))) is None:
+            if len(self._texts) >= _MAX_CACHED:
+                self._texts.clear()
+            whole = "\n".join([read(row, ctx) for read in self._readers])
+            cached = self._texts[id(row)] = (row, whole, whole.lower())
+        return cached
+
     def test(self, matcher: Callable[[str, str], bool], redacted: Column[Any] | None = None) -> Test:
         """Returns a test of a row's text, and of the column ``redacted``, which is rendered only if it might match."""
-        readers, unredacted = self._readers, redacted and redacted.unredacted
+        unredacted = redacted and redacted.unredacted
 
         def matches(row: Any, ctx: RenderContext) -> bool:
-            if ctx is not self._ctx:
-                self._ctx = ctx
-                self._invalidate(ctx.snapshot)
-            texts = self._texts
-            if (cached := texts.get(id(row))) is None:
-                if len(texts) >= _MAX_CACHED:
-                    texts.clear()
-                whole = "\n".join([read(row, ctx) for read in readers])
-                cached = texts[id(row)] = (row, whole, whole.lower())
+            cached, texts = self.entry(row, ctx), self._texts
             if matcher(cached[1], cached[2]):
                 return True
             if not (redacted and unredacted and matcher(raw := unredacted(row), raw.lower())):
