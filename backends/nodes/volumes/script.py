@@ -1,0 +1,143 @@
+"""The shell script that a helper container runs on the data, which is mounted at ``MOUNT``.
+
+Its arguments are a step, an end marker and an idle limit in seconds, followed by ``NAME=VALUE`` pairs:
+
+- ``prefix``: the name of the data's root in the archive
+- ``staging``: the name of the staging directory
+- ``child``: the data's name, if its parent directory is mounted instead
+- ``live``, ``replace``: options of ``read`` and ``stage``
+
+Both output streams end with the marker, and stderr adds the exit status. The script then waits for the end of its
+input, because the engine discards the unread output of a container that has exited.
+
+A file in the staging directory is renamed from phase to phase, which needs no free space: ``staged``, ``verified``,
+``clearing`` (old entries move out), ``filling`` (new entries move in) and ``swapped``.
+"""
+
+NAME = "dnet-tui-data"
+MOUNT = "/v/data"
+STAGING_PREFIX = ".dnet-tui-staging-"
+#: Exit status of a step that needs the parent directory, because the data is a single file.
+IS_FILE = 64
+
+SCRIPT = r"""
+step=$1 marker=$2 idle_limit=$3; shift 3
+export LC_ALL=C TZ=UTC0 "$@"
+ln -s /node/etc/alternatives /node/etc/ld.so.cache /etc
+D=/v/data; S=$D/$staging; hidden='.dnet-tui-staging-*'
+
+fail() { [ $# = 0 ] || echo "$*" >&2; : >/tmp/failed; exit 1; }
+check() { [ ! -e /tmp/failed ]; }
+exact_tar() { tar -b 128 --numeric-owner --acls --xattrs --xattrs-include='*' --xattrs-exclude=security.selinux "$@"; }
+unpack() { exact_tar -xpBf - --same-owner --warning=no-timestamp "$@"; }
+pack() {
+    exact_tar -cf - --format=posix --sparse --sort=name --anchored --exclude="data/$hidden" \
+        --pax-option='exthdr.name=%d/PaxHeaders/%f,delete=atime,delete=ctime' --transform="s,^data,$prefix,S" "$@" data
+}
+# Checksums of an archive's contents and listing. Unlike its bytes, they do not depend on the file system.
+digest() {
+    { { tar -b 128 -xOBRvvf - --numeric-owner --index-file=/dev/fd/4 || fail; cat >/dev/null; } | cksum >/tmp/sum; } \
+        4>&1 | sed -e 's/^block [0-9]*: //' -e '/^\*\* Block of NULs/w /tmp/complete' | cksum
+    cat /tmp/sum
+}
+entries() { from=$1; shift; find "$from" -mindepth 1 -maxdepth 1 ! -name "$hidden" "$@"; }
+content() { entries $D ! \( -name lost+found -empty \) -printf x -quit; }
+move_all() { entries "$1" -exec mv -t "$2" {} +; }
+at() { [ -e "$S/$1" ]; }
+advance() { sync -f "$S"; mv "$S/$1" "$S/$2"; sync "$S"; }
+is_mixed() { for f in $D/$hidden/clearing $D/$hidden/filling; do [ ! -e "$f" ] || return 0; done; return 1; }
+refuse_mixed() { ! is_mixed || fail 'an interrupted change has replaced only a part of it; run dnet-tui recover'; }
+has_mounts() { [ -z "$child" ] && grep -q " $D/" /proc/self/mountinfo; }
+discard() { touch -r $D /tmp/time; rm -rf "$S"; touch -r /tmp/time $D; sync -f $D; }
+
+do_measure() {
+    stat -f --printf '%a %S %c %d %T\n' $D
+    [ -z "$child" ] || return 0
+    [ -d $D ] || [ -f $D ] || fail 'it is neither a directory nor a regular file'
+    { find $D -ignore_readdir_race -path "$D/$hidden" -prune -o -path $D/lost+found -empty -o \
+        -printf '%y %s %b %n %d\n' || fail; } | awk '
+        $1 == "s" { sockets++; next }
+        $1 == "f" { used = $3 * 512; size += ($2 < used ? $2 : used) / ($4 ? $4 : 1); if (!$5) file = 1 }
+        $5 || file { count++ }
+        END { printf "%.0f %.0f %d %d ", size, count, sockets, file }'
+    if has_mounts; then echo 1; else echo 0; fi
+}
+do_read() { refuse_mixed; pack -C /v || { [ $? = 1 ] && [ -n "$live" ]; }; }
+do_stage() {
+    refuse_mixed
+    ! has_mounts || fail 'another file system is mounted inside it'
+    [ ! -L "$D/$child" ] || fail 'it is a symbolic link'
+    if [ -n "$child" ]; then [ ! -e "$D/$child" ] || found=x; else found=$(content); fi
+    [ -n "$replace" ] || [ -z "$found" ] || fail 'it already holds data'
+    rm -rf "$S"; mkdir -m 700 "$S" "$S/new" "$S/old"; mkfifo /tmp/copy
+    digest </tmp/copy >/tmp/digest &
+    pattern=$(echo "$prefix" | sed 's/\./\\./g')
+    tee /tmp/copy | { unpack -C "$S/new" --transform="s,^$pattern,data,S" || fail; cat >/dev/null; }
+    wait $!; check
+    [ -s /tmp/complete ] || fail 'the stream ended before the end of the archive'
+    [ "$(ls -A "$S/new")" = data ] && [ ! -L "$S/new/data" ] || fail "the archive has entries outside $prefix"
+    if [ -d "$S/new/data" ]; then [ ! -f "$D/$child" ] || fail 'it is a file, but the archive holds a directory'
+    else [ -n "$child" ] || fail 'it is a directory, but the archive holds a single file'; fi
+    cat /tmp/digest >"$S/digest"; printf %s "$prefix" | cat >"$S/prefix"; touch "$S/staged"
+}
+do_verify() {
+    if at verified; then mv "$S/verified" "$S/staged"; fi
+    at staged || fail 'no complete copy is staged'
+    sync -f "$S"
+    # Large files are dropped from the page cache. For small ones, a process each would take too long.
+    find "$S/new" -type f -size +8M -exec dd if={} iflag=nocache count=0 status=none \;
+    prefix=$(cat "$S/prefix"); found=$({ pack -C "$S/new" || fail; } | digest); check
+    [ "$found" = "$(cat "$S/digest")" ] || fail 'the copy differs from the source in contents, names, owners or modes'
+    prefix=data; [ -n "$child" ] || pack -C "$S/new" --no-recursion >"$S/root.tar"
+    advance staged verified
+}
+do_phase() {
+    for phase in staged verified clearing filling swapped; do if at $phase; then echo $phase; return; fi; done
+    [ ! -d "$S" ] || echo partial
+}
+do_commit() {
+    if at verified && [ -n "$child" ]; then
+        if at new/data; then mv -T "$S/new/data" "$D/$child"; fi
+    else
+        if at verified; then refuse_mixed; advance verified clearing; fi
+        if at clearing; then move_all $D "$S/old"; advance clearing filling; fi
+        if at filling; then move_all "$S/new/data" $D; advance filling swapped; fi
+        if at swapped; then rm -rf "$S/old" "$S/new"; if at root.tar; then unpack -C /v <"$S/root.tar"; fi; fi
+        ! at new || fail 'the copy has not been verified'
+    fi
+    if at .; then rm -rf "$S/new"; discard; fi
+}
+do_abort() {
+    if at swapped; then do_commit; fi
+    if at filling; then move_all $D "$S/new/data"; advance filling clearing; fi
+    if at clearing; then move_all "$S/old" $D; advance clearing staged; fi
+    if at .; then rm -f "$S/staged" "$S/verified"; discard; fi
+    [ -n "$(ls -A $D | head -c 1)" ] || echo empty
+}
+# Sends a heartbeat, and ends the container once none of its other processes has run for the idle limit.
+watchdog() {
+    read -r self _ </proc/self/stat; idle=0
+    while [ $idle -lt "$idle_limit" ]; do
+        sleep 2; printf '\0' >&2; set --
+        for p in /proc/[0-9]*; do [ "$p" = "/proc/$self" ] || set -- "$@" "$p/status"; done
+        before=$now; now=$(grep -s ctxt_switches "$@")
+        if [ "$now" = "$before" ]; then idle=$((idle + 2)); else idle=0; fi
+    done
+    echo "no data moved for $idle_limit s" >&2; kill 1
+}
+main() {
+    tar --sort=name --version 2>&1 | grep -q 'GNU tar' || fail 'the node needs GNU tar 1.28 or newer; install it there'
+    { find /tmp -printf '' && sync -f /tmp && dd --version && awk 'BEGIN {}'; } >/dev/null 2>&1 ||
+        fail 'the node needs GNU coreutils, findutils and awk; install them there'
+    case $step in measure | read) ;; *) [ -d $D ] || exit 64 ;; esac
+    "do_$step"; check
+}
+
+trap 'exit 1' TERM
+exec 3<&0
+watchdog &
+{ (set -e; main) <&3; echo "$marker$?" >&2; printf %s "$marker"; } &
+case $step in stage | commit | abort) wait $! ;; esac
+cat <&3 >/dev/null &
+wait $!
+"""
