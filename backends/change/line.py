@@ -9,14 +9,16 @@ from difflib import get_close_matches
 
 from backends.change.cli.environment import CommandEnvironment, requires_newer_api
 from backends.change.cli.flag_error import BadCommand, FlagError
-from backends.change.cli.flags import OptionSet
+from backends.change.cli.flags import Flag, FlagTable, OptionSet, Section
 from backends.change.cli.pflags import Parsed, read_flags
+from backends.change.cli.value_types import BOOL
 from backends.change.cli.words import Word, first_command, line_words, words_from_argv
-from backends.change.request import OWN_PROGRAM, SHORT, SSH_PREFIX, Request
+from backends.change.request import OWN_PROGRAM, PIN_PREFIX, SHORT, SSH_PREFIX, Request
 from backends.change.verbs import NOUNS, AnyVerb, verb_named, verbs_of
 
 #: Options of ``sudo`` that take a value.
 _SUDO_VALUED = frozenset({"-u", "--user", "-g", "--group", "-h", "-p", "-C", "-r", "-t"})
+_PIN_DATA = Flag("pin-data", BOOL, "Keep services on the node that has their data", Section.SENDING)
 _BUT = "but the Docker daemon API version is"
 
 
@@ -54,9 +56,13 @@ def _parse(words: tuple[Word, ...], env: CommandEnvironment | None) -> Request |
     verb = _verb(rest)
     if isinstance(verb, FlagError):
         return (verb,)
-    parsed = read_flags(rest[2:], verb.table, interspersed=verb.request.interspersed)
+    table, command = verb.table, _without_pin_prefix(words)
+    if verb.request.can_pin:
+        table = FlagTable((*table.values(), _PIN_DATA), table.aliases, table.ignored.values())
+    parsed = read_flags(rest[2:], table, interspersed=verb.request.interspersed)
     if isinstance(parsed, FlagError):
         return (parsed,)
+    pins = parsed.values.pop(_PIN_DATA.name, None) == ["true"] or (command != words and verb.request.can_pin)
     arguments = tuple(word.text for word in parsed.arguments)
     error = verb.count_error(len(arguments))
     if error is not None:
@@ -67,8 +73,7 @@ def _parse(words: tuple[Word, ...], env: CommandEnvironment | None) -> Request |
         return errors
     try:
         request: Request = verb.request.read(arguments, OptionSet.of(verb.table, parsed.values))
-        node = _engine(words)[0]
-        return replace(request, node=node) if node else request
+        return replace(request, node=_engine(command)[0] or request.node, pin_data=pins)
     except BadCommand as refused:
         at = parsed.arguments[-1] if parsed.arguments else None
         return tuple(e.at(at.start, at.end) if at is not None else e for e in refused.errors)
@@ -94,12 +99,18 @@ def _error_at(word: Word, message: str, suggestion: str, flag: str = "") -> Flag
     return FlagError(message, flag, word.start, word.end, suggestion)
 
 
+def _without_pin_prefix(words: tuple[Word, ...]) -> tuple[Word, ...]:
+    count = len(PIN_PREFIX)
+    return words[count:] if tuple(word.text for word in words[:count]) == PIN_PREFIX else words
+
+
 def docker_words(words: tuple[Word, ...]) -> tuple[Word, ...] | FlagError:
     """Removes a leading ``sudo``, ``docker`` and ``-H ssh://NODE`` from the words of a command.
 
     Also expands short commands: ``docker stop`` becomes ``container stop``. Returns an error if the command has a
     global option other than ``-H ssh://NODE``, or starts with ``NAME=value``.
     """
+    words = _without_pin_prefix(words)
     rest = list(words)
     if rest and rest[0].text.startswith(":") and len(rest[0].text) > 1:
         rest[0] = replace(rest[0], text=rest[0].text[1:], start=rest[0].start + 1)

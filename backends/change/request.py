@@ -32,6 +32,8 @@ _SHORT_NAMES = {" ".join(words): short for short, words in SHORT.items()}
 SSH_PREFIX = "ssh://"
 #: The first word of the commands that docker does not have, such as ``dnet-tui deploy``.
 OWN_PROGRAM = "dnet-tui"
+#: Precedes a docker command with ``Request.pin_data``, since docker has no such flag.
+PIN_PREFIX = (OWN_PROGRAM, "do", "--pin-data", "--")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -50,7 +52,11 @@ class Request:
     """Names of the fields that store the positional arguments, in order."""
     subject: ClassVar[str] = ""
     """Name of the dataclass field that stores the name of the object that the command changes."""
+    can_pin: ClassVar[bool] = False
+    """True if the command accepts ``--pin-data``."""
     options: OptionSet = field(default_factory=OptionSet)
+    pin_data: bool = False
+    """True to keep the affected services on the nodes that have their data."""
     node: str = ""
     """Name or ID of the node whose engine runs the command.
 
@@ -195,6 +201,8 @@ def rendered_words(request: Request, *, secrets: bool = True) -> tuple[str, ...]
     """
     host_option = ("-H", f"{SSH_PREFIX}{request.node}") if request.node else ()
     words = [*(("docker", *host_option) if request.is_docker else ()), *request.short_name().split()]
+    if request.pin_data:
+        words = [*PIN_PREFIX, *words] if request.is_docker else [*words, "--pin-data"]
     entrypoint, known = request.options.text("entrypoint"), NO_SECRETS if secrets else secrets_in(request)
     for name, values in request.options.items:
         flag = request.flags[name]

@@ -88,6 +88,7 @@ class ComposeDeploy(StackDeploy):
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StackRollback(SingleTargetRequest):
     syntax = "dnet-tui rollback STACK [REVISION]"
+    can_pin = True
     flags = FlagTable(
         (
             _AUTH,
@@ -115,22 +116,26 @@ class StackRollback(SingleTargetRequest):
 
 class StackStop(SingleTargetRequest):
     syntax = "dnet-tui stop STACK"
+    can_pin = True
     flags = FlagTable((_WAIT, _DETACH))
 
 
 class StackStart(SingleTargetRequest):
     syntax = "dnet-tui start STACK"
+    can_pin = True
     flags = FlagTable((_WAIT, _DETACH))
 
 
 class StackRestart(SingleTargetRequest):
     syntax = "dnet-tui restart STACK"
+    can_pin = True
     flags = FlagTable((_WAIT, _DETACH))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StackImageUpdate(SingleTargetRequest):
     syntax = "dnet-tui update-images STACK [SERVICE...]"
+    can_pin = True
     flags = FlagTable((_ROLLBACK_ON_FAILURE, _AUTH, _WAIT, _DETACH))
     services: tuple[str, ...] = ()
     """The services to update, named with or without the stack's prefix; empty for all of the stack's services."""

@@ -15,6 +15,7 @@ from backends.change.predict.inspector import Inspector
 from backends.change.request import render
 from backends.change.service.images import check_images, warned
 from backends.change.service.logins import has_login, registry_in
+from backends.change.service.pinning import overruled_warnings, restored
 from backends.change.stack.history import plan_revision
 from backends.change.stack.order import HEALTHY, in_dependency_order
 from backends.change.stack.reconcile import reconciled_spec
@@ -77,6 +78,10 @@ async def rollback(request: StackRollback, recorder: Recorder, env: CommandEnvir
     state = await read_stack(recorder.engine, request.name)
     revision = chosen_revision(state, request.revision)
     recorded = copy.deepcopy(revision.data.services)
+    for name in sorted(recorded.keys() & state.services.keys()):
+        running = state.services[name]["Spec"]
+        recorder.warnings += overruled_warnings(running, recorded[name], f"revision {revision.number}")
+        recorded[name] = restored(running, recorded[name])
     specs = {name: stopped(spec) if name in request.stopped else spec for name, spec in recorded.items()}
     await _resolve_references(recorder, revision, specs)
     for name in sorted(state.services.keys() - specs.keys()):

@@ -9,6 +9,7 @@ from backends.change.request import MultiTargetRequest, SingleTargetRequest
 
 class NodeUpdate(SingleTargetRequest):
     syntax = "node update NODE"
+    can_pin = True
     flags = FlagTable(
         (
             Flag(

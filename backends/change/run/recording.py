@@ -67,6 +67,7 @@ def _steps(prepared: Prepared, part: int, first: int) -> Iterator[Step]:
             step = replace(step, undo=_stored(prepared.plan.undo.request) or _reverse(step))
         elif separable:
             single = type(request).read((request.arguments[number],), request.options)
+            single = replace(single, pin_data=request.pin_data)
             targets = tuple(target for target in prepared.compiled.targets if target.id == step.id)
             undo = verb_of(single).undo(single, Compiled(single, (write,), (), targets), prepared.snapshot).request
             step = replace(step, group=first + number, line=_stored(single), undo=_stored(undo) or _reverse(step))

@@ -7,12 +7,14 @@ constraint. Swarm restarts no task for either, if the task is already on that no
 from __future__ import annotations
 
 import copy
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from backends.model import Node, Snapshot
 from backends.model.base import PINNED_LABEL, STOPPED_CONSTRAINT
 from backends.model.spec import Spec, assign, ensure_dict, nested
 from backends.state.constraints import matching_nodes, parse_constraint
+from backends.util.quoting import command_line
+from backends.util.wording import listing
 
 
 def constraint_for(node: Node, snapshot: Snapshot) -> str:
@@ -55,6 +57,47 @@ def unpinned(spec: Spec) -> Spec:
         _set_constraints(result, [text for text in constraints_of(spec) if parse_constraint(text) != pin])
     (result.get("Labels") or {}).pop(PINNED_LABEL, None)
     return result
+
+
+def keep_pin(current: Spec, wanted: Spec) -> Spec:
+    """Returns ``wanted``, which comes from a file or a revision, with the pin of the ``current`` spec."""
+    pin = pin_of(current)
+    return with_pin(wanted, pin, _overruled(current, wanted)) if pin else wanted
+
+
+def restored(current: Spec, recorded: Spec) -> Spec:
+    """Returns a revision's spec as a rollback restores it. Data does not go back in time, so neither does a pin."""
+    pin, label = pin_of(recorded), nested(current, "Labels", PINNED_LABEL)
+    if (pin, nested(recorded, "Labels", PINNED_LABEL)) == (pin_of(current), label):
+        return recorded
+    is_still_set = parse_constraint(pin) in map(parse_constraint, constraints_of(current))
+    result = copy.deepcopy(recorded) if is_still_set else unpinned(recorded)
+    assign(ensure_dict(result, "Labels"), PINNED_LABEL, label)
+    return keep_pin(current, result)
+
+
+def _overruled(current: Spec, wanted: Spec) -> list[str]:
+    """Returns the constraints that ``wanted`` adds to ask for another node than the pinned one."""
+    pin, known = parse_constraint(pin_of(current)), [*map(parse_constraint, constraints_of(current))]
+    return [
+        text
+        for text in filter(names_node, constraints_of(wanted))
+        if pin and (new := parse_constraint(text)) and new not in known
+        if new.equal != (new.value.casefold() == pin.value.casefold())
+    ]
+
+
+def overruled_warnings(current: Spec, wanted: Spec, source: str) -> Iterator[str]:
+    if ignored := _overruled(current, wanted):
+        name = current["Name"]
+        yield (
+            f"{name} stays pinned to its data ({pin_of(current)}), although {source} says {listing(ignored)}. "
+            f"To change its node, run {command_line('dnet-tui move', name, 'NODE')}."
+        )
+
+
+def unpin_command(service: str, constraint: str) -> str:
+    return command_line("docker service update", "--constraint-rm", constraint, "--label-rm", PINNED_LABEL, service)
 
 
 def conflicts(spec: Spec, node: Node) -> list[str]:

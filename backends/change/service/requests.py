@@ -14,16 +14,19 @@ from backends.change.service.flags import CREATE, UPDATE
 
 class ServiceCreate(FromImage):
     syntax = "service create IMAGE [COMMAND] [ARG...]"
+    can_pin = True
     flags = CREATE
 
 
 class ServiceUpdate(SingleTargetRequest):
     syntax = "service update SERVICE"
+    can_pin = True
     flags = UPDATE
 
 
 class ServiceRollback(SingleTargetRequest):
     syntax = "service rollback SERVICE"
+    can_pin = True
     flags = FlagTable((DETACH, QUIET))
 
 
@@ -40,6 +43,7 @@ class ServiceRemove(MultiTargetRequest):
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ServiceScale(Request):
     syntax = "service scale SERVICE=REPLICAS [SERVICE=REPLICAS...]"
+    can_pin = True
     flags = FlagTable((DETACH,))
 
     replicas: tuple[tuple[str, int], ...]

@@ -25,6 +25,7 @@ from backends.change.existing import network_differences
 from backends.change.request import render
 from backends.change.service.check import taken_ports
 from backends.change.service.logins import has_login
+from backends.change.service.pinning import keep_pin, overruled_warnings
 from backends.change.service.registry import LookupFailure, failure_fix, failure_reason, look_up
 from backends.change.stack.compose_file import Culprit
 from backends.change.stack.hints import DeployHints
@@ -401,7 +402,8 @@ async def _service_updates(
     async def validated(id: str, body: Spec) -> tuple[str, tuple[Spec, str]]:
         async with slots:
             before = as_object(nested(responder.services.get(id), "Spec"))
-            after = reconciled_spec(before, body, networks, recorder.api_version)
+            recorder.warnings += overruled_warnings(before, body, "the file")
+            after = reconciled_spec(before, keep_pin(before, body), networks, recorder.api_version)
             error = (
                 "" if after == before else await recorder.validate_update("service", id, _without_new(after, networks))
             )

@@ -24,6 +24,7 @@ from backends.change.cli.numbers import show_cpus, show_duration, show_size
 from backends.change.stack.interpolation import escaped
 from backends.change.steps import Recorder, segment
 from backends.model import STACK_LABEL
+from backends.model.base import PINNED_LABEL
 from backends.model.service import IMAGE_LABEL
 from backends.model.spec import Spec, as_object, nested
 from backends.util.errors import NotFound
@@ -170,7 +171,11 @@ def _take_durations(source: Any, /, **fields: str) -> Spec:
 
 
 def _labels(labels: Mapping[str, str] | None) -> dict[str, str]:
-    return {key: value for key, value in (labels or {}).items() if key not in (STACK_LABEL, FINGERPRINTS_LABEL)}
+    return {
+        key: value
+        for key, value in (labels or {}).items()
+        if key not in (STACK_LABEL, FINGERPRINTS_LABEL, PINNED_LABEL)
+    }
 
 
 def _remaining(value: Any, path: str = "") -> Iterator[str]:

@@ -14,6 +14,7 @@ from backends.change.request import MultiTargetRequest, SingleTargetRequest
 
 class StackDeploy(SingleTargetRequest):
     syntax = "stack deploy STACK"
+    can_pin = True
     flags = FlagTable(
         (
             Flag(
@@ -50,10 +51,10 @@ class StackDeploy(SingleTargetRequest):
         """Returns this deploy command as it should be saved for running again later.
 
         ``--reset-rotated`` and ``--skip-checks`` are removed, because they turn off safety checks and are meant for a
-        single deploy.
+        single deploy. So is ``--pin-data``, since pins last.
         """
         values = {name: texts for name, texts in self.options.items if name not in ("reset-rotated", "skip-checks")}
-        return replace(self, options=OptionSet.of(self.flags, values))
+        return replace(self, options=OptionSet.of(self.flags, values), pin_data=False)
 
 
 class StackRemove(MultiTargetRequest):

@@ -20,6 +20,7 @@ import msgspec
 from backends.change.plan_summary import DeployAction, ServiceChange
 from backends.change.service.changes import ServiceFieldChange, changed_values, changes
 from backends.change.service.defaults import normalized
+from backends.change.service.pinning import restored
 from backends.change.stack.last_deploy import LastDeploy, deploy_record
 from backends.change.stack.stopping import started
 from backends.change.steps import Lookup, filters, inspect, query
@@ -201,7 +202,7 @@ def reference_key(service: str, noun: str, entry: Spec) -> str:
 
 
 def _changes(before: Spec, after: Spec) -> tuple[ServiceFieldChange, ...]:
-    return changes(normalized(before), normalized(after))
+    return changes(normalized(restored(after, before)), normalized(after))
 
 
 def differences(before: Mapping[str, Spec], after: Mapping[str, Spec]) -> tuple[ServiceChange, ...]:
@@ -209,7 +210,7 @@ def differences(before: Mapping[str, Spec], after: Mapping[str, Spec]) -> tuple[
     services.
 
     Secret values in the result are redacted. A change to ``ForceUpdate`` alone, which only restarts the tasks, is
-    ignored.
+    ignored, and so is a pin.
     """
     result = []
     for name in sorted(before.keys() | after.keys()):
