@@ -54,6 +54,8 @@ class Request:
     """Name of the dataclass field that stores the name of the object that the command changes."""
     can_pin: ClassVar[bool] = False
     """True if the command accepts ``--pin-data``."""
+    noun: ClassVar[str] = "stack"
+    """For a command that only dnet-tui has, the type of object that it changes."""
     options: OptionSet = field(default_factory=OptionSet)
     pin_data: bool = False
     """True to keep the affected services on the nodes that have their data."""

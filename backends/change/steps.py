@@ -212,6 +212,8 @@ class Compiled:
     """Names of the services whose tasks keep running, although their tag points to another image on their node."""
     digest_warnings: tuple[str, ...] = ()
     """Those ``warnings`` of a deploy that are about images without a digest."""
+    procedure: Any = None
+    """The first ``ProcedureState`` of a procedure, whose ``steps`` only describe what its verb will send."""
 
     def target_of(self, write: ApiCall) -> SpecChange | None:
         """Returns the old and new spec of the object that an API request updates.

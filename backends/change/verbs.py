@@ -40,7 +40,9 @@ def verbs_of(noun: str) -> Mapping[str, AnyVerb]:
     package = "deploy" if noun == OWN_PROGRAM else NOUNS.get(noun)
     if package is None:
         return MappingProxyType({})
-    declared = _declared(f"backends.change.{package}").values()
+    declared = [*_declared(f"backends.change.{package}").values()]
+    if noun == OWN_PROGRAM:
+        declared += _declared("backends.change.transfer").values()
     verbs = {verb.words[1]: verb for verb in declared if verb.words[0] == noun}
     aliases = {"remove": "rm"} | ({"up": "deploy", "down": "rm"} if noun == "stack" else {})
     return MappingProxyType(verbs | {other: verbs[word] for other, word in aliases.items() if word in verbs})

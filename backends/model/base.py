@@ -54,5 +54,7 @@ REVISION_LABEL, LOCK_LABEL = "dnet-tui.revision", "dnet-tui.lock"
 PINNED_LABEL = "dnet-tui.pinned"
 #: Label on the services of a stopped stack. Its value is the replica count to restore on start, or ``global``.
 STOPPED_LABEL = "dnet-tui.stopped"
+#: On a service that is stopped for a move, backup or restore: the title of that change.
+HELD_LABEL = "dnet-tui.held"
 #: No node meets this constraint. It stops a global service, which has no replica count to set to 0.
 STOPPED_CONSTRAINT = "node.id==dnet-tui-stopped"

@@ -89,10 +89,10 @@ def _folder(variable: str, default: str, environ: Mapping[str, str] | None) -> s
     return os.path.join(configured if os.path.isabs(configured) else os.path.join(home(environ), default), _APP_NAME)
 
 
-def write_private(path: str | os.PathLike[str], text: str) -> None:
+def write_private(path: str | os.PathLike[str], text: str, *, durable: bool = False) -> None:
     """Atomically writes a file that only its owner can access. Raises ``OSError``.
 
-    A missing parent directory is created, also with owner-only permissions.
+    A missing parent directory is created, also with owner-only permissions. ``durable`` waits for the disk.
     """
     path = os.fspath(path)
     os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
@@ -102,7 +102,16 @@ def write_private(path: str | os.PathLike[str], text: str) -> None:
         with open(handle, "w", encoding="utf-8") as file:
             os.fchmod(handle, 0o600)
             file.write(text)
+            if durable:
+                file.flush()
+                os.fsync(handle)
         os.replace(new, path)
+        if durable:
+            folder = os.open(os.path.dirname(path), os.O_RDONLY)
+            try:
+                os.fsync(folder)
+            finally:
+                os.close(folder)
     finally:
         if os.path.lexists(new):
             os.unlink(new)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import sys
 from dataclasses import replace
 
@@ -22,6 +21,7 @@ from tui.headless.commands.spec import ChangeCommand, SwarmCommand, VerbCommand,
 from tui.headless.commands.stacks import StackCommand
 from tui.headless.failure import record_error
 from tui.headless.plan import USAGE_ERROR, file_report, is_for_stack, plan_rows, prepare, print_usage
+from tui.headless.progress import ProgressPrinter
 from tui.headless.settle import ConnectedCluster
 from tui.text.clean import clean
 
@@ -89,7 +89,7 @@ async def confirm_and_send(batch: Batch, args: ChangeCommand, production: bool) 
     if prepared.changes:
         confirmed = False
         try:
-            confirmed = await confirm(plan, args, production, in_full=for_stack)
+            confirmed = await confirm(plan, args, production, in_full=for_stack or bool(prepared.compiled.procedure))
         finally:
             if not confirmed:
                 _note_cancelled(batch)
@@ -99,11 +99,7 @@ async def confirm_and_send(batch: Batch, args: ChangeCommand, production: bool) 
         for text in plan.all_warnings:
             plain.print_message(text)
 
-    def progress(text: str) -> None:
-        if not args.json:
-            with contextlib.suppress(OSError):  # the terminal may be gone, but the change must continue
-                plain.note(text)
-
+    progress = ProgressPrinter(quiet=args.json)
     watched: list[Goal] = []
 
     def on_accepted(_: Outcome, goals: tuple[Goal, ...]) -> None:
@@ -117,6 +113,8 @@ async def confirm_and_send(batch: Batch, args: ChangeCommand, production: bool) 
             result = await changer.apply(prepared, progress, override=plan.fatal, on_accepted=on_accepted)
     except OSError as error:
         return _fail(args, FAILED, f"{error} Nothing was sent; --without-journal sends it anyway.")
+    finally:
+        progress.erase()
     for warning in result.outcome.warnings:
         if warning not in plan.all_warnings:
             plain.print_message(warning)

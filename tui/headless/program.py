@@ -110,10 +110,11 @@ async def _with_signal_handlers(work: Coroutine[None, None, int], caught: list[i
             elif not finishing:
                 finishing.append(loop.create_task(shutdown.finish_changes()))
                 finishing[0].add_done_callback(lambda _: task.cancel())
+                doing = f"sending the remaining steps before exiting (up to {shutdown.LIMIT:g} s)"
+                if any(change.undoes for change in shutdown.running):
+                    doing = "starting the services again before exiting"
                 with contextlib.suppress(OSError):
-                    plain.print_message(
-                        f"{titles[0]}: sending the remaining steps before exiting (up to {shutdown.LIMIT:g} s)"
-                    )
+                    plain.print_message(f"{titles[0]}: {doing}")
 
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             if signal.getsignal(number) is not signal.SIG_IGN:  # respect nohup

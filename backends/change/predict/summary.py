@@ -91,6 +91,8 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True, from_fil
     for effect in effects:
         if (effect.action, effect.kind) == (Action.REMOVE, "container") and effect.note and not effect.missing:
             yield f"{effect.name} is removed {'when' if effect.certain else 'if'} it stops: {effect.note}."
+        elif effect.kind == "previous spec" and effect.note:
+            yield f"Afterwards, {effect.note}."
         elif effect.kind == "previous spec":
             yield (
                 f"The last update of {effect.name} is paused. After this change, "

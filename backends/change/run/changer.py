@@ -13,6 +13,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from types import MappingProxyType
+from typing import Any
 
 from msgspec.structs import replace as changed
 
@@ -26,7 +27,7 @@ from backends.change.diagnostic import format_diagnostic
 from backends.change.names import find_container, find_node, unlisted_nodes
 from backends.change.network.users import seen_from
 from backends.change.network_survey import survey
-from backends.change.plan import ConfirmationLevel, Plan, plan, plan_of
+from backends.change.plan import ConfirmationLevel, Plan, plan, plan_of, preview
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.other_tasks import affected_services
 from backends.change.request import Request, redacted_line
@@ -42,6 +43,7 @@ from backends.change.run.journal import ChangeStatus, Journal, cluster_ids, new_
 from backends.change.run.moves import move_watches
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import OverwriteCheck
+from backends.change.run.procedure import ProcedureVerb, Run
 from backends.change.run.progress import pull
 from backends.change.run.recording import WriteRecorder, record_of
 from backends.change.run.report import ChangeResult, target_noun
@@ -317,6 +319,12 @@ class Changer:
         for another in alongside:
             snapshot = verb_of(another).after(another, snapshot)
         try:
+            if isinstance(verb := verb_of(request), ProcedureVerb):
+                inspector = self.inspector(snapshot)
+                drafted = await verb.draft(request, inspector, self.cluster, env)
+                return self._prepared(
+                    preview(drafted.request, inspector.snapshot, drafted, env=env), inspector.snapshot
+                )
             result = await plan(
                 request,
                 snapshot,
@@ -326,6 +334,8 @@ class Changer:
                 other_tasks=self._with_other_tasks,
                 preflight=preflight,
             )
+        except BadCommand as refused:
+            return refused.errors
         except NotFound as error:
             return (FlagError(str(error), suggestion=error.hint),)
         if not isinstance(result, Plan):
@@ -411,6 +421,7 @@ class Changer:
             name = self.cluster.snapshot.node_name(self.cluster.snapshot.node_id)
             message = f"dnet-tui switched to {name} after this was planned; nothing was sent."
             return Outcome(plan.request, OutcomeState.REFUSED, message, hint="Run it again.")
+        assert prepared.compiled.procedure is None, "only apply runs a procedure"
         if self.tracker is None and len(prepared.compiled.writes) > 1:
             with self.operation(plan.title, (prepared,)) as operation:
                 return await replace(self, tracker=operation.part(0)).submit(
@@ -520,6 +531,9 @@ class Changer:
     ) -> ChangeResult:
         """Runs a prepared docker command, and waits until it has taken full effect or failed."""
         accepted = on_accepted or (lambda *_: None)
+        if prepared.compiled.procedure is not None and prepared.plan.verdict is not ConfirmationLevel.REFUSE:
+            operation = self.operation(prepared.plan.title, (prepared,))
+            return await self.procedure(prepared, operation, on_progress, accepted).execute()
         outcome = await self.submit(prepared, override=override, on_progress=on_progress, on_waiting=accepted)
         goals = self.goals(prepared, outcome)
         if outcome.state is OutcomeState.DONE:
@@ -529,6 +543,16 @@ class Changer:
         if rolls_back and result.status in (ChangeStatus.FAILING, ChangeStatus.REFUSED) and outcome.done:
             return await self._rolled_back(prepared, result, on_progress, accepted)
         return result
+
+    def procedure(
+        self, prepared: Prepared, operation: Operation, on_progress: ProgressCallback, on_waiting: AcceptedCallback
+    ) -> Run[Any]:
+        """Returns the run of a prepared procedure, without starting it. Raises ``ReadOnly``."""
+        self.require_writable()
+        verb = verb_of(prepared.compiled.request)
+        assert isinstance(verb, ProcedureVerb)
+        prepared = replace(prepared, entry=replace(prepared.entry, time=self.now()))
+        return Run(verb, prepared, operation, self.cluster, self.journal, self.clock, on_progress, on_waiting)
 
     async def _rolled_back(
         self, prepared: Prepared, failed: ChangeResult, on_progress: ProgressCallback, on_accepted: AcceptedCallback

@@ -1,16 +1,17 @@
-"""Pulls images, and summarizes the per-layer progress that the engine reports."""
+"""Pulls images, and summarizes the progress of pulls and data transfers."""
 
 from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
+from typing import Self
 
 from backends.change.steps import ApiCall, image_segments
 from backends.model.api import Engine, Json
 from backends.model.spec import nested
 from backends.util.errors import BackendError
-from backends.util.wording import size
+from backends.util.wording import duration, size
 
 #: Engine statuses that mean a layer is complete.
 _COMPLETE = frozenset({"Pull complete", "Already exists"})
@@ -64,3 +65,24 @@ async def pull(engine: Engine, step: ApiCall, on_progress: Callable[[str], None]
     with contextlib.suppress(BackendError):
         return {"Image": nested(await engine.call("GET", f"/images/{image_segments(name)}/json"), "Id")}
     return None
+
+
+class TransferProgress(str):
+    """A progress message that also has the numbers for a bar: bytes, bytes per second, and seconds left if known."""
+
+    label: str
+    figures: str
+    done: int
+    total: int
+    rate: float
+    left: float | None
+
+    def __new__(cls, label: str, done: int, total: int, seconds: float) -> Self:
+        total, rate = total and max(total, done), done / seconds if seconds else 0.0
+        left = (total - done) / rate if rate and total else None
+        text = size(done) + f" of {size(total)}" * bool(total) + f", {size(rate)}/s" * bool(rate)
+        text += f", {duration(max(1, round(left)))} left" if left else ""
+        self = super().__new__(cls, f"{label}: {text}")
+        self.figures = text
+        self.label, self.done, self.total, self.rate, self.left = label, done, total, rate, left
+        return self

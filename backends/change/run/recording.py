@@ -58,6 +58,9 @@ def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request]
 
 def _steps(prepared: Prepared, part: int, first: int) -> Iterator[Step]:
     request, writes = prepared.plan.request, prepared.compiled.writes
+    if prepared.compiled.procedure is not None:
+        yield Step(part=part, group=first, what=prepared.plan.title, line=redacted_line(request))
+        return
     # ``service rm a b`` is equivalent to one command per name.
     separable = 1 < len(writes) == len(request.subjects) == len(request.arguments)
     separable = separable and request.is_docker and verb_of(request).words[0] != "stack"

@@ -12,11 +12,15 @@ from dataclasses import dataclass, replace
 from itertools import groupby
 from pathlib import Path
 
+import msgspec
+
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.deploy.requests import StackRollback
 from backends.change.diagnostic import DiagnosticLevel, format_diagnostic
+from backends.change.effects import PredictedEffect
 from backends.change.line import parse_line
+from backends.change.plan import Plan
 from backends.change.plan_summary import AtomicSequence, PlanSummary
 from backends.change.predict.inspector import Inspector
 from backends.change.request import Request
@@ -25,10 +29,11 @@ from backends.change.run.batch import merge_plans
 from backends.change.run.bound import Prepared
 from backends.change.run.changer import AcceptedCallback, Changer, ProgressCallback
 from backends.change.run.identity import digest, fingerprint, inspected_identity
-from backends.change.run.journal import ChangeStatus
+from backends.change.run.journal import ChangeStatus, new_entry
 from backends.change.run.outcome import Outcome, OutcomeState
+from backends.change.run.procedure import ProcedureState, ProcedureVerb
 from backends.change.run.recording import step_of
-from backends.change.run.report import ChangeResult
+from backends.change.run.report import ChangeResult, target_noun
 from backends.change.run.unfinished import (
     ChangeRecord,
     InUse,
@@ -43,7 +48,8 @@ from backends.change.service.images import check_images, warned
 from backends.change.service.requests import is_rollback
 from backends.change.stack.lock import remove_dead_locks
 from backends.change.stack.requests import StackDeploy
-from backends.change.steps import Compiled, inspect
+from backends.change.steps import ApiCall, Compiled, inspect
+from backends.change.verbs import verb_of
 from backends.model import Key, Kind, Service
 from backends.model.spec import Spec, nested
 from backends.model.wire import rfc3339
@@ -93,6 +99,8 @@ class Unfinished:
     def summary(self) -> str:
         """The progress of the interrupted change, such as ``2 of 5 steps done; remaining: …``."""
         steps = self.record.steps
+        if self.record.procedure:
+            return f"it was {steps[0].what}."
         left = listing([*dict.fromkeys(step.what for step in steps if step.state is not StepState.DONE)], 4)
         unknown = sum(step.state in (StepState.SENT, StepState.UNDOING) for step in steps)
         count = f"{sum(step.state is StepState.DONE for step in steps)} of {plural(len(steps), 'step')} done"
@@ -103,6 +111,8 @@ class Unfinished:
 
         Also returns descriptions of the steps that no command can finish or revert.
         """
+        if self.record.procedure:
+            return [], []
         steps = list(enumerate(self.record.steps))
         if undo:
             started = ((at, step) for at, step in reversed(steps) if step.state is not StepState.PENDING)
@@ -118,6 +128,8 @@ class Unfinished:
 
         If no such request can be built, returns a message that explains why.
         """
+        if self.record.procedure:
+            return self._procedure_request(undo)
         commands, impossible = self.commands(undo=undo)
         if impossible and not undo:
             return (
@@ -149,6 +161,23 @@ class Unfinished:
             undo=undo,
         )
 
+    def _procedure_request(self, undo: bool) -> Recovery | str:
+        request, name = parse_line(self.record.steps[0].line), "undo" if undo else "finish"
+        if not isinstance(request, Request) or not isinstance(verb := verb_of(request), ProcedureVerb):
+            return f"This version of dnet-tui cannot {name} {self.record.steps[0].line}."
+        try:
+            state = msgspec.convert(self.record.procedure, verb.state)
+        except msgspec.ValidationError as error:
+            return f"The record of the interrupted change is damaged: {error}."
+        if undo and state.committed:
+            return f"This change can only be finished: {self.summary}"
+        if isinstance(left := verb.remaining(state, undo), str):
+            return left
+        title = f"{name.capitalize()}: {self.record.title}"
+        summary = PlanSummary(title, left.lines, action=name.capitalize(), cautions=left.losses, losses=left.losses)
+        recovery = Recovery(parts=(request,), name=name, summary=summary, done="", unfinished=self, undo=undo)
+        return replace(recovery, procedure=state, effects=left.effects)
+
 
 def _replaced(step: Step) -> bool:
     """Returns whether ``step`` would remove the wrong volume or image, because its name has been reused.
@@ -165,6 +194,8 @@ class Recovery(AtomicSequence):
 
     unfinished: Unfinished
     undo: bool
+    procedure: ProcedureState | None = None
+    effects: tuple[PredictedEffect, ...] = ()
 
 
 async def find_unfinished(changer: Changer) -> tuple[list[Unfinished], list[Path]]:
@@ -353,6 +384,8 @@ async def prepare_recovery(changer: Changer, recovery: Recovery) -> RecoveryPlan
     Some commands cannot be planned until earlier commands have run. Such a command is listed in the plan anyway, and is
     planned just before it runs.
     """
+    if recovery.procedure is not None:
+        return _procedure_plan(changer, recovery)
     commands, _ = recovery.unfinished.commands(undo=recovery.undo)
     planned = [await _plan(changer, recovery, *pair) for pair in zip(commands, recovery.parts, strict=True)]
     parts = tuple(part for part in planned if not isinstance(part, str))
@@ -384,6 +417,17 @@ async def prepare_recovery(changer: Changer, recovery: Recovery) -> RecoveryPlan
     return RecoveryPlan(parts, replace(whole, plan=plan), changer, tuple(zip(commands, planned, strict=True)))
 
 
+def _procedure_plan(changer: Changer, recovery: Recovery) -> RecoveryPlan:
+    (request,), snapshot = recovery.parts, changer.cluster.snapshot
+    updates = ApiCall("POST", "/services/ID/update", effects=recovery.effects)
+    compiled = Compiled(request, (updates,), procedure=recovery.procedure)
+    command = f"dnet-tui recover {recovery.name} {recovery.unfinished.record.id}"
+    plan = Plan.of(recovery.summary, request=recovery, command=command, compiled=compiled)
+    entry = replace(new_entry(request, changer.context, changer.now(), snapshot), line=command, told=plan.lines)
+    whole = Prepared(plan, snapshot, replace(entry, noun=target_noun(request), name=listing(request.subjects)))
+    return RecoveryPlan(((changer, whole),), whole, changer, ())
+
+
 @dataclass(frozen=True, slots=True)
 class RecoveryPlan(AtomicBatch):
     """The plan to finish or undo a multi-step change that was interrupted.
@@ -398,8 +442,12 @@ class RecoveryPlan(AtomicBatch):
         assert isinstance(recovery, Recovery)
         self.changer.require_writable()
         change, started = recovery.unfinished, self.changer.clock.monotonic()
+        operation = Operation(change.record, folder_of(self.changer.journal), resumes=change.stored)
         try:
-            with Operation(change.record, folder_of(self.changer.journal), resumes=change.stored) as operation:
+            if recovery.procedure is not None:
+                run = self.changer.procedure(self.whole, operation, on_progress, on_accepted)
+                return await run.execute(undo=recovery.undo)
+            with operation:
                 if recovery.undo:  # the undo commands take no stack lock, so they would not clear a stale one
                     await remove_dead_locks(self.changer.engine)
                 failures, results = await self._send_all(operation, recovery, on_progress, on_accepted)

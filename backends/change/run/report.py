@@ -152,7 +152,7 @@ def _restarts(target: SpecChange) -> bool:
 
 
 def target_noun(request: Request) -> str:
-    return verb_of(request).words[0] if request.is_docker else "stack"
+    return verb_of(request).words[0] if request.is_docker else request.noun
 
 
 def target_label(request: Request) -> str:

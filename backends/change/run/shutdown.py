@@ -28,6 +28,10 @@ class RunningChange:
     """Set once the change has no more API requests to send."""
     signalled: bool = False
     """True once a termination signal has been received, so the user will not see the result."""
+    undoes: bool = False
+    """True for a procedure, which obeys ``cancel``."""
+    cancel: asyncio.Event = field(default_factory=asyncio.Event)
+    """Asks a procedure to undo its steps, unless it can only be finished."""
 
 
 running: set[RunningChange] = set()
@@ -54,6 +58,7 @@ async def finish_changes() -> None:
     changes = tuple(running)
     for change in changes:
         change.signalled = True
+        change.cancel.set()
     for seconds in (HURRY_AFTER, LIMIT - HURRY_AFTER):
         try:
             async with asyncio.timeout(seconds):

@@ -298,7 +298,7 @@ def discard_superseded(request: Request, folder: Path | None, snapshot: Snapshot
     """
     if not isinstance(request, StackDeploy | StackRollback | StackRemove):
         return
-    for record in abandoned(folder)[0]:
+    for record in (record for record in abandoned(folder)[0] if not record.procedure):
         earlier = parse_line(record.steps[0].line)
         is_of_stack = isinstance(earlier, ComposeDeploy | StackRollback) and earlier.name in request.subjects
         if is_of_stack and record.belongs_to(snapshot) and len({step.line for step in record.steps}) == 1:

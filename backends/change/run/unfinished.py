@@ -10,10 +10,10 @@ import contextlib
 import fcntl
 import os
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from pathlib import Path
-from typing import Self
+from typing import Any, Self
 
 import msgspec
 
@@ -23,7 +23,8 @@ from backends.change.run.shutdown import FOLDER, RunningChange, running
 from backends.model import Snapshot
 from backends.util import folders
 
-FORMAT = 1
+#: A procedure has its own format, because versions that do not know it would replay its command line.
+FORMAT, PROCEDURE_FORMAT = 1, 2
 
 
 class StepState(StrEnum):
@@ -106,6 +107,8 @@ class ChangeRecord:
     steps: tuple[Step, ...]
     stopped: tuple[str, ...] = ()
     """The services that an automatic rollback leaves stopped, which its command line cannot express."""
+    procedure: dict[str, Any] = field(default_factory=dict)
+    """The state of a procedure. Its only step has its command line and phase."""
 
     def belongs_to(self, snapshot: Snapshot) -> bool:
         """Returns whether this change was started on the swarm or standalone engine that ``snapshot`` describes."""
@@ -156,7 +159,11 @@ def read(path: Path) -> ChangeRecord:
         record = msgspec.json.decode(file.read(), type=ChangeRecord)
         if os.fstat(file.fileno()).st_uid != os.geteuid():
             raise ValueError("it belongs to another user")
-    if record.format != FORMAT or record.id != path.stem or not record.steps:
+    if (
+        record.format != (PROCEDURE_FORMAT if record.procedure else FORMAT)
+        or record.id != path.stem
+        or not record.steps
+    ):
         raise ValueError("unknown format")
     return record
 
@@ -246,6 +253,16 @@ class Operation:
         ``number`` is the command's index. Set ``undoes`` to track the undoing of that command instead.
         """
         return Tracker(self, [at for at, step in enumerate(self.record.steps) if step.part == number], undoes)
+
+    def save(self, phase: str, state: dict[str, Any]) -> None:
+        """Stores the state of a procedure. Raises ``OSError``, since a procedure must not continue without it."""
+        step = replace(self.record.steps[0], what=phase, state=StepState.SENT)
+        record = replace(self.record, format=PROCEDURE_FORMAT, steps=(step,), procedure=state)
+        if self._path is not None:
+            if self._descriptor is None:
+                self._descriptor = _lock(self._path, fcntl.LOCK_EX)
+            folders.write_private(self._path, msgspec.json.encode(record).decode(), durable=True)
+        self.record = record
 
     def update(self, changed: dict[int, Step], *, store: bool = True) -> None:
         """Updates some steps of this multi-step change, and saves its progress to the crash recovery file.

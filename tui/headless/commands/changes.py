@@ -55,6 +55,7 @@ class RecoverCommand(ChangeCommand):
     usage = ("[finish|undo|discard [ID]]",)
     runner = "recover"
     usage_errors_first = True
+    names_targets = True
     mentions_unfinished = False
     confirm = Repeated("ACTION", "the word finish or undo; required for a risky plan in production")
     exit_codes = ChangeCommand.exit_codes | {0: "none found, or done", 1: "some found, or failed"}

@@ -1,0 +1,332 @@
+"""Runs a procedure: a change that does other work, such as copying a volume, between its API writes.
+
+A procedure saves its state before its first step. ``forward`` and ``back`` decide from that state and from the cluster,
+so ``recover`` can call either after a kill at any point.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncGenerator, AsyncIterable, Awaitable, Callable, Iterable
+from dataclasses import dataclass, field, replace
+from typing import Any, Generic, TypeVar
+
+import msgspec
+
+from backends.change.cli.environment import CommandEnvironment
+from backends.change.cli.flag_error import BadCommand
+from backends.change.deploy.requests import WAIT_TIMEOUT
+from backends.change.diagnostic import format_diagnostic
+from backends.change.effects import PredictedEffect
+from backends.change.predict.inspector import Inspector
+from backends.change.request import Request
+from backends.change.run.bound import Prepared
+from backends.change.run.journal import ChangeStatus, Journal
+from backends.change.run.outcome import Outcome, OutcomeState
+from backends.change.run.progress import TransferProgress
+from backends.change.run.report import ChangeResult
+from backends.change.run.send import send, with_outcome
+from backends.change.run.unfinished import ChangeRecord, Operation, abandoned, folder_of
+from backends.change.run.watch import Goal, progress_text, watch_all
+from backends.change.service.convergence import Convergence, ConvergenceState, Watch
+from backends.change.stack.lock import StackLock
+from backends.change.steps import ApiCall, Compiled, Recorder, inspect
+from backends.change.verb import R, Verb
+from backends.model.api import Engine
+from backends.model.spec import Spec, ensure_dict
+from backends.nodes.cluster_api import Cluster
+from backends.nodes.unprompted import unprompted_engine
+from backends.state.feed.clock import Clock
+from backends.util.errors import BackendError, Unreachable
+from backends.util.wording import duration, listing
+
+#: Seconds between two reports of a transfer's progress.
+_REPORT_INTERVAL = 0.25
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProcedureState:
+    """What a procedure needs in order to run, finish or undo. It is stored as JSON, so it holds no secret or spec."""
+
+    phase: str = "stopping the services"
+    """Completes the sentence "It was interrupted while"."""
+    locks: tuple[str, ...] = ()
+    """The stacks, and other things such as ``volume db``, that no other session may change meanwhile."""
+    nodes: tuple[str, ...] = ()
+    """IDs of the nodes whose engines it needs."""
+    committed: bool = False
+    """True once it can only be finished: it is then neither cancelled nor undone."""
+
+
+S = TypeVar("S", bound=ProcedureState)
+_T = TypeVar("_T")
+
+
+@dataclass(frozen=True, slots=True)
+class Remaining:
+    """What finishing or undoing an interrupted procedure will do."""
+
+    lines: tuple[str, ...]
+    effects: tuple[PredictedEffect, ...] = ()
+    losses: tuple[str, ...] = ()
+
+
+async def _no_calls(*_: object) -> None:
+    return None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProcedureVerb(Verb[R], Generic[R, S]):
+    compile: Callable[[R, Recorder, CommandEnvironment], Awaitable[None]] = _no_calls
+    state: type[S]
+    draft: Callable[[R, Inspector, Cluster, CommandEnvironment], Awaitable[Compiled]]
+    """Returns the steps with their effects, and the first state as ``procedure``. Raises ``BadCommand`` or
+    ``BackendError``.
+    """
+    forward: Callable[[Run[S]], Awaitable[str]]
+    """Does whatever is left, and returns the success message. Raises ``BackendError`` or ``OSError``."""
+    back: Callable[[Run[S]], Awaitable[str]]
+    """Undoes whatever was done, and returns a sentence on the result. If it raises, the record is kept."""
+    remaining: Callable[[S, bool], Remaining | str]
+    """Describes finishing or, given ``True``, undoing. A string says why that is impossible."""
+
+
+class NodesNeeded(Unreachable):
+    """Raised if a procedure cannot reach some nodes. The UI then offers ways to connect."""
+
+    ids: tuple[str, ...] = ()
+
+
+async def reach(cluster: Cluster, node_ids: Iterable[str]) -> dict[str, Engine]:
+    """Returns the nodes' engines by node ID. Raises ``NodesNeeded``."""
+    ids = sorted(set(node_ids))
+    results = await asyncio.gather(*(unprompted_engine(cluster, id) for id in ids), return_exceptions=True)
+    found = dict(zip(ids, results, strict=True))
+    failed = {id: each for id, each in found.items() if isinstance(each, BaseException)}
+    for error in failed.values():
+        if not isinstance(error, BackendError):
+            raise error
+        needed = NodesNeeded(str(error), hint=error.hint, nodes=sorted(map(cluster.snapshot.node_name, failed)))
+        needed.ids = tuple(failed)
+        raise needed
+    return {id: each for id, each in found.items() if not isinstance(each, BaseException)}
+
+
+async def uninterrupted(work: Awaitable[_T], on_cancel: Callable[[], object] = lambda: None) -> _T:
+    """Awaits ``work``, and delays a cancellation until it has ended."""
+    task, cancelled = asyncio.ensure_future(work), False
+    while not task.done():
+        try:
+            await asyncio.wait([task])
+        except asyncio.CancelledError:
+            cancelled = True
+            on_cancel()
+    if cancelled:
+        raise asyncio.CancelledError from task.exception()
+    return task.result()
+
+
+def blocking_records(journal: Journal, cluster: Cluster, locks: Iterable[str]) -> list[ChangeRecord]:
+    """Returns the interrupted procedures that held one of ``locks``."""
+    wanted, (records, _) = set(locks), abandoned(folder_of(journal))
+    return [r for r in records if r.belongs_to(cluster.snapshot) and wanted & {*r.procedure.get("locks", ())}]
+
+
+@dataclass
+class Run(Generic[S]):
+    """One attempt to carry out, finish or undo a procedure."""
+
+    verb: ProcedureVerb[Any, S]
+    prepared: Prepared
+    operation: Operation
+    cluster: Cluster
+    journal: Journal
+    clock: Clock
+    progress: Callable[[str], None]
+    on_waiting: Callable[[Outcome, tuple[Goal, ...]], None]
+    observed: dict[str, str] = field(default_factory=dict)
+    """Digests of objects by ID, with which steps detect other people's changes."""
+    _warnings: list[str] = field(default_factory=list)
+    _locks: list[StackLock] = field(default_factory=list)
+    _in_doubt: bool = False
+    """True if a write got no response, and may still be applied."""
+
+    def __post_init__(self) -> None:
+        self.request: Request = self.compiled.request
+        self.state: S = self.compiled.procedure
+
+    @property
+    def id(self) -> str:
+        return self.operation.record.id
+
+    @property
+    def resumed(self) -> bool:
+        return self.operation.resumed
+
+    @property
+    def compiled(self) -> Compiled:
+        """The confirmed steps. They are not available if ``resumed``."""
+        return self.prepared.compiled
+
+    def save(self, **fields: Any) -> None:
+        """Changes the state, on disk first. Raises ``BackendError``."""
+        state = replace(self.state, **fields)
+        try:
+            self.operation.save(state.phase, msgspec.to_builtins(state))
+        except OSError as error:
+            message = f"The progress cannot be saved in {folder_of(self.journal)}: {error.strerror or error}."
+            raise BackendError(message) from error
+        self.state = state
+
+    def warn(self, text: str) -> None:
+        self._warnings.append(text)
+
+    async def confirm_locks(self) -> None:
+        for lock in self._locks:
+            await lock.confirm()
+
+    async def metered(self, chunks: AsyncIterable[bytes], label: str, total: int) -> AsyncGenerator[bytes, None]:
+        """Passes ``chunks`` on, and reports the progress. ``total`` is an estimate in bytes; 0 if unknown."""
+        done, started = 0, self.clock.monotonic()
+        self.progress(TransferProgress(label, 0, total, reported := 0.0))
+        async for chunk in chunks:
+            done += len(chunk)
+            if (elapsed := self.clock.monotonic() - started) - reported >= _REPORT_INTERVAL:
+                self.progress(TransferProgress(label, done, total, reported := elapsed))
+            yield chunk
+
+    async def send(self, *calls: ApiCall, node: str = "") -> Outcome:
+        """Sends writes to a node, or to the manager. Raises ``BackendError`` unless all were applied."""
+        return await self._send(Compiled(self.request, calls), await self.cluster.engine_at(node))
+
+    async def _send(self, compiled: Compiled, engine: Engine) -> Outcome:
+        async def to_the_end() -> Outcome:  # a write that is left in flight could arrive after its undo
+            outcome = await send(compiled, engine, reconnect=engine.connect, clock=self.clock)
+            self._in_doubt |= outcome.state is OutcomeState.UNKNOWN
+            return outcome
+
+        outcome = await uninterrupted(to_the_end())
+        if outcome.state is not OutcomeState.DONE:
+            raise BackendError(outcome.message)
+        return outcome
+
+    async def service(self, id: str) -> Spec:
+        """Inspects a service. The result is empty if it has been removed."""
+        return await inspect(self.cluster.engine, "services", id) or {}
+
+    async def update_service(self, id: str, change: Callable[[Spec], Spec], *, always: bool = False) -> None:
+        """Applies ``change`` to the current spec. Skips a removed service and, unless ``always``, an equal spec."""
+        current, recorder = await self.service(id), Recorder(self.cluster.engine)
+        if current and ((after := change(current["Spec"])) != current["Spec"] or always):
+            after = {**after, "TaskTemplate": {**after["TaskTemplate"]}}
+            ensure_dict(after["TaskTemplate"], "Placement")  # see service/missing_placement.py
+            recorder.update("service", current, after, after["Name"])
+            await self._send(recorder.compiled(self.request), self.cluster.engine)
+
+    async def wait(self, service_ids: Iterable[str]) -> dict[str, str]:
+        """Waits until services are healthy. Returns a sentence for each that is not, by ID."""
+        found = [service for id in service_ids if (service := await self.service(id))]
+        goals = tuple(
+            Watch(s["ID"], replaces=False, version=s["Version"]["Index"] - 1, name=s["Spec"]["Name"], written=False)
+            for s in found
+        )
+        self.on_waiting(Outcome(self.request, OutcomeState.DONE, "", continues=True), goals)
+        limit, until = self.request.value("wait-timeout", WAIT_TIMEOUT) / 1e9, self.operation.running.skip_waiting
+        statuses, shown = tuple[Convergence, ...](), ""
+        updates = watch_all(goals, self.cluster, clock=self.clock, limit=limit or None, until=until)
+        async with contextlib.aclosing(updates):
+            async for statuses in updates:
+                if (text := progress_text(goals, statuses)) not in ("", shown):
+                    self.progress(shown := text)
+        late = "yet" if until.is_set() else f"after {duration(limit)}"
+        return {
+            goal.service_id: status.message if status.progress.ended else f"{goal.name} is not healthy {late}."
+            for goal, status in zip(goals, statuses, strict=True)
+            if status.progress is not ConvergenceState.CONVERGED
+        }
+
+    async def execute(self, *, undo: bool = False) -> ChangeResult:
+        """Runs the procedure, and undoes it if it fails or is cancelled.
+
+        Raises ``OSError`` if the journal cannot be written, and ``InUse``. In both cases nothing was sent.
+        """
+        with self.operation:
+            await self.journal.record_start(self.prepared.entry)
+            self.operation.running.undoes = True
+            work = asyncio.ensure_future(self._journaled(undo))
+            try:
+                return await uninterrupted(work, self.operation.running.cancel.set)
+            except asyncio.CancelledError:
+                self.progress(" ".join((work.result().text, *self._warnings)))
+                raise
+
+    async def _journaled(self, undo: bool) -> ChangeResult:
+        started = self.clock.monotonic()
+        try:
+            status, message = await self._locked(undo)
+        finally:
+            await asyncio.gather(*(lock.release() for lock in self._locks))
+        state = OutcomeState.DONE if status in (ChangeStatus.DONE, ChangeStatus.FAILING) else OutcomeState(status.value)
+        outcome = Outcome(self.request, state, message, warnings=tuple(dict.fromkeys(self._warnings)))
+        seconds = self.clock.monotonic() - started
+        with contextlib.suppress(OSError):
+            self.journal.append(with_outcome(self.prepared.entry, outcome).ended(status, message, seconds))
+        return ChangeResult(status, message, outcome, seconds)
+
+    async def _locked(self, undo: bool) -> tuple[ChangeStatus, str]:
+        try:
+            await self._begin()
+        except BackendError as error:
+            return ChangeStatus.REFUSED, f"{error.with_hint} Nothing was sent."
+        self.operation.keep, cause = True, ""
+        self.on_waiting(Outcome(self.request, OutcomeState.DONE, "", continues=True), ())
+        try:
+            try:
+                message = await (self.verb.back(self) if undo else self._forward())
+            except Exception as error:  # even after a bug, the services must run again
+                if undo or self.state.committed:
+                    raise
+                cause = f"{self.operation.record.title} did not complete: {_sentence(error)} "
+                self.progress("undoing the completed steps")
+                message = await self.verb.back(self)
+        except (BackendError, OSError) as error:
+            return ChangeStatus.FAILING, f"{cause}{_sentence(error)} Steps remain: run dnet-tui recover."
+        if self._in_doubt:
+            return ChangeStatus.UNKNOWN, f"{cause}{message} A request may still be applied: run dnet-tui recover."
+        self.operation.discard()
+        return ChangeStatus.FAILING if cause else ChangeStatus.DONE, f"{cause}{message}"
+
+    async def _begin(self) -> None:
+        for name in sorted(set(self.state.locks)):
+            self._locks.append(StackLock(self.cluster.engine, name))
+            await self._locks[-1].acquire()
+        if not self.resumed:
+            if titles := [record.title for record in blocking_records(self.journal, self.cluster, self.state.locks)]:
+                raise BackendError(f"{listing(titles)} was interrupted.", hint="Run dnet-tui recover first.")
+            self.save()
+
+    async def _forward(self) -> str:
+        work = asyncio.ensure_future(self.verb.forward(self))
+        cancel = asyncio.ensure_future(self.operation.running.cancel.wait())
+        try:
+            await asyncio.wait((work, cancel), return_when=asyncio.FIRST_COMPLETED)
+            if not self.state.committed:
+                work.cancel()
+            await asyncio.wait((work,))
+        finally:
+            cancel.cancel()
+            work.cancel()
+        if work.cancelled():
+            raise BackendError("it was cancelled.")
+        return work.result()
+
+
+def _sentence(error: Exception) -> str:
+    if isinstance(error, BadCommand):
+        text = format_diagnostic(error.errors[0])
+    elif isinstance(error, BackendError):
+        text = error.with_hint
+    else:
+        text = str(error) if isinstance(error, OSError) else f"internal error: {error!r}"
+    return f"{text.rstrip('.')}."

@@ -1,0 +1,200 @@
+"""Stops the users of some data, and starts them again where they were. Each step can be repeated after a kill."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from typing import Any
+
+from backends.change.run.identity import digest
+from backends.change.run.procedure import Run
+from backends.change.stack.stopping import started, stopped
+from backends.change.steps import ApiCall, filters, inspect, query, segment
+from backends.change.transfer.holding import held, holder, released
+from backends.change.transfer.users import ServiceUser, Users, active_containers, is_reproducible, placed
+from backends.model import Container, Kind, Node, Task
+from backends.model.spec import Spec, nested, replicas
+from backends.model.wire import rfc3339
+from backends.state.fresh_tasks import fetch_tasks
+from backends.util.errors import BackendError, NotFound
+from backends.util.wording import duration, listing
+
+#: Seconds between polls, for a stop beyond its grace period, and for Swarm to give a task a node.
+_POLL, _STOP_MARGIN, _ASSIGN_TIMEOUT = 0.2, 60.0, 20.0
+_KILLED = "137"
+
+
+async def stop(run: Run[Any], users: Users) -> None:
+    """Stops the users, and waits until their containers have exited. Raises ``BackendError``."""
+    for user in users.services:
+        spec = (await run.service(user.id)).get("Spec")
+        has_moved = user.homes and {task.node_id for task in placed(await tasks_of(run, user))} - {*user.homes}
+        if has_moved or not (digest(spec) == user.digest or (run.resumed and holder(spec))):
+            raise BackendError(f"{user.name} has changed or moved since this was planned.")
+    running = await _active(run, users)
+    if users.names:
+        run.progress(f"stopping {listing(users.names)}")
+    for user in users.services:
+        if user.replicas != 0:
+            await hold(run, user)
+    for each in users.containers:
+        call = ApiCall("POST", f"/containers/{segment(each.id)}/stop", timeout=each.grace + _STOP_MARGIN)
+        await run.send(call, node=each.node)
+    run.observed |= await _digests(run, users)
+    await wait_for_exit(run, users)
+    for node_id, container in running:
+        with contextlib.suppress(BackendError):
+            if await _exit_code(run, node_id, container) == _KILLED:
+                name = container.service_name or container.name
+                run.warn(
+                    f"{name} did not stop within its grace period and was killed, so its data is as after a crash."
+                )
+
+
+async def hold(run: Run[Any], user: ServiceUser, change: Callable[[Spec], Spec] = lambda spec: spec) -> None:
+    """In one update, applies ``change`` to a service, stops it and confines it to its homes."""
+    title, nodes = run.operation.record.title, await _node_ids(run)
+    await run.update_service(user.id, lambda spec: stopped(held(change(released(spec)), title, user.homes, nodes)))
+
+
+async def wait_for_exit(run: Run[Any], users: Users) -> None:
+    limit = max((user.grace for user in users.services), default=0) + _STOP_MARGIN
+    deadline, nodes = run.clock.monotonic() + limit, {place.node for place in users.places}
+    while True:
+        # A task that is being prepared has no container yet.
+        left = [
+            user.name
+            for user in users.services
+            if any(task.node_id in nodes and task.holds_resources for task in await tasks_of(run, user))
+        ] or [container.name for _, container in await _active(run, users)]
+        if not left:
+            return
+        if run.clock.monotonic() > deadline:
+            raise BackendError(f"{listing(left)} did not stop within {duration(limit)}.")
+        await run.clock.sleep(_POLL)
+
+
+async def check_stopped(run: Run[Any], users: Users) -> None:
+    """Raises ``BackendError`` if someone has started or changed a user since ``stop``, or taken a lock."""
+    await run.confirm_locks()
+    names = {user.id: user.name for user in users.services} | {user.id: user.name for user in users.containers}
+    changed = [names[id] for id, value in (await _digests(run, users)).items() if value != run.observed.get(id)]
+    if changed := changed or [container.name for _, container in await _active(run, users)]:
+        raise BackendError(f"Someone started or changed {listing(changed)} during the copy.")
+
+
+async def start(run: Run[Any], users: Users, final: Callable[[Spec], Spec] | None = None) -> None:
+    """Starts the held services and the containers, and ends the hold. ``final`` changes the specs for good.
+
+    Raises ``BackendError`` after trying all. A service that fails stays confined to its data.
+    """
+    for user in users.services if final else ():
+        if final and holder(spec := (await run.service(user.id)).get("Spec")) and spec and stopped(spec) is spec:
+            await hold(run, user, final)
+    problems = await launch(run, users)
+    await release(run, [user for user in users.services if user.id not in problems], final)
+    if problems:
+        raise BackendError(" ".join(problems.values()))
+
+
+async def launch(run: Run[Any], users: Users) -> dict[str, str]:
+    """Starts the users, and waits for those that ran before. Returns a sentence for each that failed, by ID."""
+    problems, awaited = dict[str, str](), []
+
+    @contextlib.contextmanager
+    def trying(id: str, name: str) -> Iterator[None]:
+        try:
+            yield
+        except BackendError as error:
+            problems[id] = f"{name} was not started: {error}"
+
+    if users.names:
+        run.progress(f"starting {listing(users.names)}")
+    for user in users.services:
+        with trying(user.id, user.name):
+            if user.replicas != 0 and holder(spec := (await run.service(user.id)).get("Spec", {})):
+                await _scale_up(run, user, spec)
+                awaited += [user.id] * user.was_up
+    for each in users.containers:
+        with trying(each.id, each.name):
+            await run.send(ApiCall("POST", f"/containers/{segment(each.id)}/start", missing_ok=True), node=each.node)
+    return problems | await run.wait(awaited)
+
+
+async def release(run: Run[Any], services: Sequence[ServiceUser], final: Callable[[Spec], Spec] | None = None) -> None:
+    """Ends the hold. The spec is written twice, so that a rollback cannot restore a stopped or outdated one."""
+    for user in services:
+        for _ in range(2):
+            spec, previous = map((await run.service(user.id)).get, ("Spec", "PreviousSpec"))
+            if final or holder(spec) or holder(previous):
+                await run.update_service(user.id, lambda now: (final or released)(released(now)), always=True)
+
+
+async def _scale_up(run: Run[Any], user: ServiceUser, spec: Spec) -> None:
+    """Replicas on several nodes start one by one, each time with one more node allowed."""
+    if user.replicas is None:
+        return await run.update_service(user.id, started)
+    title, nodes = run.operation.record.title, await _node_ids(run)
+    by_slot = len(set(user.homes)) > 1 and len(user.homes) == user.replicas and is_reproducible(user.homes)
+
+    def scaled(count: int, homes: Sequence[str], now: Spec) -> Spec:
+        return {**held(started(now), title, homes, nodes), "Mode": {"Replicated": {"Replicas": count}}}
+
+    for count in range(max(replicas(spec) or 0, 1 if by_slot else user.replicas), user.replicas + 1):
+        homes = user.homes[:count] if by_slot else user.homes
+        await run.update_service(user.id, partial(scaled, count, homes))
+        found = await _assigned(run, user, min(count, len(homes)))
+        if by_slot and found != homes:
+            await run.update_service(user.id, partial(scaled, 0, homes))
+            raise BackendError(f"Swarm did not place replica {count} on {run.cluster.snapshot.node_name(homes[-1])}.")
+
+
+async def _assigned(run: Run[Any], user: ServiceUser, count: int) -> tuple[str, ...]:
+    deadline = run.clock.monotonic() + _ASSIGN_TIMEOUT
+    while True:
+        tasks = (task for task in await tasks_of(run, user) if task.node_id and task.desired_state != "remove")
+        nodes = {task.slot: task.node_id for task in sorted(tasks, key=lambda task: (task.slot, task.created or 0))}
+        if len(nodes) >= count or run.clock.monotonic() > deadline:
+            return tuple(nodes.values())
+        await run.clock.sleep(_POLL)
+
+
+async def tasks_of(run: Run[Any], user: ServiceUser) -> list[Task]:
+    try:
+        return [*(await fetch_tasks(run.cluster.engine, run.cluster.snapshot, {"service": [user.id]})).values()]
+    except NotFound:
+        return []
+
+
+async def _node_ids(run: Run[Any]) -> list[str]:
+    return [node.id for node in await run.cluster.engine.list(Kind.NODE) if isinstance(node, Node)]
+
+
+async def _active(run: Run[Any], users: Users) -> list[tuple[str, Container]]:
+    return [
+        (node_id, container)
+        for node_id in sorted({place.node for place in users.places})
+        for container in await active_containers(await run.cluster.engine_at(node_id), node_id, users)
+    ]
+
+
+async def _digests(run: Run[Any], users: Users) -> dict[str, str]:
+    """The previous spec and the start time also reveal a user that was started and stopped again."""
+    digests = {}
+    for user in users.services:
+        digests[user.id] = digest([*map((await run.service(user.id)).get, ("Spec", "PreviousSpec"))])
+    for each in users.containers:
+        details = await inspect(await run.cluster.engine_at(each.node), "containers", each.id)
+        digests[each.id] = digest(nested(details, "State", "StartedAt"))
+    return digests
+
+
+async def _exit_code(run: Run[Any], node_id: str, container: Container) -> str:
+    engine = await run.cluster.engine_at(node_id)
+    if details := await inspect(engine, "containers", container.id):
+        return str(nested(details, "State", "ExitCode"))
+    # Swarm removes the containers of a service that is scaled down.
+    now = rfc3339.parse(nested(await engine.call("GET", "/info"), "SystemTime")) or 1
+    wanted = query(since="1", until=f"{now:.9f}", filters=filters(container=[container.id], event=["die"]))
+    return str(nested(await engine.call("GET", f"/events{wanted}"), "Actor", "Attributes", "exitCode"))

@@ -1,0 +1,49 @@
+"""The specs of a service that a procedure has stopped, or is starting again.
+
+Scaling to 0 deletes the task history, and Swarm would start the service on any node. A *held* service therefore has
+temporary constraints. They also keep it on its data if someone starts it after dnet-tui was killed.
+"""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Collection, Iterable
+
+from backends.change.service.pinning import constraints_of
+from backends.model.base import HELD_LABEL
+from backends.model.spec import Spec, assign, ensure_dict, nested
+
+#: Lists the temporary constraints.
+_ADDED = f"{HELD_LABEL}.constraints"
+
+
+def holder(spec: Spec | None) -> str:
+    """Returns the title of the procedure that holds a service, if any."""
+    return str(nested(spec, "Labels", HELD_LABEL) or "")
+
+
+def held(spec: Spec, title: str, homes: Collection[str], node_ids: Iterable[str]) -> Spec:
+    """Returns a copy of ``spec`` that may run only on the nodes in ``homes``, or anywhere if there are none."""
+    result = released(spec)
+    if len(set(homes)) > 1:
+        wanted = [f"node.id!={id}" for id in sorted(node_ids) if id not in homes]
+    else:
+        wanted = [f"node.id=={id}" for id in set(homes)]
+    added = [text for text in wanted if text not in constraints_of(result)]
+    ensure_dict(result, "Labels").update({HELD_LABEL: title, _ADDED: ",".join(added)})
+    return with_constraints(result, [*constraints_of(result), *added])
+
+
+def released(spec: Spec) -> Spec:
+    """The inverse of ``held``."""
+    added = str(nested(spec, "Labels", _ADDED) or "").split(",")
+    result = with_constraints(spec, [text for text in constraints_of(spec) if text not in added])
+    for label in (HELD_LABEL, _ADDED):
+        (result.get("Labels") or {}).pop(label, None)
+    return result
+
+
+def with_constraints(spec: Spec, constraints: Iterable[str]) -> Spec:
+    result = copy.deepcopy(spec)
+    assign(ensure_dict(result["TaskTemplate"], "Placement"), "Constraints", list(constraints))
+    return result

@@ -1,0 +1,248 @@
+"""Finds the services and containers that use some data, and plans their stop and restart."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, replace
+from pathlib import PurePosixPath
+
+from backends.change.cli.flag_error import refuse
+from backends.change.effects import Action, PredictedEffect, changed_fields
+from backends.change.predict import volumes
+from backends.change.predict.inspector import Inspector
+from backends.change.prediction import predicted
+from backends.change.request import Request
+from backends.change.run.identity import digest
+from backends.change.run.procedure import reach
+from backends.change.stack.stopping import stopped
+from backends.change.steps import ApiCall, Recorder, inspect, segment
+from backends.change.transfer.holding import held, holder, released
+from backends.model import STACK_LABEL, Container, Kind, Service, Snapshot, Task
+from backends.model.api import Engine
+from backends.model.spec import Spec, nested, replicas
+from backends.nodes.cluster_api import Cluster
+from backends.state.fresh_tasks import with_fresh_tasks
+from backends.state.relations import relations
+
+#: Docker's default for the seconds between SIGTERM and SIGKILL.
+_GRACE = 10.0
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class Place:
+    """A volume or bind source on one node."""
+
+    node: str
+    kind: str
+    name: str
+
+    def overlaps(self, kind: str, name: str, *, writable: bool) -> bool:
+        """Whether a mount uses this data. A mount of a parent directory other than ``/`` counts if it can write."""
+        if kind != "bind" or self.kind != "bind":
+            return (kind, name) == (self.kind, self.name)
+        ours, theirs = PurePosixPath(self.name), PurePosixPath(name)
+        return theirs.is_relative_to(ours) or (writable and theirs in ours.parents[:-1])
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ServiceUser:
+    id: str
+    name: str
+    stack: str = ""
+    replicas: int | None = None
+    """``None`` for a global service; 0 if it is stopped, and stays so."""
+    homes: tuple[str, ...] = ()
+    """The node of each replica, in the order of the slots."""
+    was_up: bool = True
+    grace: float = _GRACE
+    digest: str = ""
+    """Of the spec that the plan saw."""
+
+
+@dataclass(frozen=True, slots=True)
+class ContainerUser:
+    id: str
+    name: str
+    node: str
+    grace: float = _GRACE
+
+
+@dataclass(frozen=True, slots=True)
+class Users:
+    services: tuple[ServiceUser, ...] = ()
+    containers: tuple[ContainerUser, ...] = ()
+    """The running standalone containers."""
+    places: tuple[Place, ...] = ()
+    writers_only: bool = False
+
+    @property
+    def names(self) -> list[str]:
+        """Those that are stopped and started again."""
+        return [*(user.name for user in self.services if user.replicas != 0), *(user.name for user in self.containers)]
+
+    @property
+    def locks(self) -> tuple[str, ...]:
+        owners = {user.stack or f"service {user.name}" for user in self.services}
+        return tuple(sorted(owners | {f"{place.kind} {place.name}" for place in self.places}))
+
+
+async def active_containers(engine: Engine, node_id: str, users: Users) -> list[Container]:
+    """Returns the node's containers that use one of the places now, without dnet-tui's helpers."""
+    places = [place for place in users.places if place.node == node_id]
+    return [
+        each
+        for each in await engine.list(Kind.CONTAINER)
+        if isinstance(each, Container) and each.state in ("running", "paused", "restarting")
+        if not each.name.startswith("dnet-tui-") or each.service_id
+        if any(
+            place.overlaps(mount.type, mount.name or mount.source, writable=not mount.read_only)
+            for mount in each.mounts
+            if not (mount.read_only and users.writers_only)
+            for place in places
+        )
+    ]
+
+
+async def find_users(
+    inspector: Inspector,
+    cluster: Cluster,
+    services: Iterable[Service],
+    places: Iterable[Place],
+    *,
+    writers_only: bool = False,
+    returns: bool = True,
+) -> Users:
+    """Returns ``services`` without jobs, plus whatever else runs on the data. Fetches their tasks into ``inspector``.
+
+    Raises ``BadCommand`` if one cannot be stopped or, with ``returns``, could not start again where it is.
+    """
+    users = Users(places=tuple(sorted(set(places))), writers_only=writers_only)
+    found, containers = {service.id: service for service in services if not service.is_job}, []
+    engines = await reach(cluster, (place.node for place in users.places))
+    for node_id, engine in engines.items():
+        for container in await active_containers(engine, node_id, users):
+            if not container.service_id:
+                containers.append(await _container_user(engine, node_id, container))
+            elif (owner := inspector.snapshot.services.get(container.service_id)) and not owner.is_job:
+                found[owner.id] = owner
+            else:
+                raise refuse(f"{container.name} is using the data", "", "wait until it has ended")
+    if found:
+        inspector.snapshot = await with_fresh_tasks(cluster.engine, inspector.snapshot, found)
+    listed = [
+        _service_user(service, nested(await inspector.service(service.id), "Spec"), inspector.snapshot, [*engines])
+        for service in sorted(found.values(), key=lambda service: service.name)
+    ]
+    for user in listed if returns else ():
+        if problem := return_problem(user, inspector.snapshot):
+            raise refuse(problem, "", "make the node active first")
+    return replace(users, services=tuple(listed), containers=tuple(containers))
+
+
+async def _container_user(engine: Engine, node_id: str, container: Container) -> ContainerUser:
+    details = await inspect(engine, "containers", container.id)
+    if nested(details, "HostConfig", "AutoRemove"):
+        raise refuse(f"{container.name} uses the data, and a stop would remove it (--rm)", "", "stop it yourself first")
+    return ContainerUser(
+        container.id, container.name, node_id, max(_GRACE, nested(details, "Config", "StopTimeout") or 0)
+    )
+
+
+def placed(tasks: Iterable[Task]) -> list[Task]:
+    """Returns the current tasks that have a node, in the order of their slots."""
+    return sorted((t for t in tasks if t.node_id and t.is_desired and not t.is_over), key=lambda task: task.slot)
+
+
+def _service_user(service: Service, spec: Spec | None, snapshot: Snapshot, data_nodes: Sequence[str]) -> ServiceUser:
+    if spec is None:
+        raise refuse(f"{service.name} has just been removed", "", "run the command again")
+    if holder(spec) and service.is_stopped:
+        hint = "wait for it, or run dnet-tui recover where it was interrupted"
+        raise refuse(f"{service.name} is stopped for another operation ({holder(spec)})", "", hint)
+    tasks = placed(relations(snapshot).tasks_of(service.id))
+    count = 0 if stopped(spec) is spec else replicas(spec)
+    homes = (tuple(task.node_id for task in tasks) or tuple(data_nodes)) if count else ()
+    if count and any(".Task.Slot" in mount.source for mount in service.mounts):
+        is_numbered = [task.slot for task in tasks] == [*range(1, len(tasks) + 1)]
+        is_spread = len(tasks) == count and not nested(spec, "TaskTemplate", "Placement", "Preferences")
+        if not (is_numbered and (len(set(homes)) == 1 or (is_spread and is_reproducible(homes)))):
+            message = f"After a stop, Swarm may not return each replica of {service.name} to the volume of its slot"
+            raise refuse(message, "", "use one service per replica")
+    return ServiceUser(
+        id=service.id,
+        name=service.name,
+        stack=nested(spec, "Labels", STACK_LABEL) or "",
+        replicas=count,
+        homes=homes,
+        was_up=any(task.is_up for task in tasks),
+        grace=(nested(spec, "TaskTemplate", "ContainerSpec", "StopGracePeriod") or 0) / 1e9 or _GRACE,
+        digest=digest(spec),
+    )
+
+
+def is_reproducible(homes: Sequence[str]) -> bool:
+    """Whether adding one replica at a time gives each its node. Swarm chooses the allowed node with the fewest."""
+    counts = Counter[str]()
+    for home in homes:
+        if any(count <= counts[home] for node, count in counts.items() if node != home):
+            return False
+        counts[home] += 1
+    return True
+
+
+def return_problem(user: ServiceUser, snapshot: Snapshot) -> str:
+    """Says why a stopped task could not start again on its node; empty if it could."""
+    for task in placed(relations(snapshot).tasks_of(user.id)):
+        if (node := snapshot.nodes.get(task.node_id)) and node.availability != "active":
+            return f"{user.name} could not start again on {node.name}, whose availability is {node.availability}"
+    return ""
+
+
+def helper_step(*effects: PredictedEffect) -> ApiCall:
+    """Stands in a plan for the helper containers that read or write the data."""
+    return ApiCall("POST", "/containers/create", effects=effects)
+
+
+def restart_effects(users: Users) -> tuple[PredictedEffect, ...]:
+    """The effects of finishing or undoing a procedure, which depend on how far it got."""
+    named = [*(("service", s.name) for s in users.services), *(("container", c.name) for c in users.containers)]
+    return tuple(PredictedEffect(Action.RESTART, kind, name, certain=False) for kind, name in named)
+
+
+async def planned_steps(
+    request: Request, users: Users, inspector: Inspector, final: Callable[[Spec], Spec] | None = None
+) -> tuple[list[ApiCall], list[ApiCall]]:
+    """Returns the writes that stop the users and those that start them again, with their effects.
+
+    Of the updates that start a service, only the last is listed.
+    """
+    snapshot, recorder, starts = inspector.snapshot, Recorder(inspector.engine), []
+    for user in users.services:
+        current = await inspector.service(user.id)
+        spec, effects = current["Spec"], []
+        after = final(released(spec)) if final else released(spec)
+        if user.replicas != 0:
+            hold = held(spec, request.short_name(), user.homes, snapshot.nodes)
+            recorder.update("service", current, stopped(hold), user.name)
+            count = user.replicas or len(placed(relations(snapshot).tasks_of(user.id)))
+            effects.append(PredictedEffect(Action.START, "task", owner=user.name, count=count))
+            effects += await volumes.of_new_tasks(snapshot.services[user.id], inspector)
+        if final and (fields := changed_fields(spec, after)):
+            effects.append(PredictedEffect(Action.CHANGE, "service", user.name, user.id, fields=fields))
+        if effects and current.get("PreviousSpec") not in (None, spec):
+            lost = PredictedEffect(Action.REMOVE, "previous spec", user.name, user.id, recoverable=True)
+            effects.append(
+                replace(lost, note=f"docker service rollback can no longer undo the last update of {user.name}")
+            )
+        if effects:
+            starts.append(ApiCall("POST", f"/services/{segment(user.id)}/update", after, effects=tuple(effects)))
+    stops = [
+        replace(step, effects=tuple(effect for effect in step.effects if effect.kind != "service"))  # those are undone
+        for step in (await predicted(recorder.compiled(request), inspector)).steps
+    ]
+    for each in users.containers:
+        for steps, action in ((stops, Action.STOP), (starts, Action.START)):
+            effect = PredictedEffect(action, "container", each.name, each.id, snapshot.node_name(each.node))
+            steps.append(ApiCall("POST", f"/containers/{segment(each.id)}/{action}", effects=(effect,)))
+    return stops, starts

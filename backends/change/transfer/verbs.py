@@ -1,0 +1,5 @@
+"""Lists the commands that copy data."""
+
+from __future__ import annotations
+
+VERBS = ()
