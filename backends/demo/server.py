@@ -16,6 +16,7 @@ from backends.demo.handlers import (  # noqa: F401  importing these modules regi
     archive,
     change_local,
     change_swarm,
+    data_helper,
     execs,
     images,
     new_container,

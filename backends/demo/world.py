@@ -46,6 +46,12 @@ class FakeHost:
     build_steps: int = 0
     """Number of entries in the host's build cache. The first four are reported as in use."""
     execs: dict[str, Any] = field(default_factory=dict)
+    data: dict[str, dict[str, bytes]] = field(default_factory=dict)
+    """Files by volume name or bind source; see ``handlers.data_helper``."""
+    staged: dict[str, tuple[str, dict[str, bytes]]] = field(default_factory=dict)
+    """(phase, files) by staging directory."""
+    helpers: dict[str, Obj] = field(default_factory=dict)
+    free_bytes: int = 40 << 30
     bus: Bus = field(default_factory=Bus)
     ahead: float = 0.0
     """Seconds by which the host's clock is ahead; affects the times in ``GET /info`` and in local events."""

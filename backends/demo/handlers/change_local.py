@@ -15,6 +15,8 @@ from backends.demo.make.storage import add_volume
 
 @route("POST", "/containers/{id}/start")
 def start(api: Api, request: HttpRequest, ref: str) -> HttpResponse:
+    if ref in api.host.helpers:
+        return HttpResponse(204)
     container = api.world.find_container(api.host, ref)
     if container["State"]["Running"]:
         return HttpResponse(304)
@@ -191,6 +193,7 @@ def create_volume(api: Api, request: HttpRequest) -> HttpResponse:
     name = body.get("Name") or hex_id(f"volume/{api.world.next_index()}")
     if name not in api.host.volumes:
         add_volume(api.world, api.host, name, labels=body.get("Labels"), options=body.get("DriverOpts"))
+        api.host.data[name] = {}
         api.world.emit(api.host, "volume", "create", name, driver="local")
     return json_response(api.host.volumes[name], 201)
 
@@ -204,5 +207,6 @@ def remove_volume(api: Api, request: HttpRequest, name: str) -> HttpResponse:
     if users:
         raise HttpError(409, f"remove {name}: volume is in use - [{', '.join(users)}]")
     del host.volumes[name]
+    host.data.pop(name, None)
     api.world.emit(host, "volume", "destroy", name, driver="local")
     return HttpResponse(204)

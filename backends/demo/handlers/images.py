@@ -16,8 +16,10 @@ _LAYERS, _PACE = (31, 4, 1, 12), 0.05
 
 
 @route("POST", "/images/create")
-def pull(api: Api, request: HttpRequest) -> Stream:
+def pull(api: Api, request: HttpRequest) -> Stream | HttpResponse:
     """Simulates an image pull and streams its progress. Image names that contain ``nosuch`` return 404."""
+    if "fromSrc" in request.query:  # the image of a helper container, which is removed at once
+        return json_response({"status": f"sha256:{hex_id('helper')}"})
     name, tag = request.query.get("fromImage", ""), request.query.get("tag", "latest")
     name = name.removeprefix("docker.io/").removeprefix("library/")
     if "nosuch" in name:

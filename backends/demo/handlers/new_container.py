@@ -5,9 +5,11 @@ from __future__ import annotations
 from backends.demo import container_ops
 from backends.demo.api import Api, route
 from backends.demo.engine_json import Obj, hex_id
+from backends.demo.handlers import data_helper
 from backends.demo.http import HttpError, HttpRequest, HttpResponse, json_response
 from backends.demo.make.container import add_container
 from backends.demo.profiles import profile_of
+from backends.nodes.volumes import script
 
 _NAMES = ("brave_noether", "calm_lovelace", "eager_hopper", "keen_turing", "quiet_curie", "vivid_euler")
 
@@ -16,6 +18,8 @@ _NAMES = ("brave_noether", "calm_lovelace", "eager_hopper", "keen_turing", "quie
 def create(api: Api, request: HttpRequest) -> HttpResponse:
     """Creates a container with its networks, ports and volumes. The image must be present."""
     world, host, body = api.world, api.host, request.json()
+    if script.NAME in (body.get("Entrypoint") or ()):
+        return data_helper.create(api, body)
     host_config, image = body.get("HostConfig") or {}, str(body.get("Image", ""))
     tagged = image if ":" in image.rpartition("/")[2] else f"{image}:latest"
     if not any(tagged in stored["RepoTags"] for stored in host.images.values()):

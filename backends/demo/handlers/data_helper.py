@@ -1,0 +1,108 @@
+"""Simulates the helper containers of ``backends.nodes.volumes`` on ``FakeHost.data``. Only contents are kept."""
+
+from __future__ import annotations
+
+import asyncio
+import io
+import posixpath
+import struct
+import tarfile
+
+from backends.demo.api import Api, route
+from backends.demo.engine_json import Obj, hex_id
+from backends.demo.http import Hijack, HttpError, HttpRequest, HttpResponse, head, json_response
+from backends.demo.world import FakeHost
+
+
+def contents(host: FakeHost, source: str) -> dict[str, bytes]:
+    """Returns the files of a volume or bind source. One that a scene has made starts with a sample file."""
+    return host.data.setdefault(source, {"sample.txt": f"simulated data of {source} on {host.name}\n".encode()})
+
+
+def create(api: Api, body: Obj) -> HttpResponse:
+    """Creates a helper. It is not listed among the containers."""
+    host, (step, marker, _, *pairs) = api.host, body["Entrypoint"][4:]
+    values = dict(pair.split("=", 1) for pair in pairs)
+    source = body["HostConfig"]["Mounts"][-1]["Source"]
+    if values["child"]:
+        source = posixpath.join(source, values["child"])
+    elif source.startswith("/") and source not in host.data and "Binds" not in body["HostConfig"]:
+        if not any(mount["Source"] == source for one in host.containers.values() for mount in one["Mounts"]):
+            raise HttpError(400, f'invalid mount config for type "bind": bind source path does not exist: {source}')
+        contents(host, source)
+    host.helpers[id := hex_id(marker)] = {**values, "step": step, "marker": marker, "source": source}
+    return json_response({"Id": id, "Warnings": []}, 201)
+
+
+@route("POST", "/containers/{id}/attach")
+def attach(api: Api, request: HttpRequest, ref: str) -> Hijack:
+    if (helper := api.host.helpers.get(ref)) is None:
+        raise HttpError(404, "page not found")
+
+    async def hijacked(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.write(head(101, {"Connection": "Upgrade", "Upgrade": "tcp"}))
+        received, marker = await reader.read() if helper["step"] == "stage" else b"", helper["marker"]
+        try:
+            output, status = _run(api.host, helper, received), f"{marker}0\n"
+        except (ValueError, tarfile.TarError) as error:
+            output, status = b"", f"{error}\n{marker}1\n"
+        for stream, data in ((1, output + marker.encode()), (2, status.encode())):
+            writer.write(struct.pack(">BxxxL", stream, len(data)) + data)
+        await reader.read()
+        del api.host.helpers[ref]
+
+    return Hijack(hijacked)
+
+
+def _run(host: FakeHost, helper: Obj, received: bytes) -> bytes:
+    source, staging = helper["source"], helper.get("staging", "")
+    phase, staged = host.staged.get(staging, ("", {}))
+    files = contents(host, source) if source in host.volumes else host.data.get(source, {})
+    match helper["step"]:
+        case "measure":
+            data = "" if helper["child"] else f"{sum(map(len, files.values()))} {len(files)} 0 0 0"
+            return f"{host.free_bytes} 1 0 0 ext2/ext3\n{data}".encode()
+        case "read":
+            return _pack(files, helper["prefix"])
+        case "stage" if files and not helper["replace"]:
+            raise ValueError("it already holds data")
+        case "stage" if len(received) > host.free_bytes:
+            raise ValueError("tar: data: Cannot write: No space left on device")
+        case "stage":
+            host.staged[staging] = "partial", {}
+            host.staged[staging] = "staged", _unpack(received, helper["prefix"])
+        case "verify" if phase in ("", "partial"):
+            raise ValueError("no complete copy is staged")
+        case "verify":
+            host.staged[staging] = "verified", staged
+        case "commit" if phase == "verified":
+            host.data[source] = host.staged.pop(staging)[1]
+        case "commit" if phase:
+            raise ValueError("the copy has not been verified")
+        case "abort":
+            host.staged.pop(staging, None)
+            return b"" if files else b"empty"
+        case "phase":
+            return phase.encode()
+    return b""
+
+
+def _pack(files: dict[str, bytes], prefix: str) -> bytes:
+    archive = io.BytesIO()
+    with tarfile.open(fileobj=archive, mode="w") as tar:
+        root = tarfile.TarInfo(prefix)
+        root.type, root.mode = tarfile.DIRTYPE, 0o755
+        tar.addfile(root)
+        for name, data in sorted(files.items()):
+            member = tarfile.TarInfo(f"{prefix}/{name}")
+            member.size = len(data)
+            tar.addfile(member, io.BytesIO(data))
+    return archive.getvalue()
+
+
+def _unpack(archive: bytes, prefix: str) -> dict[str, bytes]:
+    with tarfile.open(fileobj=io.BytesIO(archive)) as tar:
+        files = {one.name.removeprefix(f"{prefix}/"): file.read() for one in tar if (file := tar.extractfile(one))}
+        if tar.offset >= len(archive):
+            raise ValueError("the stream ended before the end of the archive")
+    return files

@@ -1,0 +1,68 @@
+"""The tar stream on the simulated engine, and its parts that need no engine."""
+
+from __future__ import annotations
+
+import contextlib
+from dataclasses import replace
+from unittest.mock import AsyncMock
+
+import pytest
+
+from backends.engine.client import SdkEngine
+from backends.engine.contexts import EndpointSpec
+from backends.nodes.transport.base import transport_for
+from backends.nodes.volumes.container import HelperStep
+from backends.nodes.volumes.data import NodeData, copy
+from backends.nodes.volumes.measurement import CopyProgress, Measurement, obstacle
+from backends.util.errors import BackendError
+from tests.fake import FakeServer
+
+
+@pytest.mark.parametrize("name", ["copy", "/srv/new/copy"])
+async def test_a_copy_appears_on_commit(name: str) -> None:
+    async with FakeServer("demo") as server:
+        # GIVEN a volume, and a missing destination
+        engine = SdkEngine(transport_for(EndpointSpec(f"unix://{server.socket_path}")))
+        async with contextlib.aclosing(engine):
+            await engine.connect()
+            source, destination = NodeData(engine, "registry-cache", "a"), NodeData(engine, name, "a")
+            assert not (await destination.measure()).exists
+            # WHEN it is copied
+            reports: list[CopyProgress] = []
+            await copy(source, destination, "id", total=1, report=reports.append)
+            await destination.verify("id")
+            assert (await destination.phase("id"), (await destination.measure()).entries) == ("verified", 0)
+            await destination.commit("id")
+            # THEN both hold the same, and another copy is refused
+            assert [chunk async for chunk in source.read()] == [chunk async for chunk in destination.read()]
+            assert (reports[0].seconds_left, reports[-1].seconds_left) == (None, 0)
+            with pytest.raises(BackendError, match=f"^Cannot write .*{name} on a: it already holds data"):
+                await copy(source, destination, "id")
+
+
+@pytest.mark.parametrize("split", [1, 31, 32, 33])
+@pytest.mark.parametrize("status_at", [0, 1, 2])
+async def test_the_end_marker_may_arrive_in_pieces(split: int, status_at: int) -> None:
+    # GIVEN output whose end is split, and that stderr may overtake
+    step, data = HelperStep(AsyncMock(), "read", {}), bytes(2 << 20)
+    output = data + step._marker
+    frames = [("stdout", output[:-split]), ("stdout", output[-split:])]
+    frames.insert(status_at, ("stderr", b"tar: a war\0ning\n%s0\n" % step._marker))
+    # WHEN it is read
+    chunks = [chunk async for chunk in step.output(AsyncMock(read_stream=AsyncMock(side_effect=frames)))]
+    # THEN the marker and the heartbeat are removed
+    assert (b"".join(chunks), list(step.messages)) == (data, ["a warning"])
+
+
+@pytest.mark.parametrize("prefix", ["", "../a", "a/..", "/a", "a,b", "a\n"])
+async def test_a_prefix_is_a_plain_relative_path(prefix: str) -> None:
+    with pytest.raises(BackendError, match="not a valid directory name"):
+        await anext(NodeData(AsyncMock(), "a", "a").read(prefix=prefix))
+
+
+@pytest.mark.parametrize(
+    "change", [{"free": 100}, {"free_entries": 1}, {"remap": "1.1"}, {"is_file": True}, {"has_mounts": True}]
+)
+def test_an_unfit_destination_is_an_obstacle(change: dict[str, object]) -> None:
+    source = Measurement(exists=True, bytes=100, entries=2)
+    assert obstacle(source, replace(source, **change)) and not obstacle(source, source)
