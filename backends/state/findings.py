@@ -271,17 +271,22 @@ def _node_findings(s: Snapshot) -> Iterator[Finding]:
 
 def _describe_rescheduled(node: Node, index: Relations) -> str:
     """Returns a message that says how many tasks of an unreachable node were restarted on other nodes."""
-    tasks = [t for t in index.tasks_on(node.id) if t.state == "running" and t.slot]
+    tasks = [t for t in index.tasks_on(node.id) if t.state == "running"]
     if not tasks:
         return ""
     replaced = sum(
         1
         for t in tasks
-        if any(o.slot == t.slot and o.node_id != node.id and o.state == "running" for o in index.tasks_of(t.service_id))
+        if t.slot
+        and any(
+            o.slot == t.slot and o.node_id != node.id and o.state == "running" for o in index.tasks_of(t.service_id)
+        )
     )
     if replaced == len(tasks):
         return f"its {plural(replaced, 'task')} {'was' if replaced == 1 else 'were'} started on other nodes"
-    return f"{replaced} of its {plural(len(tasks), 'task')} moved to other nodes"
+    staying = sum(not t.slot for t in tasks)
+    rest = f" ({staying} {'is' if staying == 1 else 'are'} global)" if staying else ""
+    return f"{replaced} of its {plural(len(tasks), 'task')} moved to other nodes{rest}"
 
 
 def _network_findings(s: Snapshot) -> Iterator[Finding]:

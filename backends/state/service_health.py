@@ -78,6 +78,8 @@ class ServiceHealth(Struct, frozen=True):
     """Number of replicas that have finished their work."""
     shown: tuple[int, int] = (0, 0)
     """Running and desired tasks as in ``docker service ls``; for a job, progress towards its total."""
+    lost: int = 0
+    """Number of tasks in ``shown`` that are on a down node."""
     may_still_run: bool = False
     """True if the service should have no task, but one was last seen running on a node that is down."""
 
@@ -87,8 +89,13 @@ class ServiceHealth(Struct, frozen=True):
 
     @property
     def replicas(self) -> str:
-        """The count to display, e.g. ``3/4``."""
+        """Docker's count, e.g. ``3/4``."""
         return "{}/{}".format(*self.shown)
+
+    @property
+    def ready(self) -> str:
+        """The count for the UI, without the tasks on a down node."""
+        return f"{self.shown[0] - self.lost}/{self.shown[1]}"
 
 
 def service_health(
@@ -143,7 +150,8 @@ def service_health(
         starting = (slot.current for slot in slots if slot.current.is_active and slot.current is not slot.up)
         health = replace(health, culprit=next(starting, None))
     if shown[0] > running and (lost := sum(_is_lost(task, nodes) for task in tasks or ())):
-        health = replace(health, reason=f"{health.reason}; Docker still counts {plural(lost, 'task')} on a down node")
+        reason = f"{health.reason}; Docker still counts {plural(lost, 'task')} on a down node"
+        health = replace(health, reason=reason, lost=min(lost, shown[0] - running))
     return health
 
 

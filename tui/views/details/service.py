@@ -19,7 +19,7 @@ from backends.util.quoting import command_line, join
 from backends.util.redaction import redacted
 from backends.util.wording import count_of, image_change, listing, short_image
 from tui.text.ago import age, ago, duration, plural
-from tui.text.fit import image_line, width, wrap
+from tui.text.fit import image_line, line_width, width, wrap
 from tui.text.span import Line, line, muted
 from tui.text.symbols import health_state, histogram, sym
 from tui.views.details import spec_text
@@ -302,6 +302,8 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
         symbol = health_state(status)[0]
         node_name = ctx.snapshot.node_name(slot.node_id) if slot.node_id else status
         slots.append(line(f"#{slot.slot} " if slot.slot else "", symbol, f" {node_name}", (f" {address}", "muted")))
+    if line_width(one_row("replicas", spaced(*slots))) > cells:
+        slots = [row[:-1] for row in slots]  # node names matter more than addresses
     unread = listed_tasks(service, ctx.snapshot) is None
     rows += (one_row("replicas", _loading(ctx) if unread else spaced(*slots), cells=cells), *reason)
     if load := load_row(ctx, service.key, cells):

@@ -71,7 +71,7 @@ def _replicas(service: Service, ctx: RenderContext) -> Line:
     h = health(service, ctx)
     style = severity(h.state)
     highlight = style in ("err", "warn") and h.running < h.desired
-    return ((h.replicas, f"{style} bold" if highlight else "muted" if h.state == "stopped" else ""),)
+    return ((h.ready, f"{style} bold" if highlight else "muted" if h.state == "stopped" else ""),)
 
 
 def _state(service: Service, ctx: RenderContext) -> Line:
@@ -102,8 +102,8 @@ def _tag(service: Service, ctx: RenderContext) -> str:
 
 
 def _ready(services: Iterable[Service], ctx: RenderContext) -> str:
-    counts = [h.shown for service in services if (h := health(service, ctx)).state != "complete"]
-    return f"{sum(running for running, _ in counts)}/{sum(desired for _, desired in counts)}"
+    counts = [h for service in services if (h := health(service, ctx)).state != "complete"]
+    return f"{sum(h.shown[0] - h.lost for h in counts)}/{sum(h.shown[1] for h in counts)}"
 
 
 def _networks(service: Service, ctx: RenderContext) -> str:
@@ -174,7 +174,7 @@ _COLUMNS: tuple[Column[Service], ...] = (
         7,
         _replicas,
         _missing,
-        text=lambda r, ctx: health(r, ctx).replicas,
+        text=lambda r, ctx: health(r, ctx).ready,
         align="r",
         keep=True,
         sort_key="C",

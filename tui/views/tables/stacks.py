@@ -87,7 +87,7 @@ def _record(stack: Stack, ctx: RenderContext) -> Record:
         "state": _worst(stack, ctx)[1],
         "running": sum(h.running for h in healths),
         "wanted": sum(h.desired for h in healths if h.state != "complete"),
-        "replicas": "{}/{}".format(*stack_tasks(stack, ctx)),
+        "replicas": "{}/{}".format(*stack_tasks(stack, ctx, as_docker=True)),
         "services": [service.name for service in stack_services(stack, snapshot)],
         "networks": [snapshot.networks[id].name for id in stack.networks if id in snapshot.networks],
         "configs": [snapshot.configs[id].name for id in stack.configs if id in snapshot.configs],

@@ -112,7 +112,7 @@ def header(
     base = "on_prodbar" if session.mark == "production" else "on_surf"
     is_fine = state is LinkState.LIVE and not ctx.snapshot.link.problem
     yields = is_fine and (ctx.stack_scope or session.demo or counts.nodes)
-    status = BarItem(line(" ", connection_status(ctx, session, state), " "), drop_order=4 if yields else 0)
+    status = BarItem(line(" ", connection_status(ctx, session, state), " "), drop_order=3 if yields else 0)
     right = [*_pending_items(ctx, wide), status]
     essential = [item for item in (*left, *right) if not 0 < item.drop_order < _PROBLEM]
     if len(right) > 1 and sum(line_width(item.row) for item in essential) > width:

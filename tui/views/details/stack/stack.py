@@ -58,10 +58,10 @@ def stack_state_line(stack: Stack, ctx: RenderContext) -> Line:
     return tally({w: n for w, n in counts.items() if w not in quiet})
 
 
-def stack_tasks(stack: Stack, ctx: RenderContext) -> tuple[int, int]:
+def stack_tasks(stack: Stack, ctx: RenderContext, *, as_docker: bool = False) -> tuple[int, int]:
     """Adds up the replica counts of the stack's services, except for those that are complete."""
-    counts = [h.shown for h in stack_healths(stack, ctx) if h.state != "complete"]
-    return sum(running for running, _ in counts), sum(desired for _, desired in counts)
+    counts = [h for h in stack_healths(stack, ctx) if h.state != "complete"]
+    return sum(h.shown[0] - (0 if as_docker else h.lost) for h in counts), sum(h.shown[1] for h in counts)
 
 
 def stack_detail(stack: Stack, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
@@ -102,7 +102,7 @@ def _short(name: str, stack: str) -> str:
 
 
 def _service_row(service: Service, h: ServiceHealth | None, stack: str) -> tuple[Line | str, ...]:
-    replicas, status = (h.replicas, health_state(h.state)) if h is not None else ("", ())
+    replicas, status = (h.ready, health_state(h.state)) if h is not None else ("", ())
     return (_short(service.name, stack), replicas, status, muted(short_image(service.image)))
 
 
@@ -156,9 +156,7 @@ def _compact(stack: Stack, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     running, desired = stack_tasks(stack, ctx)
     health = services_health(ctx.snapshot, ctx.now)
     services = stack_services(stack, ctx.snapshot)
-    names = [
-        line(_short(s.name, stack.name), (f" {health[s.id].replicas}", "muted")) for s in services if s.id in health
-    ]
+    names = [line(_short(s.name, stack.name), (f" {health[s.id].ready}", "muted")) for s in services if s.id in health]
     bad = [s.id for s in services if s.id in health and health[s.id].severity in ("err", "warn")]
     networks = [ctx.snapshot.networks[i].name for i in stack.networks if i in ctx.snapshot.networks]
     current = current_revision(stack, ctx)
