@@ -159,6 +159,8 @@ class Snapshot:
     """
     load: Mapping[str, NodeLoad] = field(default_factory=_empty)
     """Latest metrics of nodes and their containers, by node ID."""
+    network_mounts: Mapping[str, tuple[str, ...]] = field(default_factory=_empty)
+    """Mount points of network file systems, by node ID. Nodes whose mount table was not read are absent."""
     killed: Mapping[str, float] = field(default_factory=_empty)
     """Time of the last OOM kill, by service ID, or by container ID for standalone containers."""
     network_faults: tuple[NetworkCheckFault, ...] = ()

@@ -2,9 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from backends.model.base import STACK_LABEL, Key, Kind, Value
 
-_NETWORK_FILESYSTEMS = ("nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs")
+#: Labels for data that may be lost, and for storage that is the same on every node. On a volume, the value is ``true``.
+#: On a service, it is ``true`` or a comma-separated list of volume names and paths.
+DISPOSABLE_LABEL, SHARED_LABEL = "dnet-tui.disposable", "dnet-tui.shared"
+_NETWORK_FILESYSTEMS = (
+    *("nfs", "nfs4", "cifs", "smb3", "ceph", "ceph-fuse", "glusterfs", "gfs2", "ocfs2", "lustre", "beegfs", "gpfs"),
+    *("sshfs", "s3fs", "rclone", "juicefs", "seaweedfs", "mfs", "moosefs", "lizardfs", "gcsfuse", "virtiofs"),
+)
 
 
 def is_shared(driver: str, filesystem: str) -> bool:
@@ -12,7 +20,19 @@ def is_shared(driver: str, filesystem: str) -> bool:
 
     ``filesystem`` is the driver's ``type`` option.
     """
-    return driver not in ("", "local") or filesystem in _NETWORK_FILESYSTEMS
+    return driver not in ("", "local") or filesystem.removeprefix("fuse.") in _NETWORK_FILESYSTEMS
+
+
+def storage_labels(labels: Mapping[str, str]) -> tuple[str, ...]:
+    """Returns which of ``DISPOSABLE_LABEL`` and ``SHARED_LABEL`` are set to true."""
+    return tuple(
+        name for name in (DISPOSABLE_LABEL, SHARED_LABEL) if labels.get(name, "no").lower() in ("", "1", "true", "yes")
+    )
+
+
+def bound_path(options: Mapping[str, str]) -> str:
+    """Returns the host path to which the local driver's ``options`` bind a volume; empty if they do not."""
+    return options.get("device", "") if {"bind", "rbind"} & {*options.get("o", "").split(",")} else ""
 
 
 class Volume(Value, frozen=True, kw_only=True):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from backends.model.base import Key, Kind, Value
-from backends.model.service import Resources
+from backends.model.service import MountSpec, Resources
 
 #: States of a task that has ended: the terminal values of swarmkit's ``api.TaskState``.
 ENDED = frozenset({"complete", "shutdown", "failed", "rejected", "remove", "orphaned"})
@@ -57,6 +57,8 @@ class Task(Value, frozen=True, kw_only=True):
     """Time at which the task entered its current state (``Status.Timestamp``)."""
     interrupted: bool = False
     """True if the task is ``complete``, but was found to have been stopped. Docker does not report this."""
+    mounts: tuple[MountSpec, ...] = ()
+    """Mounts in the task's own spec, without their volume options; empty in older recordings."""
 
     @property
     def key(self) -> Key:

@@ -15,6 +15,7 @@ from backends.model import (
     UpdateStatus,
     VirtualIP,
 )
+from backends.model.storage import bound_path, storage_labels
 from backends.model.wire import rfc3339
 from backends.model.wire import service_json as api
 from backends.model.wire.common import seconds
@@ -94,14 +95,17 @@ def resources(wire: api.ResourcesWire | None) -> Resources:
 
 
 def _mount(mount: api.MountWire) -> MountSpec:
-    driver = mount.VolumeOptions.DriverConfig if mount.VolumeOptions is not None else None
+    volume = mount.VolumeOptions or api.VolumeOptionsWire()
+    driver = volume.DriverConfig or api.VolumeDriverWire()
     return MountSpec(
         type=mount.Type,
         source=mount.Source,
         target=mount.Target,
         read_only=mount.ReadOnly,
-        driver=driver.Name if driver is not None else "",
-        filesystem=(driver.Options or {}).get("type", "") if driver is not None else "",
+        driver=driver.Name,
+        filesystem=(driver.Options or {}).get("type", ""),
+        device=bound_path(driver.Options or {}),
+        labels=storage_labels(volume.Labels or {}),
     )
 
 

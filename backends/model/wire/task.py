@@ -8,8 +8,9 @@ from collections.abc import Callable
 from functools import cache
 
 from msgspec import Raw, field
+from msgspec.structs import astuple
 
-from backends.model import Resources, Task, TaskAttachment
+from backends.model import MountSpec, Resources, Task, TaskAttachment
 from backends.model.relay import RUN_LABEL
 from backends.model.task import ENDED
 from backends.model.wire import rfc3339
@@ -39,9 +40,17 @@ class _RelayLabelWire(Wire):
     run: str | None = field(default=None, name=RUN_LABEL)
 
 
+class _MountWire(Wire):
+    Type: str = "volume"
+    Source: str = ""
+    Target: str = ""
+    ReadOnly: bool = False
+
+
 class _ContainerImageWire(Wire):
     Image: str = ""
     Labels: _RelayLabelWire | None = None
+    Mounts: list[_MountWire] | None = None
 
 
 class _AttachmentSpecWire(Wire):
@@ -103,6 +112,7 @@ def tasks(data: bytes, *, with_relays: bool = False) -> list[Task]:
     """
     share = cache(str)  # interns strings to save memory: 10,000 tasks repeat a few hundred images and nodes
     safe_error = _error_redactor(data)
+    share_mounts = cache(_mounts)
     result = []
     shared: dict[Resources, Resources] = {_NONE: _NONE}
     for t in _TASKS.decode(data):
@@ -111,13 +121,13 @@ def tasks(data: bytes, *, with_relays: bool = False) -> list[Task]:
         status = t.Status or _TaskStatusWire()
         container = status.ContainerStatus
         spec = t.Spec
-        image = ""
+        image, mounts = "", None
         container_id = container.ContainerID if container else ""
         if spec is not None:
             if spec.ContainerSpec is not None:
                 if (labels := spec.ContainerSpec.Labels) is not None and labels.run is not None and not with_relays:
                     continue
-                image = spec.ContainerSpec.Image
+                image, mounts = spec.ContainerSpec.Image, spec.ContainerSpec.Mounts
             elif spec.PluginSpec is not None:
                 image = spec.PluginSpec.Remote
             elif spec.NetworkAttachmentSpec is not None:
@@ -145,9 +155,14 @@ def tasks(data: bytes, *, with_relays: bool = False) -> list[Task]:
                 created=rfc3339.parse(t.CreatedAt),
                 updated=rfc3339.parse(t.UpdatedAt),
                 since=rfc3339.parse(status.Timestamp),
+                mounts=share_mounts(*map(astuple, mounts)) if mounts else (),
             )
         )
     return result
+
+
+def _mounts(*fields: tuple[str, str, str, bool]) -> tuple[MountSpec, ...]:
+    return tuple(MountSpec(type=kind, source=source, target=to, read_only=ro) for kind, source, to, ro in fields)
 
 
 def _error_redactor(data: bytes) -> Callable[[str, str], str]:

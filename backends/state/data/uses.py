@@ -1,0 +1,117 @@
+"""Collects the evidence about a store: the services that mount it, and the tasks and containers that have used it."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+
+from backends.model import RUNNING, Container, Key, MountSpec, Service, Snapshot, Task, Value, Volume
+from backends.state.data.mounts import named_mounts, store_name
+from backends.state.grouping import Grouping
+from backends.state.relations import relations
+
+#: A program that gives up within this many seconds of its task's creation is taken to have stored nothing.
+_FALSE_START = 10.0
+
+
+class DataUse(Value, frozen=True, kw_only=True):
+    """The use of a copy by one task, or by one container that has no known task."""
+
+    key: Key
+    name: str
+    """Such as ``shop_db.1``."""
+    node_id: str
+    service_id: str = ""
+    slot: int = 0
+    writes: bool = True
+    started: bool = True
+    """False if the program never got going. Docker may have created an empty volume for it."""
+    running: bool = False
+    latest: bool = False
+    """True for the newest task of a replica that got a container."""
+    start: float = 0.0
+    end: float | None = None
+    """``None`` while it is running."""
+
+
+def uses_of(snapshot: Snapshot, name: str) -> list[DataUse]:
+    """Returns the known uses of a store, oldest first."""
+    owners = {task.service_id for task in TASKS.of(snapshot, name)}
+    owners.update(SERVICES.ids(snapshot, name), _PER_NODE.ids(snapshot, ""))
+    uses = [use for id in owners & snapshot.services.keys() for use in _by_tasks(snapshot, snapshot.services[id], name)]
+    return sorted((*uses, *_by_containers(snapshot, name)), key=lambda use: (use.start, use.key))
+
+
+def _by_tasks(snapshot: Snapshot, service: Service, name: str) -> Iterator[DataUse]:
+    index = relations(snapshot)
+    tasks = [task for task in reversed(index.tasks_of(service.id)) if task.node_id in snapshot.nodes]
+    latest = {t.replica: t for t in tasks if (t.container_id or t.state == "running") and not t.is_delayed}
+    failing: dict[tuple[int, str], bool] = {}
+    for task in tasks:
+        node, started = snapshot.nodes[task.node_id], _has_started(task, snapshot, failing.get(task.replica, False))
+        failing[task.replica] = task.failed and not started
+        if mounts := [mount for mount in task.mounts if store_name(mount, service, task.slot, node) == name]:
+            # The tasks of a node that is down keep their last state.
+            running = task.state in ("starting", "running") and node.state != "down"
+            yield DataUse(
+                key=task.key,
+                name=index.task_name(task),
+                node_id=node.id,
+                service_id=service.id,
+                slot=task.slot,
+                writes=not all(mount.read_only for mount in mounts),
+                started=started,
+                running=running,
+                latest=latest.get(task.replica) is task and task.desired_state != "remove",
+                start=task.created or 0.0,
+                end=None if running else (task.since if task.is_over else task.updated) or 0.0,
+            )
+
+
+def _has_started(task: Task, snapshot: Snapshot, follows_false_start: bool) -> bool:
+    if not task.is_over:
+        return task.state in ("starting", "running")
+    container = snapshot.containers.get(task.container_id)
+    if not task.container_id or task.state == "rejected" or (container and container.state == "created"):
+        return False
+    is_brief = (task.since or 0.0) - (task.created or 0.0) < _FALSE_START
+    if task.state == "failed":
+        return task.message != "starting" and not (is_brief and (task.exit_code or 0) <= 128)
+    # A task that waits out the restart delay already has a container.
+    return not (is_brief and follows_false_start and not task.exit_code)
+
+
+def _by_containers(snapshot: Snapshot, name: str) -> Iterator[DataUse]:
+    for container in CONTAINERS.of(snapshot, name):
+        if container.task_id not in snapshot.tasks:
+            running = container.state in RUNNING
+            yield DataUse(
+                key=container.key,
+                name=relations(snapshot).short_name(container.name, container.task_id),
+                node_id=container.node_id,
+                service_id=container.service_id,
+                writes=any(store_name(mount) == name and not mount.read_only for mount in _mounts(container)),
+                started=container.state != "created",
+                running=running,
+                start=container.created or 0.0,
+                end=None if running else container.since or container.created or 0.0,
+            )
+
+
+def _mounts(container: Container) -> list[MountSpec]:
+    return [MountSpec(type=m.type, source=m.name or m.source, read_only=m.read_only) for m in container.mounts]
+
+
+def _names(mounts: Sequence[MountSpec]) -> Collection[str]:
+    return {*map(store_name, mounts)} - {""} if mounts else ()
+
+
+def _depends_on_node(service: Service) -> bool:
+    return any("{{" in m.source and (service.mode.is_global or ".Node." in m.source) for m in service.mounts)
+
+
+#: Objects by store name.
+SERVICES: Grouping[Service] = Grouping("services", lambda s: dict(named_mounts(s)), lambda s: s.name)
+TASKS: Grouping[Task] = Grouping("tasks", lambda task: _names(task.mounts), lambda task: task.id)
+CONTAINERS: Grouping[Container] = Grouping("containers", lambda c: _names(_mounts(c)), lambda c: c.id)
+VOLUMES: Grouping[Volume] = Grouping("volumes", lambda volume: (volume.name,), lambda volume: volume.node_id)
+_PER_NODE: Grouping[Service] = Grouping("services", lambda s: ("",) * _depends_on_node(s), lambda s: s.name)
