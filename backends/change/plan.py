@@ -292,7 +292,7 @@ def _limit_undo(undo: Undo, effects: Sequence[PredictedEffect]) -> Undo:
     if effects and all(effect.missing for effect in effects):
         return Undo()
     kinds = {effect.kind for effect in effects if effect.certain}
-    if {"container", "task"} <= kinds:
+    if {"container", "task"} <= kinds and not any((e.action, e.kind) == (Action.CREATE, "service") for e in effects):
         return Undo.impossible("the swarm does not reuse a task's container")
     if undo.request is None:
         lost = summary.lost_volumes(effects) and undo.possible

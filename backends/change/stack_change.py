@@ -102,3 +102,5 @@ class StackChange:
     """Returns the file and line where a service's key is set in the Compose files: ``locate("shop_web", "image")``."""
     secrets: SecretValues = NO_SECRETS
     """The values of the project's secret variables."""
+    takes_over: bool = False
+    """True if the stack replaces the Compose project of its name."""

@@ -90,6 +90,8 @@ class ApiCall:
     """Names of the services of the same stack that must be ready before this request is sent."""
     preparation: ApiCall | None = None
     """An update of the same service that is sent first. It changes the stored spec, but not what the spec means."""
+    undo: Request | None = None
+    """In a takeover, the command that reverts this write on the same node."""
 
     @property
     def parsed(self) -> ParsedPath:

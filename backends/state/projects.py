@@ -62,19 +62,19 @@ def projects(snapshot: Snapshot) -> Mapping[str, Project]:
     """Returns the Compose projects of a standalone engine by name; empty in a swarm."""
     if not is_standalone(snapshot):
         return MappingProxyType({})
-    return _PROJECTS.get(snapshot, (snapshot.containers,), lambda: _grouped(snapshot.containers.values()))
+    return _PROJECTS.get(snapshot, (snapshot.containers,), lambda: by_project(snapshot.containers.values()))
 
 
 def service_of(container: Container) -> str:
     return container.labels.get(f"{_LABEL}service", "") or container.name
 
 
-def _grouped(containers: Iterable[Container]) -> Mapping[str, Project]:
-    by_project: dict[str, list[Container]] = {}
+def by_project(containers: Iterable[Container]) -> Mapping[str, Project]:
+    members: dict[str, list[Container]] = {}
     for container in containers:
         if container.project and container.labels.get(f"{_LABEL}oneoff", "").lower() != "true":
-            by_project.setdefault(container.project, []).append(container)
-    return MappingProxyType({name: Project(name=name, containers=_ordered(all)) for name, all in by_project.items()})
+            members.setdefault(container.project, []).append(container)
+    return MappingProxyType({name: Project(name=name, containers=_ordered(all)) for name, all in members.items()})
 
 
 def _ordered(containers: Iterable[Container]) -> tuple[Container, ...]:

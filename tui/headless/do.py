@@ -12,6 +12,7 @@ from backends.change.run.batch import Batch
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome
 from backends.change.run.report import ChangeResult
+from backends.change.run.takeover import take_over
 from backends.change.run.watch import Goal, interest_for
 from backends.change.verbs import verb_of
 from backends.model.api import Json
@@ -109,6 +110,8 @@ async def confirm_and_send(batch: Batch, args: ChangeCommand, production: bool) 
     try:
         if isinstance(batch, AtomicBatch):
             result = await batch.execute(progress, on_accepted)
+        elif prepared.takes_over:
+            result = await take_over(changer, prepared, progress, on_accepted)
         else:
             result = await changer.apply(prepared, progress, override=plan.fatal, on_accepted=on_accepted)
     except OSError as error:

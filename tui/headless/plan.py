@@ -16,7 +16,7 @@ from backends.change.cli.environment import MAX_INPUT_BYTES, CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.diagnostic import format_diagnostic, with_suggestion
 from backends.change.effects import EFFECT_FIELDS
-from backends.change.line import locate_in_words, parse_words
+from backends.change.line import locate_in_words, parse_line, parse_words
 from backends.change.plan import Plan
 from backends.change.predict.summary import lost_volumes, mounted_at, when_deleted
 from backends.change.request import Request
@@ -33,7 +33,7 @@ from backends.util import folders
 from backends.util.errors import TimedOut
 from backends.util.redaction import redacted
 from tui.headless import plain
-from tui.headless.commands.spec import PlannedCommand, WithNode
+from tui.headless.commands.spec import PlannedCommand, WithConfirmation, WithNode
 from tui.headless.failure import record_error
 from tui.headless.service_changes import service_rows
 from tui.headless.settle import (
@@ -105,10 +105,20 @@ async def prepare(
             plain.print_message(hint)
         return None
     prepared = await changer.prepare(request, environment, expected=())
+    if not isinstance(prepared, Prepared) and (offer := await _accepted_takeover(prepared[0], args)):
+        prepared = await changer.prepare(offer, environment, expected=())
     if not isinstance(prepared, Prepared):
         _print_errors(prepared, args)
         return None
     return changer, prepared
+
+
+async def _accepted_takeover(error: FlagError, args: PlannedCommand) -> Request | None:
+    """Offers to take over the Compose project that is in the way of a deploy. With ``--yes``, nothing is asked."""
+    offer = parse_line(error.alternative) if error.flag == "take-over" and error.alternative else None
+    if not isinstance(offer, Request) or not plain.can_ask() or (isinstance(args, WithConfirmation) and args.yes):
+        return None
+    return offer if await plain.agrees(f"{error.message}. Plan to take it over, with its volumes?") else None
 
 
 async def _with_known_node(connection: ConnectedCluster, request: Request, limit: float) -> Request:

@@ -17,6 +17,7 @@ from backends.change.compose.translate import translate, without_dots
 from backends.change.deploy.other_project import other_project_warnings
 from backends.change.deploy.requests import ComposeDeploy
 from backends.change.deploy.rotation import Rotation
+from backends.change.deploy.takeover import Takeover
 from backends.change.stack.compile import intercept, record_writes
 from backends.change.stack.compose_file import MISSING_DATA, Culprit, locate_cli_error
 from backends.change.stack.fingerprints import add_fingerprints
@@ -25,6 +26,7 @@ from backends.change.stack.loopback import loopback_ports
 from backends.change.stack.order import COMPLETED, HEALTHY, in_dependency_order
 from backends.change.stack.revisions import list_objects, read_revisions, read_stack
 from backends.change.steps import Recorder
+from backends.model import Snapshot
 from backends.model.spec import as_object
 from backends.util import folders
 from backends.util.redaction import redacted_text
@@ -68,11 +70,13 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
     responder.writes = await rotation.rewrite(responder.writes)
     # As with docker compose, a service whose profile is not active is left alone.
     responder.keep({f"{request.name}_{without_dots(name)}" for name in project.inactive})
+    takeover = Takeover(request, recorder, request.host or Snapshot())
+    await takeover.plan(responder)
     await record_writes(request, responder, recorder, env, locate, state)
     recorder.steps = in_dependency_order(recorder.steps, file.depends_on, (HEALTHY, COMPLETED))
     kept = plan_revision(recorder, state, "deploy", file.depends_on, rotation.declared)
     assert recorder.stack is not None
-    facts = [*rotation.facts, *recorder.stack.facts]
+    facts = [*takeover.facts, *rotation.facts, *recorder.stack.facts]
     if recorder.stack.number and (old := rotation.unneeded(kept, await list_objects(recorder.engine, "services"))):
         recorder.housekeeping += old
         names = [f"{effect.kind} {effect.name}" for step in old for effect in step.effects]
@@ -88,7 +92,9 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
     recorder.stack = replace(
         recorder.stack,
         facts=tuple(facts),
+        takes_over=takeover.replaces_project,
         cautions=(
+            *takeover.cautions,
             *other_project_warnings(project, state),
             *rotation.cautions,
             *(f"{note.text}." for note in notes if note.serious),

@@ -11,6 +11,7 @@ from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import Flag, FlagTable, OptionSet, Section, Source, detach_flag
 from backends.change.request import SingleTargetRequest
 from backends.change.stack.requests import StackDeploy
+from backends.model import Snapshot
 
 if TYPE_CHECKING:  # it loads the YAML library
     from backends.change.compose.project import LoadedProject
@@ -57,6 +58,9 @@ class ComposeDeploy(StackDeploy):
             ),
             Flag("profile", types.STRING, "Also deploy the services of this profile", Section.BASIC, repeatable=True),
             StackDeploy.flags["prune"],
+            Flag(
+                "take-over", types.BOOL, "Replace the project's Compose containers; keep their volumes", Section.BASIC
+            ),
             _ROLLBACK_ON_FAILURE,
             replace(StackDeploy.flags["resolve-image"], section=Section.SENDING),
             _AUTH,
@@ -75,6 +79,8 @@ class ComposeDeploy(StackDeploy):
     """The stack's name; empty to use the name of the Compose project."""
     project: LoadedProject | None = field(default=None, compare=False, repr=False)
     """The parsed Compose files; ``None`` until they are loaded to plan the command."""
+    host: Snapshot | None = field(default=None, compare=False, repr=False)
+    """The cluster, with only the Compose containers of the connected node; fetched to plan the command."""
 
     @property
     def arguments(self) -> tuple[str, ...]:

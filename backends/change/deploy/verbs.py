@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any
 
 from backends.change.cli.flags import Source
-from backends.change.deploy import compile, operate, rollback
+from backends.change.deploy import compile, operate, rollback, takeover
 from backends.change.deploy.preflight import preflight
 from backends.change.deploy.requests import (
     ComposeDeploy,
@@ -74,11 +74,15 @@ def _plan(request: SingleTargetRequest, snapshot: Snapshot, compiled: Compiled |
 def _check(request: SingleTargetRequest, snapshot: Snapshot, context: CheckContext) -> Iterator[Diagnostic]:
     if isinstance(request, ComposeDeploy) and request.name:
         yield from check_name(request.name, "STACK")
-    if request.options.flag("rollback-on-failure") and request.options.flag("detach"):
-        yield error("--rollback-on-failure must wait for the result", "detach", "omit --detach")
+    for flag in ("rollback-on-failure", "take-over"):
+        if request.options.flag(flag) and request.options.flag("detach"):
+            yield error(f"--{flag} must wait for the result", "detach", "omit --detach")
 
 
 def _undo(request: SingleTargetRequest, compiled: Compiled, snapshot: Snapshot) -> Undo:
+    if compiled.stack is not None and compiled.stack.takes_over:
+        then = "once its tasks have stopped, run docker compose up -d --force-recreate"
+        return Undo(StackRemove(names=(request.name,)), then)
     if compiled.stack is not None and compiled.stack.undo:
         return Undo(StackRollback(name=request.name, revision=str(compiled.stack.undo)))
     if any(service.stack == request.name for service in snapshot.services.values()):
@@ -103,6 +107,7 @@ VERBS = (
         compile.deploy,
         plan=plan.deploy,
         load=compile.load,
+        fetch_inputs=takeover.with_projects,
         preflight=preflight,
         done=plan.deployed,
         on_success=remember_deploy,

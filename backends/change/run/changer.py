@@ -538,7 +538,7 @@ class Changer:
         goals = self.goals(prepared, outcome)
         if outcome.state is OutcomeState.DONE:
             accepted(outcome, goals)
-        rolls_back = prepared.plan.request.options.flag("rollback-on-failure")
+        rolls_back = prepared.plan.request.options.flag("rollback-on-failure") and not prepared.takes_over
         result = await self.follow(prepared, outcome, goals, on_progress, wait_forever=wait_forever and not rolls_back)
         if rolls_back and result.status in (ChangeStatus.FAILING, ChangeStatus.REFUSED) and outcome.done:
             return await self._rolled_back(prepared, result, on_progress, accepted)

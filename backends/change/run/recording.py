@@ -12,11 +12,12 @@ from dataclasses import replace
 from uuid import uuid4
 
 from backends.change.deploy.requests import StackRollback
+from backends.change.network.requests import NetworkConnect
 from backends.change.request import Request, redacted_line, render
 from backends.change.run.bound import Prepared
 from backends.change.run.identity import digest, fingerprint, inspected_identity, planned_identity
 from backends.change.run.outcome import id_of
-from backends.change.run.unfinished import ChangeRecord, Step, StepState, Tracker
+from backends.change.run.unfinished import CONVERGE, FORMAT, PROCEDURE_FORMAT, ChangeRecord, Step, StepState, Tracker
 from backends.change.steps import ApiCall, Compiled, SpecChange
 from backends.change.verbs import verb_of
 from backends.model import Kind
@@ -45,6 +46,9 @@ def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request]
                 steps[at] = replace(pause, undo=line, parallel=True)
                 last = replace(steps[at], part=len(parts) + number, group=len(steps), line=line, undo=pause.line)
                 steps.append(last)
+    takes_over = next((stack.name for part in parts if (stack := part.compiled.stack) and stack.takes_over), "")
+    if takes_over:
+        steps.append(Step(part=-1, what="wait for the services", line=steps[-1].line, group=0, action=CONVERGE))
     try:
         folder = os.getcwd()
     except OSError:
@@ -52,7 +56,13 @@ def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request]
     requests = (prepared.plan.request for prepared in parts)
     stopped = tuple(name for request in requests if isinstance(request, StackRollback) for name in request.stopped)
     return ChangeRecord(
-        id=uuid4().hex[:12], title=redacted_text(title), folder=folder, steps=tuple(steps), stopped=stopped
+        format=PROCEDURE_FORMAT if takes_over else FORMAT,
+        id=uuid4().hex[:12],
+        title=redacted_text(title),
+        folder=folder,
+        steps=tuple(steps),
+        stopped=stopped,
+        takes_over=takes_over,
     )
 
 
@@ -77,10 +87,11 @@ def _steps(prepared: Prepared, part: int, first: int) -> Iterator[Step]:
         elif step.action == "start" and (name := request.options.text("name")):
             step = replace(step, what=f"start container {name}", name=name, line=_line("start", name))
         else:
-            step = replace(step, undo=_reverse(step))
+            step = replace(step, undo=_stored(write.undo) or _reverse(step))
         if step.node in prepared.snapshot.nodes:
             host = _line("-H", f"ssh://{prepared.snapshot.node_name(step.node)}")
-            step = replace(step, line=step.line.replace("docker", host, 1), undo=step.undo.replace("docker", host, 1))
+            line = step.line.replace("docker", host, 1) if request.is_docker else step.line
+            step = replace(step, line=line, undo=step.undo.replace("docker", host, 1))
         yield step
 
 
@@ -102,10 +113,14 @@ def step_of(write: ApiCall, prepared: Prepared) -> Step:
         id = prepared.bound.get((Kind(noun), name), "")
         if not id and (existing := getattr(prepared.snapshot, collection).get(name)) is not None:
             id, name = name, existing.name
-    node = prepared.entry.node
+    node = prepared.snapshot.node_id if write.undo else prepared.entry.node
     where = f" on {prepared.snapshot.node_name(node)}" if node else ""
     what = f"{action} {noun} {name}".strip() + where
     identity = planned_identity(prepared.snapshot, collection, name) if action == "remove" else ""
+    if isinstance(write.undo, NetworkConnect):  # an undo recreates the network, with another ID
+        id, name = str(nested(write.body, "Container")), write.undo.container
+        collection, identity = "containers", f"{id}/{write.undo.network}"
+        what = f"disconnect {name} from {write.undo.network}{where}"
     step = Step(part=0, group=0, line="", what=what, node=node, action=action, collection=collection)
     planned = fingerprint(collection, write.body) if collection == "services" and write.body else ""
     return replace(step, name=name, id=id, identity=identity, before=before, planned=planned)

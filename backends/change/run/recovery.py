@@ -35,6 +35,7 @@ from backends.change.run.procedure import ProcedureState, ProcedureVerb
 from backends.change.run.recording import step_of
 from backends.change.run.report import ChangeResult, target_noun
 from backends.change.run.unfinished import (
+    CONVERGE,
     ChangeRecord,
     InUse,
     Operation,
@@ -47,10 +48,12 @@ from backends.change.run.unfinished import (
 from backends.change.service.images import check_images, warned
 from backends.change.service.requests import is_rollback
 from backends.change.stack.lock import remove_dead_locks
+from backends.change.stack.remains import may_write
 from backends.change.stack.requests import StackDeploy
+from backends.change.stack.revisions import list_objects, read_revisions
 from backends.change.steps import ApiCall, Compiled, inspect
 from backends.change.verbs import verb_of
-from backends.model import Key, Kind, Service
+from backends.model import STACK_LABEL, Key, Kind, Service
 from backends.model.spec import Spec, nested
 from backends.model.wire import rfc3339
 from backends.state.fresh_tasks import fetch_tasks
@@ -120,7 +123,9 @@ class Unfinished:
         else:
             left = ((at, step) for at, step in steps if step.state is not StepState.DONE and not _replaced(step))
             groups = (list(members) for _, members in groupby(left, lambda pair: pair[1].group))
-            commands = [RecoveryCommand(g[0][1].line, g[0][1], tuple(at for at, _ in g)) for g in groups]
+            commands = [
+                RecoveryCommand(g[0][1].line, g[0][1], tuple(at for at, s in g if s.action != CONVERGE)) for g in groups
+            ]
         return [c for c in commands if c.line], [c.step.what for c in commands if not c.line]
 
     def request(self, *, undo: bool) -> Recovery | str:
@@ -210,6 +215,8 @@ async def find_unfinished(changer: Changer) -> tuple[list[Unfinished], list[Path
     changes = []
     for record in (record for record in records if record.belongs_to(changer.cluster.snapshot)):
         states = await asyncio.gather(*(_probed(changer, step) for step in record.steps))
+        if record.takes_over:  # a container that still runs may be about to stop
+            states = [old if old.action == "stop" else new for old, new in zip(record.steps, states, strict=True)]
         change = Unfinished(record, replace(record, steps=tuple(states)))
         if change.record.half_done:
             changes.append(change)
@@ -273,6 +280,8 @@ async def _probed(changer: Changer, step: Step) -> Step:
             done = True
         else:
             return replace(step, foreign=True)
+    elif (step.action, step.collection) == ("disconnect", "containers"):
+        done = nested(current, "NetworkSettings", "Networks", step.identity.partition("/")[2]) is None
     elif step.action in _CONTAINER_STATES:
         field, value = _CONTAINER_STATES[step.action]
         done = current is not None and nested(current, "State", field) is value
@@ -396,7 +405,7 @@ async def prepare_recovery(changer: Changer, recovery: Recovery) -> RecoveryPlan
     later = [
         f"{command.line} cannot be previewed yet ({part.rstrip('.')}); it is tried after the earlier steps."
         for command, part in zip(commands, planned, strict=True)
-        if isinstance(part, str)
+        if isinstance(part, str) and not recovery.unfinished.record.takes_over
     ]
     if changed := _changed_since(recovery.unfinished.record, parts):
         later.append(f"This may overwrite later changes that someone else made to {listing(changed, 8)}.")
@@ -477,14 +486,19 @@ class RecoveryPlan(AtomicBatch):
         failures: list[str] = []
         all_results: list[ChangeResult] = []
         written: set[str] = set()
+        stack = project = operation.record.takes_over if recovery.undo else ""
         for wave in _batches([command for command, _ in self.planned]):
             step = self.planned[wave[0]][0].step
+            if stack and step.collection != "services":
+                if problem := await self._wait_until_gone(stack, on_progress):
+                    return [*failures, problem], all_results
+                stack = ""
             if not step.parallel and (step.collection == "networks" or not recovery.undo):
                 await self._wait_for_rollouts(operation, on_progress)
             parts: list[tuple[RecoveryCommand, Part]] = []
             for number in wave:
                 command, part = self.planned[number]
-                if isinstance(part, str) or part[1].plan.errors or command.step.id in written:
+                if project or isinstance(part, str) or part[1].plan.errors or command.step.id in written:
                     part = await _plan(self.changer, recovery, command, recovery.parts[number])
                 written.update(filter(None, [command.step.id]))
                 if isinstance(part, str):
@@ -506,6 +520,22 @@ class RecoveryPlan(AtomicBatch):
             if failures and not recovery.undo:
                 break
         return failures, all_results
+
+    async def _wait_until_gone(self, stack: str, on_progress: ProgressCallback) -> str:
+        """Waits until no task of a stack can write to its volumes, and drops its revisions. Returns any error."""
+        engine, clock = self.changer.engine, self.changer.clock
+        end = clock.monotonic() + _ROLLOUT_TIMEOUT
+        on_progress(f"waiting for the tasks of {stack} to exit")
+        try:
+            while await may_write(engine, stack):
+                if clock.monotonic() > end or await list_objects(engine, "services", f"{STACK_LABEL}={stack}"):
+                    return f"The stack {stack} still runs, so the Compose project stays stopped."
+                await clock.sleep(_POLL_INTERVAL)
+            for revision in await read_revisions(engine, stack):
+                await engine.call("DELETE", f"/configs/{revision.id}")
+        except BackendError as error:
+            return str(error)
+        return ""
 
     async def _wait_for_rollouts(self, operation: Operation, on_progress: ProgressCallback) -> None:
         """Waits for the rolling updates that an interrupted docker command started.

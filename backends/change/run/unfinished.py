@@ -23,8 +23,10 @@ from backends.change.run.shutdown import FOLDER, RunningChange, running
 from backends.model import Snapshot
 from backends.util import folders
 
-#: A procedure has its own format, because versions that do not know it would replay its command line.
+#: A procedure or takeover has its own format, because versions that do not know it would replay its command line.
 FORMAT, PROCEDURE_FORMAT = 1, 2
+#: The action of a step that only waits. It stays pending until the record is discarded.
+CONVERGE = "converge"
 
 
 class StepState(StrEnum):
@@ -107,6 +109,8 @@ class ChangeRecord:
     steps: tuple[Step, ...]
     stopped: tuple[str, ...] = ()
     """The services that an automatic rollback leaves stopped, which its command line cannot express."""
+    takes_over: str = ""
+    """The Compose project that a stack of the same name replaces."""
     procedure: dict[str, Any] = field(default_factory=dict)
     """The state of a procedure. Its only step has its command line and phase."""
 
@@ -160,7 +164,7 @@ def read(path: Path) -> ChangeRecord:
         if os.fstat(file.fileno()).st_uid != os.geteuid():
             raise ValueError("it belongs to another user")
     if (
-        record.format != (PROCEDURE_FORMAT if record.procedure else FORMAT)
+        record.format != (PROCEDURE_FORMAT if record.procedure or record.takes_over else FORMAT)
         or record.id != path.stem
         or not record.steps
     ):

@@ -27,6 +27,7 @@ from backends.change.service.check import taken_ports
 from backends.change.service.logins import has_login
 from backends.change.service.pinning import keep_pin, overruled_warnings
 from backends.change.service.registry import LookupFailure, failure_fix, failure_reason, look_up
+from backends.change.stack.adopted import adopt, adopted
 from backends.change.stack.compose_file import Culprit
 from backends.change.stack.hints import DeployHints
 from backends.change.stack.history import declared_by, plan_revision
@@ -44,6 +45,7 @@ from backends.change.stack.validity import violations
 from backends.change.steps import ApiCall, Lookup, Recorder, filters, query, segment
 from backends.model import STACK_LABEL
 from backends.model.api import Json
+from backends.model.container import PROJECT_LABEL
 from backends.model.spec import Spec, as_object, image_of, nested, replicas
 from backends.util.errors import ApiError, BackendError, NotFound
 from backends.util.quoting import command_line
@@ -325,9 +327,10 @@ async def record_writes(
 
     # Service specs by ID, kept up to date with the requests queued so far.
     services = {service["ID"]: as_object(service["Spec"]) for service in await recorder.list("/services")}
+    freed = {step.parsed.name for step in recorder.steps if step.method == "DELETE"}
     taken = {
-        "networks": {network["Name"] for network in listed},
-        "services": {spec["Name"] for spec in services.values()},
+        "networks": {network["Name"]: network for network in listed if network["Id"] not in freed},
+        "services": {spec["Name"]: spec for spec in services.values()},
     }
     if not_in_file := responder.not_in_file:
         recorder.warnings.append(f"Not in the file: {listing(not_in_file)}. --prune removes such services.")
@@ -344,7 +347,9 @@ async def record_writes(
         body, kind = as_object(call.body), collection.removesuffix("s")
         if rest == "create" and str(body.get("Name")) in taken.get(collection, ()):
             message = f"{kind} {body['Name']} already exists and is not part of this stack"
-            raise refuse(message, "STACK", "use another name for the stack")
+            if nested(taken[collection], body["Name"], "Labels", PROJECT_LABEL) == request.name and request.is_docker:
+                raise refuse(message, "STACK", "to replace its Compose project, use dnet-tui deploy --take-over")
+            raise refuse(message, "STACK", f"remove that {kind} if it is unused, or rename it in the file")
         if not rest.endswith("/update"):
             placeholder = placeholder_id(call) if rest == "create" else ""
             services.pop(rest, None)
@@ -403,6 +408,7 @@ async def _service_updates(
         async with slots:
             before = as_object(nested(responder.services.get(id), "Spec"))
             recorder.warnings += overruled_warnings(before, body, "the file")
+            adopt(body, adopted(before))
             after = reconciled_spec(before, keep_pin(before, body), networks, recorder.api_version)
             error = (
                 "" if after == before else await recorder.validate_update("service", id, _without_new(after, networks))

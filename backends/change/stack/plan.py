@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from backends.change.effects import Action
 from backends.change.plan_summary import ChangedValue, DeployAction, Effect, PlanSummary, ServiceChange, Undo
@@ -28,7 +29,10 @@ def deploy(request: StackDeploy, snapshot: Snapshot, compiled: Compiled | None =
         file = listing(request.options.values("compose-file"))
         text = f"Compares {request.name or 'the stack'} with {file or 'its files'}, and shows what would change."
         return PlanSummary(title, (text,))
-    return summary(title, request, snapshot, compiled, deployed(request, compiled))
+    result = summary(title, request, snapshot, compiled, deployed(request, compiled))
+    if compiled.stack is not None and compiled.stack.takes_over:
+        return replace(result, title=f"Take over {request.name} from Compose", action="Take over")
+    return result
 
 
 def summary(
@@ -60,7 +64,7 @@ def summary(
     waits = [f"{_name(step)} for {listing(step.waits_for)}" for step in compiled.writes if step.waits_for]
     facts += [("waits", f"{'; '.join(waits)}; stops if a dependency fails")] if waits else []
     facts += stack.facts
-    if request.options.flag("rollback-on-failure"):
+    if request.options.flag("rollback-on-failure") and not stack.takes_over:
         then = f"rolls back to revision {stack.undo}" if stack.undo else "stops; there is no revision to roll back to"
         facts.append(("on failure", then))
     counts = {action: [outcome for outcome in outcomes if outcome.action is action] for action in DeployAction}
@@ -78,6 +82,8 @@ def summary(
     stops = sum(outcome.stops for outcome in outcomes)
     verbs = "stops or restarts" if stops == 1 else "stop or restart"
     otherwise = "Tasks may stop or restart." if may_stop(compiled.effects) else "No running task is affected."
+    if stack.takes_over:
+        otherwise = f"Takes over the Compose project {request.name}, which is down until the services run."
     scaled_to_0 = [e.name for e in compiled.effects if e.scaled_to_zero]
     outage = f" No tasks of {listing(scaled_to_0)} remain." if scaled_to_0 else ""
     tally = f"Services: {totals}." if totals else "No service changes."

@@ -56,6 +56,12 @@ async def read_remains(engine: Lookup, stack: str, steps: Iterable[ApiCall]) -> 
     return StackRemains(tuple(sorted(removed & networks)), len(tasks), grace / 1e9)
 
 
+async def may_write(engine: Lookup, stack: str) -> bool:
+    """Returns whether a stack has services or tasks that have not exited. Raises ``BackendError``."""
+    listed = [await list_objects(engine, each, f"{STACK_LABEL}={stack}") for each in ("services", "containers/json")]
+    return any(listed) or bool(await _stopping_tasks(engine, stack, set()))
+
+
 async def _stopping_tasks(engine: Lookup, stack: str, networks: set[str]) -> list[Spec]:
     """Returns the live tasks of a stack's removed services. If the stack still exists, only those on ``networks``."""
     label = f"{STACK_LABEL}={stack}"

@@ -53,7 +53,8 @@ class StackDeploy(SingleTargetRequest):
         ``--reset-rotated`` and ``--skip-checks`` are removed, because they turn off safety checks and are meant for a
         single deploy. So is ``--pin-data``, since pins last.
         """
-        values = {name: texts for name, texts in self.options.items if name not in ("reset-rotated", "skip-checks")}
+        once = ("reset-rotated", "skip-checks", "take-over")
+        values = {name: texts for name, texts in self.options.items if name not in once}
         return replace(self, options=OptionSet.of(self.flags, values), pin_data=False)
 
 

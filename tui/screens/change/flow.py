@@ -31,6 +31,7 @@ from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import written_fields
 from backends.change.run.recovery import Recovery, prepare_recovery
 from backends.change.run.report import ChangeResult, target_noun
+from backends.change.run.takeover import take_over
 from backends.change.run.watch import Goal, interest_for, is_watched
 from backends.change.service.requests import is_rollback
 from backends.change.stack.requests import StackDeploy
@@ -285,6 +286,9 @@ class ChangeFlow:
         """Shows why a docker command is invalid. Errors in Compose files open a dialog from which the user can edit the
         file.
         """
+        if errors[0].flag == "take-over" and (offer := offered_deploy(errors)):
+            self._start(replace(change, request=offer, confirm=True))  # the plan itself is the offer
+            return
         is_deploy = isinstance(change.request, StackDeploy)
         in_files = any(error.file is not None for error in errors) and (is_deploy or change.on.refused is None)
         if not (in_files or (is_deploy and (len(errors) > 1 or offered_deploy(errors)))):
@@ -458,9 +462,12 @@ class ChangeFlow:
                         change.on.ended()
                     return
                 ((changer, prepared),) = batch.parts
-                end = await changer.apply(
-                    prepared, on_status, override=plan.fatal, wait_forever=True, on_accepted=on_accepted
-                )
+                if prepared.takes_over:
+                    end = await take_over(changer, prepared, on_status, on_accepted)
+                else:
+                    end = await changer.apply(
+                        prepared, on_status, override=plan.fatal, wait_forever=True, on_accepted=on_accepted
+                    )
                 waiting.cancel()
                 if end.overwritten and sent.superseded:
                     return
