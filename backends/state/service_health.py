@@ -8,6 +8,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from backends.model import STOPPED_LABEL, Mode, Node, Service, Task
+from backends.model.base import HELD_LABEL
 from backends.model.service import ONE_OFF_LABEL
 from backends.state.constraints import matching_nodes
 from backends.state.exits import SCHEDULE_DELAY, is_periodic, keeps_running
@@ -172,7 +173,7 @@ def _idle(base: ServiceHealth, service: Service, tasks: Sequence[Task], nodes: M
     if service.is_stopped:
         before = service.labels[STOPPED_LABEL]
         counted = before.isdecimal() and len(before) < 10
-        reason = "its stack was stopped" + (f"; starts again with {plural(int(before), 'replica')}" if counted else "")
+        reason = stop_reason(service) + (f"; starts again with {plural(int(before), 'replica')}" if counted else "")
         return replace(base, state="stopped", desired=0, reason=reason + (left and f"; {left}"), error="", failures=0)
     if service.mode.is_global:
         return replace(base, state="pending", reason="no node can run its tasks", problem=Problem.UNSCHEDULABLE)
@@ -426,3 +427,8 @@ def _job(base: ServiceHealth, service: Service, nodes: Mapping[str, Node]) -> Se
     if base.running:
         return replace(base, state="running", reason=count)
     return replace(base, state="starting" if base.desired else "stopped", reason=count)
+
+
+def stop_reason(service: Service) -> str:
+    title = service.labels.get(HELD_LABEL)
+    return f'stopped for "{title}"' if title else "its stack was stopped"

@@ -138,6 +138,8 @@ class JournalEntry:
     """An ``EntryKind`` value, or any other string if a later version wrote the entry."""
     watcher: str = ""
     """The process that is waiting for the result, if any."""
+    procedure: bool = False
+    """True if the command updated ``objects`` several times, such as a backup that stops and starts a service."""
 
     def as_of_now(self) -> JournalEntry:
         """The result of an accepted change is unknown once no process waits for it."""

@@ -148,6 +148,7 @@ class Run(Generic[S]):
     observed: dict[str, str] = field(default_factory=dict)
     """Digests of objects by ID, with which steps detect other people's changes."""
     _warnings: list[str] = field(default_factory=list)
+    _updated: set[str] = field(default_factory=set)
     _locks: list[StackLock] = field(default_factory=list)
     _in_doubt: bool = False
     """True if a write got no response, and may still be applied."""
@@ -200,6 +201,10 @@ class Run(Generic[S]):
         """Sends writes to a node, or to the manager. Raises ``BackendError`` unless all were applied."""
         return await self._send(Compiled(self.request, calls), await self.cluster.engine_at(node))
 
+    async def send_recorded(self, recorder: Recorder) -> Outcome:
+        """Like ``send``, but an update is retried if only its object's version has changed."""
+        return await self._send(recorder.compiled(self.request), self.cluster.engine)
+
     async def _send(self, compiled: Compiled, engine: Engine) -> Outcome:
         async def to_the_end() -> Outcome:  # a write that is left in flight could arrive after its undo
             outcome = await send(compiled, engine, reconnect=engine.connect, clock=self.clock)
@@ -222,7 +227,8 @@ class Run(Generic[S]):
             after = {**after, "TaskTemplate": {**after["TaskTemplate"]}}
             ensure_dict(after["TaskTemplate"], "Placement")  # see service/missing_placement.py
             recorder.update("service", current, after, after["Name"])
-            await self._send(recorder.compiled(self.request), self.cluster.engine)
+            self._updated.add(f"service/{id}")
+            await self.send_recorded(recorder)
 
     async def wait(self, service_ids: Iterable[str]) -> dict[str, str]:
         """Waits until services are healthy. Returns a sentence for each that is not, by ID."""
@@ -270,8 +276,9 @@ class Run(Generic[S]):
         state = OutcomeState.DONE if status in (ChangeStatus.DONE, ChangeStatus.FAILING) else OutcomeState(status.value)
         outcome = Outcome(self.request, state, message, warnings=tuple(dict.fromkeys(self._warnings)))
         seconds = self.clock.monotonic() - started
+        entry = replace(self.prepared.entry, objects=tuple(sorted(self._updated)), procedure=True)
         with contextlib.suppress(OSError):
-            self.journal.append(with_outcome(self.prepared.entry, outcome).ended(status, message, seconds))
+            self.journal.append(with_outcome(entry, outcome).ended(status, message, seconds))
         return ChangeResult(status, message, outcome, seconds)
 
     async def _locked(self, undo: bool) -> tuple[ChangeStatus, str]:
@@ -290,6 +297,7 @@ class Run(Generic[S]):
                 cause = f"{self.operation.record.title} did not complete: {_sentence(error)} "
                 self.progress("undoing the completed steps")
                 message = await self.verb.back(self)
+                cause = "" if self.state.committed else cause  # it was safer to finish
         except (BackendError, OSError) as error:
             return ChangeStatus.FAILING, f"{cause}{_sentence(error)} Steps remain: run dnet-tui recover."
         if self._in_doubt:
@@ -298,7 +306,7 @@ class Run(Generic[S]):
         return ChangeStatus.FAILING if cause else ChangeStatus.DONE, f"{cause}{message}"
 
     async def _begin(self) -> None:
-        for name in sorted(set(self.state.locks)):
+        for name in sorted(set(self.state.locks)) if self.prepared.snapshot.is_manager else ():
             self._locks.append(StackLock(self.cluster.engine, name))
             await self._locks[-1].acquire()
         if not self.resumed:

@@ -22,6 +22,8 @@ from backends.util.wording import duration, listing
 
 #: Seconds between polls, for a stop beyond its grace period, and for Swarm to give a task a node.
 _POLL, _STOP_MARGIN, _ASSIGN_TIMEOUT = 0.2, 60.0, 20.0
+#: Seconds beyond its grace period for a task that is on other data, whose node may be down.
+_KILL_MARGIN = 5.0
 _KILLED = "137"
 
 
@@ -133,6 +135,8 @@ async def release(run: Run[Any], services: Sequence[ServiceUser], final: Callabl
 
 async def _scale_up(run: Run[Any], user: ServiceUser, spec: Spec) -> None:
     """Replicas on several nodes start one by one, each time with one more node allowed."""
+    if stopped(spec) is spec:
+        await _wait_for_old_tasks(run, user)
     if user.replicas is None:
         return await run.update_service(user.id, started)
     title, nodes = run.operation.record.title, await _node_ids(run)
@@ -148,6 +152,18 @@ async def _scale_up(run: Run[Any], user: ServiceUser, spec: Spec) -> None:
         if by_slot and found != homes:
             await run.update_service(user.id, partial(scaled, 0, homes))
             raise BackendError(f"Swarm did not place replica {count} on {run.cluster.snapshot.node_name(homes[-1])}.")
+
+
+async def _wait_for_old_tasks(run: Run[Any], user: ServiceUser) -> None:
+    """Swarm would start a new task while the one that was scaled away still writes to the same data."""
+    since = run.clock.monotonic()
+    while nodes := {task.node_id for task in await tasks_of(run, user) if task.holds_resources}:
+        late = run.clock.monotonic() - since - user.grace
+        if late > _STOP_MARGIN:
+            raise BackendError("its old task has not stopped.")
+        if late > _KILL_MARGIN and nodes.isdisjoint(user.homes):
+            return
+        await run.clock.sleep(_POLL)
 
 
 async def _assigned(run: Run[Any], user: ServiceUser, count: int) -> tuple[str, ...]:

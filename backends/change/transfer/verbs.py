@@ -2,4 +2,6 @@
 
 from __future__ import annotations
 
-VERBS = ()
+from backends.change.transfer.move.plan import MOVE
+
+VERBS = (MOVE,)

@@ -174,6 +174,7 @@ def with_journal(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
             stack = [Key(Kind.STACK, incident.stack or stack_of(past, incident.lanes[0]))]
             for target in (*incident.lanes, *stack):
                 requested[target].append(index)
+    replaced: set[int] = set()
     for entry in _applied(past):
         seen = Observation(at=entry.time, source="journal", text=f"{entry.line} ({entry.detail or entry.outcome})")
         targets = (*entry.keys, Key(Kind.STACK, entry.name)) if entry.noun == Kind.STACK else entry.keys
@@ -183,7 +184,10 @@ def with_journal(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
         ]
         for index in caused:
             result[index] = replace(result[index], evidence=(*result[index].evidence, seen))
-        if not caused:
+        # A procedure is one entry, instead of one for each of its stops and starts.
+        steps = sorted(index for index in caused if entry.procedure and result[index].severity == "chg")
+        replaced.update(steps)
+        if entry.procedure or not caused:
             result.append(
                 Incident(
                     id=f"journal/{entry.id or entry.time}",
@@ -196,10 +200,10 @@ def with_journal(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
                     lanes=tuple(
                         key for key in (*entry.keys, Key(Kind.NODE, entry.node)) if key.id and key in past.names
                     ),
-                    evidence=(seen,),
+                    evidence=(seen, *(each for index in steps for each in result[index].evidence if each != seen)),
                 )
             )
-    return result
+    return [incident for index, incident in enumerate(result) if index not in replaced]
 
 
 def _applied(past: Past) -> Iterator[JournalEntry]:

@@ -13,12 +13,13 @@ from backends.diagnosis.why.fixes import stop_first
 from backends.diagnosis.why.process import rivals
 from backends.diagnosis.why.stages import program
 from backends.model import STOPPED_LABEL, Task
-from backends.model.base import STOPPED_CONSTRAINT
+from backends.model.base import HELD_LABEL, STOPPED_CONSTRAINT
 from backends.state.exits import CANCELLED, SCHEDULE_DELAY, keeps_running
 from backends.state.health_checks import has_health_check
 from backends.state.placement import placement, taken_ports
 from backends.state.relations import relations
 from backends.state.remedies import ELSEWHERE
+from backends.state.service_health import stop_reason
 from backends.state.slots import SETTLING, Problem, created_at
 from backends.util.quoting import command_line
 from backends.util.wording import duration
@@ -41,6 +42,9 @@ def _stopped(case: Case) -> Explanation | None:
         return None
     if not service.is_stopped:
         return Explanation(Cause.STOPPED, "it is scaled to 0", (), case.update("--replicas", 1), confirmed=True)
+    if HELD_LABEL in service.labels:
+        advice = "It starts again when that ends. After an interruption, run dnet-tui recover where it was started."
+        return Explanation(Cause.STOPPED, stop_reason(service), advice=advice, confirmed=True)
     count = service.labels[STOPPED_LABEL] if service.labels[STOPPED_LABEL].isdecimal() else "1"
     flags = ("--constraint-rm", STOPPED_CONSTRAINT) if service.mode.is_global else ("--replicas", count)
     advice = service.stack and f"To start the whole stack: {command_line('dnet-tui start', service.stack)}"

@@ -1,0 +1,155 @@
+"""Carries out, finishes or undoes a move. The source is only read.
+
+Until the services are pinned to the destination, a resumed move copies everything again: someone may have started them
+on the source meanwhile.
+"""
+
+from __future__ import annotations
+
+import contextlib
+
+from backends.change.effects import Action, PredictedEffect
+from backends.change.run.procedure import Remaining, Run, reach
+from backends.change.service.pinning import compose_line
+from backends.change.stack.stopping import stopped
+from backends.change.transfer.downtime import check_stopped, hold, launch, release, start, stop, tasks_of
+from backends.change.transfer.holding import holder, released
+from backends.change.transfer.marking import mark_current
+from backends.change.transfer.move.state import MovePhase, MoveState, kind_of
+from backends.change.transfer.users import Users, restart_effects
+from backends.nodes.volumes.data import NodeData
+from backends.util.errors import BackendError
+from backends.util.wording import listing, size
+
+
+async def forward(run: Run[MoveState]) -> str:
+    if run.state.phase in (MovePhase.COPYING, MovePhase.RETURNING):
+        await _copy(run)
+    if run.state.phase == MovePhase.SWITCHING:
+        await _switch(run)
+    state = run.state
+    if not state.committed:
+        for user in state.movers:
+            if not holder((await run.service(user.id)).get("Spec")):
+                raise BackendError(f"Someone has redeployed or removed {user.name}.")
+        if run.resumed and await _has_arrived(run):
+            run.save(committed=True)
+    if problems := await launch(run, state.arrived):
+        if not run.state.committed:
+            run.save(phase=MovePhase.RETURNING)
+        raise BackendError(" ".join(problems.values()))
+    return await _conclude(run)
+
+
+async def _copy(run: Run[MoveState]) -> None:
+    state, name_of = run.state, run.cluster.snapshot.node_name
+    engines = await reach(run.cluster, state.nodes)
+    await _switch_back(run)
+    run.save(phase=MovePhase.COPYING)
+    await stop(run, state.users)
+    targets = []
+    for number, store in enumerate(state.copied, 1):
+        source = NodeData(engines[store.source], store.name, name_of(store.source))
+        target = NodeData(engines[state.destination], store.name, state.destination_name, await source.definition())
+        label = store.name + f" ({number} of {len(state.copied)})" * (len(state.copied) > 1)
+        if run.resumed:
+            await target.abort(run.id)
+        async with contextlib.aclosing(source.read()) as chunks:
+            metered = run.metered(chunks, f"copying {label}", store.stream_bytes)
+            await target.stage(run.id, metered, replace=store.replaces or state.installed)
+        run.progress(f"verifying {label}")
+        await target.verify(run.id)
+        for text in (*source.warnings, *target.warnings):
+            run.warn(f"{store.name}: {text}")
+        targets.append(target)
+    await check_stopped(run, state.users)
+    run.save(installed=True, committed=state.replaces_own)
+    for target in targets:
+        await target.commit(run.id)
+    await check_stopped(run, state.users)
+    run.save(phase=MovePhase.SWITCHING)
+
+
+async def _switch(run: Run[MoveState]) -> None:
+    """Pins all services before any of them starts, so that they never run on different copies."""
+    state = run.state
+    for user in state.movers if run.resumed and not state.committed else ():
+        spec, previous = map((await run.service(user.id)).get, ("Spec", "PreviousSpec"))
+        if any(each and stopped(each) is not each for each in (spec, previous if holder(previous) else None)):
+            run.save(phase=MovePhase.RETURNING, started=True)
+            raise BackendError(f"{user.name} has been started since its data was copied.")
+    for user in state.arrived.services:
+        await hold(run, user, state.moved)
+    await mark_current(run, state.destination, [store.name for store in state.stores])
+    run.save(phase=MovePhase.STARTING, started=True)
+
+
+async def _has_arrived(run: Run[MoveState]) -> bool:
+    for user in run.state.movers:
+        tasks = [task for task in await tasks_of(run, user) if task.node_id == run.state.destination]
+        if user.replicas and not any(task.is_up for task in tasks):
+            return False
+    return any(user.replicas for user in run.state.movers)
+
+
+async def _conclude(run: Run[MoveState]) -> str:
+    run.save(committed=True)
+    state = run.state
+    await release(run, state.movers)
+    await start(run, Users(tuple(user for user in state.users.services if user not in state.movers)))
+    text = f"{listing([*state.placements])} moved to {state.destination_name}"
+    if sources := sorted({run.cluster.snapshot.node_name(store.source) for store in state.copied}):
+        text += f" with {size(sum(store.size for store in state.copied))}; the old copy stays on {listing(sources)}"
+    return f"{text}. For the Compose file: {compose_line(state.pin)}"
+
+
+async def back(run: Run[MoveState]) -> str:
+    state, there = run.state, run.state.destination_name
+    if state.phase == MovePhase.STARTING and await _has_arrived(run):
+        run.warn(f"The move was finished instead of undone: the copy on {there} is in use, and may have new writes.")
+        return await _conclude(run)
+    if state.phase == MovePhase.STARTING:
+        run.save(phase=MovePhase.RETURNING)
+    await _switch_back(run)
+    if state.started:
+        run.warn(f"Anything that was written on {there} is only in the copy there, which is kept.")
+    elif state.installed:
+        run.warn(f"What was already copied to {there} is kept; to move again, add --replace.")
+    await start(run, state.users)
+    done = f"{listing([*state.placements])} {'are' if state.movers[1:] else 'is'} as before, on the original data."
+    try:
+        for store in state.copied:
+            engine = (await reach(run.cluster, [state.destination]))[state.destination]
+            await NodeData(engine, store.name, there).abort(run.id, remove=not store.existed)
+    except BackendError as error:
+        raise BackendError(f"{done} A partial copy may remain on {there}: {error}", hint=error.hint) from error
+    return done
+
+
+async def _switch_back(run: Run[MoveState]) -> None:
+    """Stops the services that are pinned to the destination, and gives them their old placement."""
+    state = run.state
+    for user in state.movers:
+        spec, old = (await run.service(user.id)).get("Spec", {}), state.placements[user.name]
+        if holder(spec) and (released(spec) != old.restore(released(spec))):
+            await hold(run, user, old.restore)
+    for source in {store.source for store in state.copied if state.installed}:
+        await mark_current(run, source, [store.name for store in state.copied if store.source == source])
+
+
+def remaining(state: MoveState, undo: bool) -> Remaining:
+    names, there, effects = listing([*state.placements]), state.destination_name, restart_effects(state.users)
+    if undo:
+        lines = [f"Returns {names} to the original data, and removes any partial copy from {there}."]
+        if state.phase == MovePhase.STARTING:
+            lines.append(f"If everything already runs on {there}, finishes the move instead, to keep its new writes.")
+        loss = f"Anything that was written on {there} stays behind in the copy there."
+        return Remaining(tuple(lines), effects, (loss,) * state.started)
+    if state.phase in (MovePhase.SWITCHING, MovePhase.STARTING):
+        return Remaining((f"Pins {names} to the verified copy on {there}, and waits until healthy.",), effects)
+    lost = [store.name for store in state.copied if store.replaces or state.started]
+    return Remaining(
+        (f"Stops {names}, copies the data to {there} again, and continues the move.",),
+        (*effects, *(PredictedEffect(Action.REMOVE, kind_of(name), name, node=there) for name in lost)),
+        tuple(f"What {name} now holds on {there} is deleted." for name in lost),
+    )

@@ -1,0 +1,73 @@
+"""Decides which services and stores a move includes, and which copy of each store is the source."""
+
+from __future__ import annotations
+
+from backends.change.cli.flag_error import refuse
+from backends.change.transfer.users import placed
+from backends.model import Service, Snapshot
+from backends.state.constraints import matching_nodes
+from backends.state.data.stores import DataStore, stores_of
+from backends.state.relations import relations
+from backends.util.wording import listing
+
+
+def scope_of(service: Service, snapshot: Snapshot, chosen: str) -> tuple[list[Service], dict[str, str]]:
+    """Returns the services that share data with ``service``, itself included, and each store's source node.
+
+    ``chosen`` is the node ID from ``--from``. Raises ``BadCommand``.
+    """
+    services, sources = [service], dict[str, str]()
+    for member in services:
+        _check_movable(member, snapshot)
+        for mount, store in stores_of(member, snapshot):
+            if store.at_risk and store.name not in sources and not (mount.read_only and store.kind == "bind"):
+                is_chosen = chosen and (member is service or store.copy_on(chosen))
+                source = sources[store.name] = chosen if is_chosen else _source(store, member, snapshot)
+                services += [s for s in store.services if s not in services and _follows(s, store, source, snapshot)]
+    # A directory includes those below it.
+    return services, {
+        name: node
+        for name, node in sources.items()
+        if not any(name.startswith(f"{other}/") and sources[other] == node for other in sources)
+    }
+
+
+def nodes_of(service: Service, snapshot: Snapshot) -> set[str]:
+    return {task.node_id for task in placed(relations(snapshot).tasks_of(service.id))}
+
+
+def _check_movable(service: Service, snapshot: Snapshot) -> None:
+    if service.is_job or service.mode.is_global:
+        raise refuse(
+            f"{service.name} is a {'job' if service.is_job else 'global service'}, which cannot move", "SERVICE"
+        )
+    if any(".Node." in mount.source for mount in service.mounts):
+        raise refuse(f"The name of a mount of {service.name} depends on its node", "SERVICE", "use a fixed name")
+    writes = any(store.at_risk and not mount.read_only for mount, store in stores_of(service, snapshot))
+    if writes and len(nodes := nodes_of(service, snapshot)) > 1:
+        where = listing(sorted(map(snapshot.node_name, nodes)))
+        raise refuse(f"The replicas of {service.name} have separate data on {where}", "SERVICE", "scale it to 1 first")
+
+
+def _source(store: DataStore, service: Service, snapshot: Snapshot) -> str:
+    own = nodes_of(service, snapshot) or _allowed(service, snapshot)
+    # Unrelated services on other nodes may use the same path.
+    found = own if len(own) == 1 and (store.kind == "bind" or not store.current) else {*store.current}
+    found = found | {stray.home for stray in store.strays} | (own & {*store.unknown} if len(own) == 1 else set())
+    if len(found) == 1:
+        return found.pop()
+    states = {copy.node_id: store.state_of(copy) for copy in store.copies}
+    copies = listing(sorted(f"{snapshot.node_name(id)} ({states.get(id, 'in use')})" for id in found))
+    message = f"{store.name} has copies on {copies}" if found else f"It is unknown which node has {store.name}"
+    raise refuse(message, "from", "name the node with the right data: --from NODE")
+
+
+def _allowed(service: Service, snapshot: Snapshot) -> set[str]:
+    return {node.id for node in matching_nodes(snapshot.nodes.values(), service.constraints)}
+
+
+def _follows(other: Service, store: DataStore, source: str, snapshot: Snapshot) -> bool:
+    """Whether another user of a store must move too. One that is confined to other nodes has its own copy."""
+    if other.is_job or other.mode.is_global or other.is_one_off:
+        return False
+    return source in ((store.kind == "bind" and nodes_of(other, snapshot)) or _allowed(other, snapshot))
