@@ -7,6 +7,7 @@ import contextlib
 import time
 from collections import Counter
 from dataclasses import replace
+from functools import partial
 
 from backends.change.line import parse_line
 from backends.change.plan import ConfirmationLevel
@@ -20,6 +21,7 @@ from backends.change.verbs import verb_of
 from tests.differential import inventory
 from tests.differential.commands import add_database_image
 from tests.differential.compare import mismatches, not_sent, rejection_loops, warned_of_rejections
+from tests.differential.markers import Markers, volume_folder
 from tests.lab import lab as labs
 from tests.lab.engine_api import EngineError, wait_for
 from tests.lab.images import BOX
@@ -48,10 +50,11 @@ class Trial:
         """Commands that stopped at a dependency that failed or did not become ready."""
         self.effects = []
         """The last prediction."""
+        self.markers = Markers(partial(volume_folder, lab))
         self._warned = set()
 
-    async def run(self, node, line, *, stdin=b""):
-        """Returns the plan, or ``None`` where there was none."""
+    async def run(self, node, line, *, stdin=b"", restores=None):
+        """Returns the plan, or ``None`` where there was none. ``restores`` holds the markers of a backup."""
         if line.startswith("!commit"):
             self._commit(node, *line.split()[1].split(":"))
             return None
@@ -59,6 +62,8 @@ class Trial:
         request = parse_line(command)
         assert isinstance(request, Request), (line, request)
         request = replace(request, node=node)
+        self.markers.write(self.state)
+        self.markers.expected |= restores or {}
         changer = await Changer(self.cluster, Journal(None), "lab").for_request(request)
         prepared = await changer.prepare(request, replace(changer.environment, read_input=lambda: stdin), expected=())
         if not isinstance(prepared, Prepared) or (
@@ -122,7 +127,9 @@ class Trial:
                         self.lab.manager.api("DELETE", f"/services/{id}")
                     return await self.settle()
                 problems = self.state.unsettled()
-                problems += mismatches(effects, before, self.state, complete=done) if effects is not None else []
+                if effects is not None:
+                    problems += mismatches(effects, before, self.state, complete=done)
+                    problems = problems or list(self.markers.mismatches(effects, before, self.state))
             except EngineError as error:
                 problems = [str(error)]
             if not problems or time.monotonic() > deadline:
