@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from enum import IntEnum, StrEnum
@@ -52,11 +53,13 @@ class Action(StrEnum):
     ABANDON = "abandon"
     """A task starts without its data, or on an old copy. The data in its volume or bind mount stays on ``node``."""
     FLOAT = "float"
-    """A local volume or bind mount has no known data yet, and nothing will keep its service on one node."""
+    """No constraint keeps a service on one node, so a later task may miss what is written to a local mount."""
     SPLIT = "split"
     """Tasks that share a local volume or bind mount run on different nodes, and so see different files."""
     OVERLAP = "overlap"
     """Two containers can write to one volume or bind mount at the same time."""
+    REJECT = "reject"
+    """A task cannot start on ``node``, which lacks the source of its bind mount."""
     UNMOUNT = "unmount"
     """A service no longer mounts a named volume or host path that it had mounted read-write."""
     EXPOSE = "expose"
@@ -149,19 +152,17 @@ class PredictedEffect:
     """ID of the container that this effect removes together with its anonymous volumes; empty if there is none."""
     rollout: RolloutConfig | None = None
     """For a task replaced by an update or rollback, the ``UpdateConfig`` or ``RollbackConfig`` that applies."""
-    home: str = ""
-    """For a volume or bind mount, the ID of the node that has its data; empty if none is known to have any."""
+    advisory: bool = False
+    """True for a hazard to data that is often intended, and so is only a warning."""
+    destinations: int = 0
+    """The number of nodes on which a task can start without its data."""
     old_copies: tuple[str, ...] = ()
-    """The nodes on which the task would start on another copy of its data."""
-    lacking: tuple[str, ...] = ()
-    """The nodes that would reject the task, because they lack the source of its bind mount."""
-    others: tuple[str, ...] = ()
-    """The other writers of a volume or bind mount, or the source that replaces it."""
+    """Those of them that have another copy."""
 
     @property
     def service(self) -> str:
         """The service of ``owner``, which may be a task."""
-        return self.owner.partition(".")[0]
+        return re.sub(r"\.\d+$", "", self.owner)
 
     @property
     def wants_pin(self) -> bool:
@@ -170,7 +171,7 @@ class PredictedEffect:
 
     @property
     def risk_level(self) -> RiskLevel:
-        if self.housekeeping:
+        if self.housekeeping or self.advisory:
             return RiskLevel.NONE
         if self.action is Action.REMOVE:
             if self.kind == "task":  # an old task in the task history; its volumes are reported separately

@@ -8,13 +8,15 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 
+from msgspec.structs import replace as changed
+
 from backends.change.cli.image_reference import with_tag
 from backends.change.effects import Action, PredictedEffect, changed_fields
 from backends.change.image.removal import ImageStore, can_be_pulled
 from backends.change.names import find, find_image, find_network, find_node, find_service
 from backends.change.predict import containers, other_tasks, swarm, tasks, volumes
 from backends.change.predict.capacity import contended, with_capacity
-from backends.change.predict.existing_data import with_missed_data
+from backends.change.predict.data import gather
 from backends.change.predict.exposure import exposed
 from backends.change.predict.inspector import Inspector
 from backends.change.service.check import checked_service
@@ -58,16 +60,14 @@ async def predicted(compiled: Compiled, inspector: Inspector) -> Compiled:
     direct = await predictor.of_steps()
     if predictor.reaches_tasks(direct):
         await inspector.read_other_tasks()
-        await inspector.read_volumes(predictor.nodes_with_volumes(direct))
         if inspector.snapshot is not initial:
             predictor = _Predictor(compiled, inspector)
             direct = await predictor.of_steps()
         direct = await predictor.with_other_tasks(direct)
     lost = iter(await volumes.deleted_with([effect for effects in direct for effect in effects], inspector))
-    steps = [
-        replace(step, effects=tuple(each for effect in effects for each in (effect, *next(lost))))
-        for step, effects in zip(compiled.steps, direct, strict=True)
-    ]
+    direct = [[each for effect in effects for each in (effect, *next(lost))] for effects in direct]
+    await predictor.add_data_hazards(direct)
+    steps = [replace(step, effects=tuple(effects)) for step, effects in zip(compiled.steps, direct, strict=True)]
     return replace(compiled, steps=tuple(steps))
 
 
@@ -109,18 +109,15 @@ class _Predictor:
         """
         return bool(self._written_nodes) or any(effect.kind == "task" for effects in steps for effect in effects)
 
-    def nodes_with_volumes(self, steps: list[list[PredictedEffect]]) -> set[str]:
-        """Returns the IDs of the nodes where a task that mounts a named volume is about to be replaced.
-
-        The new task may start on a different node, without the volume's data.
-        """
-        owners = {
-            name
-            for name, service in self._services.items()
-            if not service.mode.is_global and any(mount.type == "volume" and mount.source for mount in service.mounts)
-        }
-        ids = {e.id for effects in steps for e in effects if e.starts_task and e.owner in owners}
-        return {task.node_id for id in ids if (task := self._snapshot.tasks.get(id)) is not None and task.node_id}
+    async def add_data_hazards(self, steps: list[list[PredictedEffect]]) -> None:
+        """Adds each hazard to the first API call that concerns its service, or else to the last that has any effect."""
+        effects = [effect for step in steps for effect in step]
+        if not any(effect.kind in ("service", "task") for effect in effects):
+            return
+        after = replace(self._snapshot, services={each.id: each for each in self._services.values()})
+        by_service = {e.owner or e.name: step for step in steps[::-1] for e in step if e.kind in ("service", "task")}
+        for hazard in await gather.of_services(effects, after, self._inspector):
+            (by_service.get(hazard.service) or next(filter(None, steps[::-1]))).append(hazard)
 
     async def _effects(self, step: ApiCall) -> list[PredictedEffect]:
         path = step.parsed
@@ -152,12 +149,10 @@ class _Predictor:
     async def _with_volumes(self, effects: list[PredictedEffect], starting: list[Service]) -> list[PredictedEffect]:
         """Predicts what happens to volumes when services start new tasks. Returns ``effects`` plus these predictions.
 
-        ``starting`` lists the services. The predictions cover new volumes, image pulls, and volumes whose existing data
-        is on a different node.
+        ``starting`` lists the services. The predictions cover new volumes and image pulls.
         """
         for service in starting:
             effects = [*effects, *await volumes.of_new_tasks(service, self._inspector)]
-            effects = await with_missed_data(service, effects, self._snapshot, self._inspector)
         return effects
 
     async def with_other_tasks(self, steps: list[list[PredictedEffect]]) -> list[list[PredictedEffect]]:
@@ -202,12 +197,6 @@ class _Predictor:
         before, after, previous = update.before, update.after, update.previous
         new = self._written(after, old.id)
         effects = with_capacity(list(tasks.updated(old, new, update, snapshot)), new, snapshot)
-        effects += [
-            PredictedEffect(Action.UNMOUNT, "volume", mount.source, owner=old.name, path=mount.target)
-            for mount in old.mounts
-            if mount.type == "volume" and not mount.read_only
-            if mount.source not in ("", *(kept.source for kept in new.mounts))
-        ]
         if fields := changed_fields(before, after):
             effects.insert(0, PredictedEffect(Action.CHANGE, "service", old.name, old.id, fields=fields))
         restores = rollback or is_rollback(self._request)  # a rollback may be sent as an ordinary update
@@ -236,7 +225,8 @@ class _Predictor:
         return tasks.SpecUpdate(before, after, previous, templates, rollback)
 
     def _written(self, spec: Spec, id: str = "") -> Service:
-        service = checked_service(spec, id).service
+        service = checked_service(spec, id or f"new-{spec.get('Name')}").service
+        service = changed(service, created=self._snapshot.services.get(id, service).created)
         self._services[service.name] = service
         return service
 
@@ -247,7 +237,9 @@ class _Predictor:
             self._attach([str(nested(step.body, "HostConfig", "NetworkMode"))])
             return await containers.created(params.get("name", ""), as_object(step.body), self._inspector)
         if name in self._new_containers:
-            return [PredictedEffect(Action.START, "container", self._new_containers[name], node=self._node)]
+            start = PredictedEffect(Action.START, "container", self._new_containers[name], node=self._node)
+            body = as_object(next(each.body for each in self._steps if each.id_placeholder == name))
+            return [start, *await gather.of_container(start.name, body, self._inspector)]
         container = find(self._snapshot, Kind.CONTAINER, name)
         details = await self._inspector.read(
             f"/containers/{segment(container.id if container is not None else name)}/json"
@@ -259,6 +251,8 @@ class _Predictor:
         effects = list(containers.action_effects(act, params, as_object(step.body), details, self._snapshot))
         if any(effect.action in (Action.START, Action.STOP, Action.RESTART) for effect in effects):
             self._attach(nested(details, "NetworkSettings", "Networks") or ())
+        if effects and effects[0].action is Action.START:
+            effects += await gather.of_container(effects[0].name, details, self._inspector)
         return effects
 
     def _attach(self, networks: Iterable[str]) -> None:

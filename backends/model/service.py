@@ -75,6 +75,7 @@ class MountSpec(Value, frozen=True, kw_only=True):
     """Driver of the volume; empty for the default."""
     filesystem: str = ""
     """The volume driver's ``type`` option, such as ``nfs``."""
+    subpath: str = ""
     device: str = ""
     """The host path behind a volume with the option ``o=bind``."""
     labels: tuple[str, ...] = ()

@@ -12,10 +12,10 @@ from functools import partial
 from itertools import chain
 
 from backends.change.cli.flag_error import BadCommand, FlagError
-from backends.change.deploy.probes import has_bind_source
 from backends.change.diagnostic import Diagnostic, DiagnosticLevel, error, format_diagnostic, warning
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.node_queries import not_checked, query_nodes
+from backends.change.predict.probes import has_bind_source
 from backends.change.service.check import checked_service
 from backends.change.service.images import check_images
 from backends.change.service.parts import CONTAINER

@@ -35,7 +35,7 @@ def update(request: NodeUpdate, snapshot: Snapshot, compiled: Compiled | None = 
     if role and nodes and is_manager(nodes[0]) is not (role == "manager"):
         description = demote((request.name,), snapshot) if role == "worker" else promote((request.name,), snapshot)
     if availability:
-        description = _merge(name, description, _availability(availability, name, nodes, snapshot, bool(compiled)))
+        description = _merge(name, description, _availability(availability, name, nodes, snapshot, compiled))
         if availability == "active" and compiled is not None and (counts := task_counts(compiled.effects)):
             description = replace(description, main=(*description.main, f"{task_summary(counts)}."))
     added, removed = options.values("label-add"), options.values("label-rm")
@@ -71,19 +71,21 @@ def _merge(name: str, first: PlanSummary, second: PlanSummary) -> PlanSummary:
     )
 
 
-def _availability(availability: str, name: str, nodes: Sequence[Node], snapshot: Snapshot, fresh: bool) -> PlanSummary:
+def _availability(
+    availability: str, name: str, nodes: Sequence[Node], snapshot: Snapshot, compiled: Compiled | None
+) -> PlanSummary:
     if availability == "pause":
         message = f"Schedules no new tasks on {name}; running tasks stay."
         return PlanSummary(f"Pause {name}", (message,), action="Pause")
     if availability != "drain":
         message = f"Allows new tasks on {name} again; running tasks are not rebalanced."
         return PlanSummary(f"Activate {name}", (message,), action="Activate")
-    effects = drain(nodes, snapshot)
+    effects = drain(nodes, snapshot, compiled.effects if compiled else ())
     kind = "a manager" if any(is_manager(node) for node in nodes) else "a worker"
     facts = (("quorum", f"unchanged: {name} stays {kind}; {votes(snapshot)}"), *effects.facts())
     return PlanSummary(
         f"Drain {name}",
-        (effects.message if fresh else effects.forecast,),
+        (effects.message if compiled else effects.forecast,),
         drain=effects,
         cautions=tuple(effects.warnings()),
         facts=facts,
@@ -119,7 +121,7 @@ def remove(request: NodeRemove, snapshot: Snapshot, compiled: Compiled | None = 
     names = _display_names(request.names, snapshot)
     lines = [f"Removes {names} from the swarm; it needs a join token to rejoin."]
     lines += [f"{node.name} is {node.state}." for node in nodes]
-    effects = drain([node for node in nodes if node.state == "ready"], snapshot)
+    effects = drain([node for node in nodes if node.state == "ready"], snapshot, compiled.effects if compiled else ())
     managers = [node for node in nodes if is_manager(node)]
     change = demoting(managers, snapshot) if managers else None
     if effects.moved:

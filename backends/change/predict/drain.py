@@ -9,8 +9,10 @@ from operator import attrgetter
 
 import msgspec
 
-from backends.change.predict.tasks import displaced, local_data, moves_away
+from backends.change.effects import Action, PredictedEffect
+from backends.change.predict.tasks import displaced, moves_away
 from backends.model import Kind, Node, Service, Snapshot, Task
+from backends.state.data.stores import local_data
 from backends.state.placement import placement, reserved
 from backends.state.relations import Relations, relations
 from backends.state.service_health import FAILURE_WINDOW
@@ -45,10 +47,8 @@ class DisplacedTasks:
     """Estimated seconds for a new task to start: the shortest time from creation to running among the service's running
     tasks. ``None`` if unknown.
     """
-    volumes: tuple[str, ...] = ()
-    """Names of the local volumes whose data stays on the drained node."""
-    binds: tuple[str, ...] = ()
-    """Host directories that the tasks bind-mount."""
+    data: tuple[str, ...] = ()
+    """The volumes and host paths whose data stays behind while the tasks start elsewhere."""
     ports: tuple[str, ...] = ()
     """The service's host-mode published ports, such as ``8080/tcp``. They move to another node with the tasks."""
     unknown: str = ""
@@ -64,7 +64,7 @@ class DisplacedTasks:
 
     @property
     def leaves_data(self) -> bool:
-        return bool(self.volumes or self.binds)
+        return bool(self.data)
 
     @property
     def stranded(self) -> bool:
@@ -91,13 +91,6 @@ class DisplacedTasks:
         if self.stranded:
             reason = self.pending_reason + (self.outage and f"; {self.outage}")
             yield f"{plural(len(self.tasks), 'task')} of {self.service.name} would stay pending: {reason}."
-
-    def left_behind(self) -> Iterator[str]:
-        where = f"on {self.destinations[0]}" if len(self.destinations) == 1 else "elsewhere"
-        for kind, sources in (("volume", self.volumes), ("directory", self.binds)):
-            if sources and not self.stop_only:
-                uses = f"{self.service.name} uses the local {kind} {listing(sources)}."
-                yield f"{uses} The data does not move: the {kind} starts empty {where}."
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,25 +130,30 @@ class Drain:
         )
         if not count:
             return f"No tasks move off {names}.{stop_note}"
-        pronoun = "it" if count == 1 else "them"
-        return f"The swarm stops {plural(count, 'task')} on {names} and starts {pronoun} on other nodes.{stop_note}"
+        starting = sum(len(moved.tasks) for moved in moving if not moved.stranded)
+        pronoun, stops = "it" if count == 1 else "them", f"The swarm stops {plural(count, 'task')} on {names}"
+        if not starting:
+            return f"{stops}; no other node can run {pronoun}.{stop_note}"
+        return (
+            f"{stops} and starts {pronoun if starting == count else f'{starting} of them'} on other nodes.{stop_note}"
+        )
 
     @property
     def forecast(self) -> str:
         """Replaces ``message`` where no plan is shown beside it, and so does not promise that tasks start."""
         count = plural(sum(len(moved.tasks) for moved in self.moved), "task") if self.tasks_listed else "the tasks"
         text = f"The swarm stops {count} on {listing([node.name for node in self.nodes])}, and moves those that it can."
+        if left := [name for moved in self.moved for name in moved.data]:
+            text += f" The data in {listing([*dict.fromkeys(left)], 2)} does not move."
         return " ".join((text, *self.losses())) if self.moved or not self.tasks_listed else self.message
 
     @property
     def asides(self) -> tuple[str, ...]:
         """The sentences that ``losses`` and a table of ``moved`` repeat."""
-        return (self.message, *(text for moved in self.moved for text in (*moved.pending(), *moved.left_behind())))
+        return (self.message, *(text for moved in self.moved for text in moved.pending()))
 
     def losses(self) -> Iterator[str]:
-        """Sums up the data that stays behind and the tasks that stay pending, however many services they concern."""
-        if left := [name for moved in self.moved if not moved.stop_only for name in (*moved.volumes, *moved.binds)]:
-            yield f"The data in {listing([*dict.fromkeys(left)], 2)} does not move: tasks start without it elsewhere."
+        """Sums up the tasks that stay pending, however many services they concern."""
         if stranded := [moved for moved in self.moved if moved.stranded]:
             reason = "no other node can run them" if stranded[1:] else stranded[0].pending_reason
             yield f"{listing([moved.service.name for moved in stranded], 2)} would stay pending: {reason}."
@@ -163,7 +161,7 @@ class Drain:
             yield f"dnet-tui loses access to {listing(self.linked)}: its relay task stops."
 
     def warnings(self) -> Iterator[str]:
-        """Yields one sentence for each risk of the drain, such as tasks that would stay pending or data left behind."""
+        """Yields one sentence for each risk of the drain, such as tasks that would stay pending."""
         for moved in self.moved:
             name = moved.service.name
             if moved.out_of_attempts:
@@ -174,7 +172,6 @@ class Drain:
             yield from moved.pending()
             if moved.failing and not (moved.other_tasks or moved.stranded):
                 yield f"Recent tasks of {name} failed: it may not start on another node."
-            yield from moved.left_behind()
             if moved.unknown:
                 yield f"{name} may stay pending: dnet-tui cannot check which nodes have {moved.unknown}."
             if moved.ports and not moved.stop_only:
@@ -206,23 +203,27 @@ class Drain:
 
     @property
     def leaves_data(self) -> bool:
-        return any(moved.leaves_data and not moved.stop_only for moved in self.moved)
+        return any(moved.leaves_data for moved in self.moved)
 
 
 def _gib(size: int) -> str:
     return f"{size / _GIB:.1f} GiB" if size else "none"
 
 
-def drain(nodes: Sequence[Node], snapshot: Snapshot) -> Drain:
-    """Predicts which tasks move, stop or stay pending if the given nodes are drained."""
+def drain(nodes: Sequence[Node], snapshot: Snapshot, effects: Sequence[PredictedEffect] = ()) -> Drain:
+    """Predicts which tasks move, stop or stay pending if the given nodes are drained.
+
+    The command's ``effects`` tell which nodes would reject a task.
+    """
     index = relations(snapshot)
     ids = {node.id for node in nodes}
     services = {task.service_id for id in ids for task in index.tasks_on(id)} & snapshot.services.keys()
     leaving = {s: [task for id in ids for task in displaced(snapshot.services[s], id, snapshot)] for s in services}
     without = _without(ids, snapshot)
     load = Counter(task.node_id for task in without.tasks.values() if not task.is_over)
+    rejections = [effect for effect in effects if effect.action is Action.REJECT]
     moved = [
-        _displaced_tasks(snapshot.services[id], tasks, ids, index, without, load)
+        _displaced_tasks(snapshot.services[id], tasks, ids, index, without, load, rejections)
         for id, tasks in leaving.items()
         if tasks
     ]
@@ -271,20 +272,28 @@ def _without(ids: set[str], snapshot: Snapshot) -> Snapshot:
 
 
 def _displaced_tasks(
-    service: Service, tasks: Sequence[Task], ids: set[str], index: Relations, without: Snapshot, load: Counter[str]
+    service: Service,
+    tasks: Sequence[Task],
+    ids: set[str],
+    index: Relations,
+    without: Snapshot,
+    load: Counter[str],
+    rejections: Sequence[PredictedEffect],
 ) -> DisplacedTasks:
-    data = local_data(service, index.snapshot, {task.node_id for task in tasks})
-    volumes, binds = (tuple(m.source or m.target for m in data if m.type == kind) for kind in ("volume", "bind"))
     ports = tuple(f"{p.published}/{p.protocol}" for p in service.ports if p.mode == "host" and p.published)
     if not moves_away(service):
-        return DisplacedTasks(service, tuple(tasks), (), True, volumes=volumes, binds=binds, ports=ports)
+        return DisplacedTasks(service, tuple(tasks), (), True, ports=ports)
     eligible = placement(service, without)
     destinations = tuple(node.name for node in sorted(eligible.fitting, key=lambda node: (load[node.id], node.name)))
+    lacking = {effect.node: effect.name for effect in rejections if effect.owner == service.name}
+    destinations = tuple(name for name in destinations if name not in lacking)
     live = [t for t in index.tasks_of(service.id) if t.is_up]
     rest = sum(1 for task in live if task.node_id not in ids)
     starts = [t.since - t.created for t in live if t.since is not None and t.created is not None]
     start = min((s for s in starts if 0 <= s <= _MAX_START_TIME), default=None)
     pending_reason = "" if destinations else eligible.summary
+    if eligible.fitting and not destinations:
+        pending_reason = f"no other eligible node has {listing(sorted({*lacking.values()}))}"
     outage = "" if rest else _describe_outage(start, bool(destinations))
     return DisplacedTasks(
         service,
@@ -295,8 +304,7 @@ def _displaced_tasks(
         outage,
         rest,
         start,
-        volumes,
-        binds,
+        tuple(mount.source for mount in local_data(service, index.snapshot) if destinations),
         ports,
         eligible.unknown,
         _is_failing(index.tasks_of(service.id), live, index.snapshot.taken),

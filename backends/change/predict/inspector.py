@@ -6,13 +6,22 @@ An example is the volumes that an image declares, which are not in dnet-tui's ca
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Awaitable, Callable, Collection
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
+from msgspec import json
+
 from backends.change.steps import Lookup, filters, image_segments, inspect_path, query
-from backends.model import Snapshot, Volume
+from backends.model import Kind, Service, Snapshot
 from backends.model.spec import Spec, as_object, nested
+from backends.model.wire import container as wire_container
+from backends.model.wire import storage as wire_storage
+from backends.model.wire import task as wire_task
+from backends.state.data.mounts import named_mounts
+from backends.state.data.uses import SERVICES
 from backends.util.errors import ApiError, BackendError, NotFound, Unreachable
 
 EngineOf = Callable[[str], Awaitable[Lookup]]
@@ -50,6 +59,8 @@ class Inspector:
         timeouts.
         """
         self._timed_out: set[str] = set()
+        self._refreshed: set[str] = set()
+        """IDs of the nodes and services that ``read_stores`` has read."""
 
     async def read_other_tasks(self) -> None:
         """Adds to ``self.snapshot`` the tasks that the user's docker command could affect indirectly.
@@ -59,20 +70,41 @@ class Inspector:
         if self._other_tasks is not None:
             self.snapshot = await self._other_tasks(self.snapshot)
 
-    async def read_volumes(self, node_ids: Collection[str]) -> set[str]:
-        """Fetches the volumes of the given nodes and stores them in ``self.snapshot``. Returns the IDs of the nodes
-        that could not be queried.
-        """
-        listings = dict(zip(node_ids, await asyncio.gather(*map(self.volumes, node_ids)), strict=True))
-        volumes = [volume for volume in self.snapshot.volumes.values() if listings.get(volume.node_id) is None]
-        volumes += [
-            Volume(name=name, node_id=id, driver=str(v.get("Driver") or "local"), options=as_object(v.get("Options")))
-            for id, listed in listings.items()
-            for name, v in (listed or {}).items()
-        ]
-        if listings:
-            self.snapshot = replace(self.snapshot, volumes={volume.id: volume for volume in volumes})
-        return {id for id, listed in listings.items() if listed is None}
+    async def read_data(self, services: Collection[Service]) -> None:
+        """Like ``read_stores``, for the stores of ``services`` on all nodes."""
+        if names := {name for service in services for name, _ in named_mounts(service)}:
+            await self.read_stores(names, self.snapshot.nodes)
+
+    async def read_stores(self, names: Collection[str], node_ids: Collection[str]) -> None:
+        """Refreshes what ``self.snapshot`` says about volumes and host paths. Raises ``BackendError``."""
+        await asyncio.gather(*map(self._read_node, set(node_ids) - self._refreshed))
+        ids = {id for name in names for id in SERVICES.ids(self.snapshot, name)} - self._refreshed
+        self._refreshed.update(ids, node_ids)
+        if ids and self.snapshot.is_manager:
+            listed = await self.objects(f"/tasks{query(filters=filters(service=sorted(ids)))}")
+            known, fresh = self.snapshot.tasks, wire_task.tasks(json.encode(listed))
+            ids = {task.service_id for task in fresh} | {id for id in ids if self.snapshot.services[id].replicas == 0}
+            tasks = {id: task for id, task in known.items() if task.service_id not in ids}
+            tasks |= {t.id: known[t.id] if t.id in known and known[t.id].version == t.version else t for t in fresh}
+            self.snapshot = replace(self.snapshot, tasks=tasks)
+
+    async def _read_node(self, id: str) -> None:
+        """Refreshes a node's volumes and containers, if it can be queried."""
+        with suppress(BackendError):
+            if (listed := await self.volumes(id)) is None:
+                return
+            found, now = await self.objects("/containers/json?all=1", id), time.time()
+            volumes = wire_storage.volumes(json.encode({"Volumes": [*listed.values()]}), id)
+            containers = [each for each in wire_container.containers(json.encode(found), id, now) if each.mounts]
+            old = self.snapshot
+            volumes += [each for each in old.volumes.values() if each.node_id != id]
+            containers += [each for each in old.containers.values() if each.node_id != id or not each.mounts]
+            self.snapshot = replace(
+                old,
+                volumes={each.id: each for each in volumes},
+                containers={each.id: each for each in containers},
+                listed_on={**old.listed_on, (Kind.VOLUME, id): now},
+            )
 
     async def read(self, path: str, node_id: str = "") -> Any:
         """Sends a ``GET`` to a node's engine and caches the response. Returns ``None`` if the object does not exist.

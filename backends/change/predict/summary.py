@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 from backends.change.effects import Action, PredictedEffect
+from backends.change.predict.data_warnings import data_warnings
 from backends.util.wording import listing, plural
 
 _TASK_VERBS = {
@@ -71,9 +72,9 @@ def when_deleted(volume: PredictedEffect) -> str:
 def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True, from_file: bool = False) -> Iterator[str]:
     """Yields warnings about a docker command's predicted effects, such as lost data or pending tasks.
 
-    ``moves=False`` omits two warnings: that a task moves away from its data, and that a task will certainly stay
-    pending. The preview of a node drain uses this option.
+    ``moves=False`` omits the warning that a task will certainly stay pending, which a drain's plan words itself.
     """
+    order = "deploy.update_config.order: stop-first" if from_file else "--update-order stop-first"
     volumes = lost_volumes(effects)
     for delayed in (False, True):
         if not (group := [volume for volume in volumes if volume.delayed is delayed]):
@@ -107,12 +108,9 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True, from_fil
             yield f"There is no {effect.kind} {effect.name}; --force ignores that."
         elif (effect.action, effect.kind) == (Action.STOP, "service") and not effect.scaled_to_zero:
             yield f"The service {effect.name} stops: {effect.note}."
-        elif effect.action is Action.UNMOUNT:
-            yield f"{effect.owner} no longer mounts {effect.name}: it runs without the data that was in {effect.path}."
         elif effect.action is Action.STALL:
             new = f"new task of {effect.name}"
             cause = f"No node can run a {new}" if effect.certain else f"A {new} may not be schedulable"
-            order = "deploy.update_config.order: stop-first" if from_file else "--update-order stop-first"
             yield (
                 f"{cause} alongside the old ones ({effect.note}): the update {'' if effect.certain else 'then '}waits, "
                 f"and the old tasks keep running. Use {order} to free their ports and reservations "
@@ -136,34 +134,17 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True, from_fil
             f"of pending and completed tasks of {causes}. Swarm may repeatedly stop and replace tasks of {owners}, "
             "now or after a later change. To prevent this, lower a reservation."
         )
+    yield from data_warnings(effects, order)
     if unchecked := [e for e in effects if (e.action, e.kind) == (Action.CREATE, "volume") and e.note]:
-        owners, names = (listing(sorted({getattr(e, part) for e in unchecked})) for part in ("owner", "name"))
-        yield (
-            f"Volumes not checked: {unchecked[0].note}. "
-            f"If {names} has data there, {owners} may start without that data."
-        )
+        names = listing(sorted({effect.name for effect in unchecked}), 2)
+        yield f"Volumes not checked: {unchecked[0].note}. Tasks may start without any data there in {names}."
     if unknown := [effect for effect in effects if (effect.action, effect.kind) == (Action.UNKNOWN, "volume")]:
         nodes = listing(sorted({effect.node for effect in unknown}))
         yield (
             f"Volumes not checked: {nodes} cannot be queried. If the image declares a VOLUME that the service "
             "does not mount, the data in that anonymous volume is lost."
         )
-    if moves:
-        yield from _left_behind(effects)
     yield from _pending([e for e in effects if e.action is Action.EVICT and (moves or not e.certain)])
-
-
-def _left_behind(effects: Sequence[PredictedEffect]) -> Iterator[str]:
-    for certain in (True, False):
-        if group := [effect for effect in effects if effect.action is Action.ABANDON and effect.certain is certain]:
-            owners, names = (listing(sorted({getattr(e, part) for e in group})) for part in ("owner", "name"))
-            locations = "; ".join(dict.fromkeys(effect.note for effect in group if effect.note))
-            if certain:
-                nodes = listing(sorted({effect.node for effect in group}))
-                yield f"The data in {names} stays on {nodes}: {owners} {'starts' if locations else 'moves'} without it."
-            else:
-                advice = f" {locations}: add a placement constraint to run the service there." if locations else ""
-                yield f"{owners} may start on another node, without the data in {names}.{advice}"
 
 
 def unschedulable(effects: Sequence[PredictedEffect]) -> set[str]:

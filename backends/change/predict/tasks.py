@@ -12,10 +12,9 @@ from dataclasses import dataclass, replace
 from types import MappingProxyType
 
 from backends.change.effects import Action, PredictedEffect
-from backends.change.predict.capacity import is_too_small, with_capacity
-from backends.model import Mode, MountSpec, Node, Service, Snapshot, Task
+from backends.change.predict.capacity import with_capacity
+from backends.model import Mode, Node, Service, Snapshot, Task
 from backends.model.spec import Spec, as_object
-from backends.model.storage import is_shared
 from backends.state.placement import matches, placement
 from backends.state.relations import relations
 
@@ -91,15 +90,6 @@ class _ReplicaSlot:
         """
         newest = self.tasks[-1]
         return self.active or (None if will_restart(self.service, completed=newest.state == "complete") else newest)
-
-
-def volumes_in_use(service: Service, effects: Sequence[PredictedEffect], snapshot: Snapshot) -> set[str]:
-    """Returns the volume names and host paths that a service will still have mounted after a docker command.
-
-    ``effects`` lists what the command is predicted to do. If it stops all of the service's tasks, the result is empty.
-    """
-    placed = any(task.node_id for task in _remaining(service, _stopped_ids(effects), snapshot))
-    return {mount.source for mount in service.mounts if placed}
 
 
 def _stopped_ids(effects: Sequence[PredictedEffect]) -> set[str]:
@@ -208,74 +198,13 @@ def _replaced(
 
     ``moves`` is true if the new task cannot run on the old task's node.
     """
-    data = local_data(service, snapshot, (task.node_id,)) if not service.mode.is_global and task.node_id else ()
     fitting: set[str] = set()
-    if moves or data:
+    if moves:
         without = replace(snapshot, tasks={id: t for id, t in snapshot.tasks.items() if id != task.id})
         fitting = {node.id for node in placement(service, without).fitting} - {task.node_id}
     action = Action.REPLACE if not moves else Action.MOVE if fitting else Action.EVICT
-    effect = _effect(action, task, service, snapshot, delayed=_history_limit(service, snapshot) not in (0, 1))
-    yield effect
-    if data:
-        # Another service may free capacity on a full node.
-        eligible = {node.id for node in eligible_nodes(service, snapshot)}
-        if fitting or eligible - {task.node_id, *(own.node_id for own in _remaining(service, (), snapshot))}:
-            leaves = (
-                moves or task.node_id not in eligible or is_too_small(snapshot.nodes[task.node_id], service.resources)
-            )
-            yield from _abandoned(data, effect.name, effect.node, certain=leaves and bool(fitting))
+    yield _effect(action, task, service, snapshot, delayed=_history_limit(service, snapshot) not in (0, 1))
     yield from _reaped(slot, snapshot)
-
-
-def data_of_pending(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts which volumes and bind mounts a service's pending replicas may leave behind.
-
-    A pending replica may be scheduled on a different node than the one it last ran on. Data on the old node's disk does
-    not move with it. Yields one prediction for each such mount.
-    """
-    for slot in _slots(service, snapshot) if service.mounts and not service.is_job else ():
-        last = next((task for task in reversed(slot.tasks) if task.container_id), None)
-        if last is None or slot.active is None or slot.active.node_id:
-            continue
-        if any(node.id != last.node_id for node in eligible_nodes(service, snapshot)):
-            data, node = local_data(service, snapshot, (last.node_id,)), snapshot.node_name(last.node_id)
-            yield from _abandoned(data, f"{service.name}.{last.slot}", node, certain=False)
-
-
-def local_data(service: Service, snapshot: Snapshot, node_ids: Collection[str] = ()) -> tuple[MountSpec, ...]:
-    """Returns a service's mounts whose data does not follow a task to another node.
-
-    These are writable bind mounts, and volumes that are stored on a node's own disk.
-
-    A volume's driver can differ between nodes. ``node_ids`` lists the nodes to consider; the default is all nodes.
-    """
-    return tuple(
-        mount
-        for mount in service.mounts
-        if (mount.type == "bind" and not mount.read_only)
-        or (mount.type == "volume" and _is_local(mount, node_ids, snapshot))
-    )
-
-
-def _is_local(mount: MountSpec, node_ids: Collection[str], snapshot: Snapshot) -> bool:
-    """Returns whether a mounted volume is stored on a node's own disk rather than on a network share.
-
-    It is enough that the volume is local on one of the nodes in ``node_ids``. An empty ``node_ids`` means all nodes. On
-    a node where the volume is unknown, the driver and options in ``mount`` decide.
-    """
-    by_node = {
-        v.node_id: (v.driver, v.options.get("type", "")) for v in snapshot.volumes.values() if v.name == mount.source
-    }
-    settings = (by_node.get(id, (mount.driver, mount.filesystem)) for id in node_ids or by_node or ("",))
-    return not all(is_shared(driver, filesystem) for driver, filesystem in settings)
-
-
-def _abandoned(data: Sequence[MountSpec], owner: str, node: str, *, certain: bool) -> Iterator[PredictedEffect]:
-    for mount in data:
-        if mount.source:
-            yield PredictedEffect(
-                Action.ABANDON, mount.type, mount.source, "", node, owner, mount.target, certain=certain
-            )
 
 
 def created(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
@@ -360,8 +289,6 @@ def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) 
                 yield from _deleted((task,), old, snapshot)
                 yield from _as_uncertain(_deleted([past for past in slot.tasks if past is not task], old, snapshot))
         yield from _started(new, replicas - len(occupied))
-        if replicas and not occupied and len(placement(new, snapshot).fitting) > 1:  # its data may be on any node
-            yield from _abandoned(local_data(new, snapshot), new.name, "", certain=False)
         for slot in slots:
             if holder(slot) is None:
                 yield from _as_uncertain(_deleted(slot.tasks, old, snapshot))

@@ -32,10 +32,12 @@ def mounts_of(host_config: Spec) -> list[MountSpec]:
     for bind in host_config.get("Binds") or ():
         source, _, rest = str(bind).partition(":")
         kind = "bind" if source.startswith("/") else "volume"
-        mounts.append(MountSpec(type=kind, source=source, target=rest.partition(":")[0]) if rest else _at(source))
+        target, _, options = rest.partition(":")
+        read_only = "ro" in options.split(",")
+        mounts.append(MountSpec(type=kind, source=source, target=target, read_only=read_only) if rest else _at(source))
     for mount in map(as_object, host_config.get("Mounts") or ()):
         kind, source, target = (str(mount.get(key) or "") for key in ("Type", "Source", "Target"))
-        mounts.append(MountSpec(type=kind, source=source, target=target))
+        mounts.append(MountSpec(type=kind, source=source, target=target, read_only=bool(mount.get("ReadOnly"))))
     return mounts
 
 

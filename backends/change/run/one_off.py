@@ -16,7 +16,9 @@ from typing import Any, TypeVar
 from backends.change.cli.credentials import ANONYMOUS
 from backends.change.cli.flag_error import BadCommand
 from backends.change.diagnostic import DiagnosticLevel, format_diagnostic
+from backends.change.effects import Action
 from backends.change.plan import ConfirmationLevel, Plan
+from backends.change.predict.summary import warnings
 from backends.change.run.bound import Prepared, removed_message
 from backends.change.run.changer import Changer, ProgressCallback
 from backends.change.run.journal import ChangeStatus, JournalEntry, new_entry
@@ -297,7 +299,11 @@ async def plan_one_off(changer: Changer, service_id: str, request: ExecRequest, 
     summary = describe(service, spec, snapshot, names, node, request.command, has_data=has_data)
     # The notes concern mounts of a service that runs on several nodes, so they do not apply to the copy.
     findings = tuple(finding for finding in prepared.plan.findings if finding.severity is not DiagnosticLevel.NOTE)
-    plan = CopyPlan.of(prepared.plan, summary, findings=findings, original=service)
+    cautions = (
+        *warnings([e for e in prepared.plan.effects if e.action in (Action.ABANDON, Action.OVERLAP)]),
+        *summary.cautions,
+    )
+    plan = CopyPlan.of(prepared.plan, summary, findings=findings, cautions=cautions, original=service)
     return OneOff(changer, _journaled_as(replace(prepared, plan=plan), plan), service, node.id)
 
 

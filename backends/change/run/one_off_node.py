@@ -17,6 +17,7 @@ from backends.change.steps import inspect
 from backends.model import LinkState, Mode, Node, Service, Snapshot
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.unprompted import unprompted_engine
+from backends.state.data.stores import stores_of
 from backends.state.placement import placement
 from backends.state.relations import relations
 from backends.util.errors import BackendError
@@ -46,6 +47,10 @@ async def choose_node(cluster: Cluster, snapshot: Snapshot, service: Service, wa
         return 0 if node_id == snapshot.node_id else 1 if link is not None and link.state is LinkState.LIVE else 2
 
     by_id, local = {node.id: node for node in nodes}, local_mounts(service)
+    # After a move or a restore, the newest task or the nearest volume may belong to an old copy.
+    chosen = (data for _, data in stores_of(service, snapshot) if data.at_risk and any(c.marked for c in data.copies))
+    if len(homes := {id for data in chosen for id in data.current}) == 1 and homes <= by_id.keys():
+        return by_id[homes.pop()], True
     # A node on which a task had a container has the image and the data. A copy's {{.Task.Slot}} is 1.
     tasks = [task for task in relations(snapshot).tasks_of(service.id) if task.container_id and task.node_id in by_id]
     if tasks and local:

@@ -104,6 +104,7 @@ def _mount(mount: api.MountWire) -> MountSpec:
         read_only=mount.ReadOnly,
         driver=driver.Name,
         filesystem=(driver.Options or {}).get("type", ""),
+        subpath=volume.Subpath,
         device=bound_path(driver.Options or {}),
         labels=storage_labels(volume.Labels or {}),
     )

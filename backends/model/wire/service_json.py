@@ -15,6 +15,7 @@ class VolumeDriverWire(Wire):
 
 class VolumeOptionsWire(Wire):
     DriverConfig: VolumeDriverWire | None = None
+    Subpath: str = ""
     Labels: StrMap = None
 
 

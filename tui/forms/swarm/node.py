@@ -159,8 +159,8 @@ def _availability(view: FormView, node: Node, cells: int) -> list[Line]:
         to = listing(move.destinations, 2) or move.pending_reason or "no suitable node"
         style = "" if move.destinations else "err"
         out.append(line((names[move.service.name], style), (f" {to}", "muted")))
-        if move.volumes:
-            out += wrapped(f"data in {listing(move.volumes, 2)} stays on this node", cells, indent=2)
+        if move.data:
+            out += wrapped(f"data in {listing(move.data, 2)} stays on this node", cells, indent=2)
     return out
 
 

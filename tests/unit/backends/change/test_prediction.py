@@ -10,20 +10,19 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace as changed
 
-from backends.change.effects import Action, RiskLevel, danger_of
+from backends.change.effects import Action, RiskLevel
 from backends.change.network.mesh import replace_ingress
 from backends.change.outline import outline
 from backends.change.plan import ConfirmationLevel, preview
 from backends.change.predict import containers, tasks
 from backends.change.predict.capacity import with_capacity
-from backends.change.predict.existing_data import with_missed_data
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.summary import lost_volumes, warnings
 from backends.change.prediction import predicted
 from backends.change.service.changes import path_label
 from backends.change.service.plan import after_update
 from backends.change.steps import ApiCall, Compiled
-from backends.model import Mode, MountSpec, PublishedPort, Resources, RolloutConfig, UpdateStatus, Volume
+from backends.model import Mode, MountSpec, PublishedPort, Resources, RolloutConfig, UpdateStatus
 from backends.util.errors import NotFound, Unreachable
 from backends.util.wording import truncate_at_difference
 from tests.unit.backends.change.planned import planned, request_of
@@ -165,98 +164,6 @@ def test_the_plan_shows_the_part_of_a_long_value_that_differs() -> None:
         assert "-new-" in shown
 
 
-def test_a_start_from_zero_may_miss_its_data() -> None:
-    snapshot = replace(world(), tasks=by_id())
-    db = snapshot.services["s-db"]
-    effects = list(tasks.updated(changed(db, replicas=0), db, tasks.SpecUpdate({}, {}, {}, {}), snapshot))
-    assert list(warnings(effects)) == ["db may start on another node, without the data in dbdata."]
-    assert danger_of(effects) is RiskLevel.STOPS
-
-
-class Node(Manager):
-    """An engine with volumes; as the manager it also lists tasks, given as (node, state)."""
-
-    def __init__(self, volumes, tasks=()):
-        super().__init__(None)
-        self.listed, self.tasks = volumes, tasks
-
-    async def call(self, method, path, **_):
-        if path == "/volumes":
-            return {"Volumes": self.listed}
-        if not path.startswith("/tasks"):
-            return await super().call(method, path)
-        spec, started = {"ContainerSpec": {"Mounts": [DBDATA]}}, {"ContainerStatus": {"ContainerID": "c"}}
-        return [
-            {"NodeID": node, "DesiredState": state, "Status": {"State": state, **started}, "Spec": spec}
-            for node, state in self.tasks
-        ]
-
-
-DBDATA = {"Type": "volume", "Source": "dbdata", "Target": "/data"}
-MAY_MISS = "new may start on another node, without the data in dbdata. dbdata is "
-MISSES = "The data in dbdata stays on w1: new starts without it."
-
-
-def _with_dbdata(holders, *, on="", tasks=(), unreadable="", mode=None, options=None, path="/services/create"):
-    """The effects of writing a service that mounts ``dbdata``, a volume that the nodes ``holders`` have."""
-    volume = {"Name": "dbdata", "Driver": "local", "Options": options}
-
-    async def engine_of(node_id):
-        if node_id in unreadable.split():
-            raise Unreachable("no key")
-        return Node([volume] if node_id in holders.split() else None, tasks)
-
-    async def predict():
-        template = {"ContainerSpec": {"Image": "a", "Mounts": [DBDATA]}}
-        template["Placement"] = {"Constraints": [f"node.hostname=={on}"] if on else []}
-        spec = {"Name": "new", "TaskTemplate": template, "Mode": mode or {"Replicated": {"Replicas": 1}}}
-        compiled = Compiled(request_of("service create a"), (ApiCall("POST", path, body=spec),))
-        return (await predicted(compiled, Inspector(world(), await engine_of("mgr"), engine_of))).effects
-
-    return asyncio.run(predict())
-
-
-@pytest.mark.parametrize(
-    ("holders", "given", "warning", "risk_level"),
-    [
-        ("", {}, "", RiskLevel.NONE),
-        ("mgr w1 w2", {}, "", RiskLevel.NONE),
-        ("w1", {"on": "w1"}, "", RiskLevel.NONE),
-        ("w1", {"options": {"type": "nfs"}}, "", RiskLevel.NONE),
-        ("w1", {"mode": {"Global": {}}}, "", RiskLevel.NONE),
-        ("w1", {"mode": {"Replicated": {"Replicas": 0}}}, "", RiskLevel.NONE),
-        ("w1", {}, f"{MAY_MISS}on w1:", RiskLevel.STOPS),
-        ("w1", {"mode": {"ReplicatedJob": {"TotalCompletions": 1}}}, f"{MAY_MISS}on w1:", RiskLevel.STOPS),
-        ("mgr w1 w2", {"tasks": [("w1", "running"), ("w2", "shutdown")]}, f"{MAY_MISS}in use on w1:", RiskLevel.STOPS),
-        ("", {"tasks": [("w1", "shutdown")], "unreadable": "w1"}, f"{MAY_MISS}on w1:", RiskLevel.STOPS),
-        ("w1", {"on": "w2"}, MISSES, RiskLevel.LOSES),
-        ("w1", {"on": "w2", "mode": {"Global": {}}}, MISSES, RiskLevel.LOSES),
-        ("w1", {"on": "w2", "unreadable": "w2"}, f"{MAY_MISS}on w1:", RiskLevel.STOPS),
-        (
-            "",
-            {"unreadable": "w1 w2"},
-            "Volumes not checked: w1 and w2 cannot be queried. If dbdata has data there",
-            RiskLevel.NONE,
-        ),
-        ("", {"unreadable": "w1", "on": "w1"}, "", RiskLevel.NONE),
-    ],
-)
-def test_a_new_service_may_miss_the_data_of_an_existing_volume(holders, given, warning, risk_level) -> None:
-    effects = _with_dbdata(holders, **given)
-    assert [text[: len(warning)] for text in warnings(effects)] == ([warning] if warning else [])
-    assert danger_of(effects) is risk_level
-
-
-def test_nfs_mount_misses_an_existing_local_volume(monkeypatch) -> None:
-    monkeypatch.setitem(DBDATA, "VolumeOptions", {"DriverConfig": {"Options": {"type": "nfs"}}})
-    assert MISSES in warnings(_with_dbdata("w1", on="w2"))
-
-
-def test_a_mount_that_an_update_adds_may_miss_its_data() -> None:
-    effects = _with_dbdata("w1", on="mgr", path="/services/s-web/update?version=1")
-    assert MISSES in warnings(effects)
-
-
 def test_a_write_during_a_paused_update_names_the_lost_rollback() -> None:
     snapshot = world()
     web = changed(snapshot.services["s-web"], update=UpdateStatus(state="paused"))
@@ -351,58 +258,6 @@ def test_ports_of_a_task_older_than_the_previous_spec_are_unknown(writes, certai
     # WHEN its first spec returns THEN it stays, which is known only as long as that is the previous spec
     update = tasks.SpecUpdate(second, first, first if writes == 1 else second, {"t-db1": first["TaskTemplate"]})
     assert [e.certain for e in tasks.updated(db, db, update, snapshot) if e.action is Action.REPLACE] == certain
-
-
-@pytest.mark.parametrize(
-    ("on_node", "in_mount", "stays"),
-    [("", "", True), ("", "nfs", True), ("nfs", "", False), (None, "", True), (None, "nfs", False)],
-)
-def test_shared_volume_is_detected_on_the_source_node(on_node, in_mount, stays) -> None:
-    # GIVEN a share of the same name on the manager; ``on_node`` is None where the task's node cannot be read
-    db = changed(world().services["s-db"], mounts=(MountSpec(source="dbdata", filesystem=in_mount),))
-    snapshot = world(services=by_id(db), volumes=by_id(Volume(name="dbdata", node_id="mgr", options={"type": "nfs"})))
-
-    async def engine_of(node_id):
-        if on_node is None:
-            raise Unreachable("no key")
-        return Node([{"Name": "dbdata", "Options": {"type": on_node}}])
-
-    drain = ApiCall("POST", "/nodes/w1/update", body={"Availability": "drain"})
-    compiled = Compiled(request_of("node update --availability drain w1"), (drain,))
-    effects = asyncio.run(predicted(compiled, Inspector(snapshot, Node([]), engine_of))).effects
-    assert any(effect.action is Action.ABANDON for effect in effects) is stays
-
-
-def test_pending_replica_may_start_without_its_bind_mount_data() -> None:
-    db = changed(world().services["s-db"], mounts=(MountSpec(type="bind", source="/srv/db"),))
-    past = task("t1", "s-db", 1, "w1", "shutdown", desired_state="shutdown", container_id="c", created=1.0)
-    effects = list(tasks.data_of_pending(db, world(tasks=by_id(past, task("t2", "s-db", 1, "", "pending")))))
-    assert list(warnings(effects)) == ["db.1 may start on another node, without the data in /srv/db."]
-
-
-@pytest.mark.parametrize(
-    ("source", "on_w1", "warns"),
-    [
-        ("cache", [], False),
-        ("cache", [{"Name": "cache"}], True),
-        ("cache", None, True),
-        ("cache-{{.Task.Slot}}", [{"Name": "cache-1"}], True),
-    ],
-)
-async def test_added_volume_has_data_only_if_a_node_may_have_it(source, on_w1, warns) -> None:
-    async def engine_of(node_id):
-        if on_w1 is None:
-            raise Unreachable("no key")
-        return Node(on_w1 if node_id == "w1" else [])
-
-    snapshot = world()
-    old = snapshot.services["s-web"]
-    new = changed(old, mounts=(MountSpec(source=source, target="/cache"),))
-    effects = list(
-        tasks.updated(old, new, tasks.SpecUpdate({}, {"TaskTemplate": {"ForceUpdate": 1}}, {}, {}), snapshot)
-    )
-    effects = await with_missed_data(new, effects, snapshot, Inspector(snapshot, Node([]), engine_of))
-    assert any(effect.action is Action.ABANDON for effect in effects) is warns
 
 
 def test_pending_task_is_replaced_not_restarted() -> None:

@@ -120,7 +120,7 @@ def world(**more: Any) -> Snapshot:
     tasks = by_id(
         task("t-web1", "s-web", 1, "mgr", networks=(TaskAttachment(network_id="n-app", addresses=("10.0.1.3/24",)),)),
         task("t-web2", "s-web", 2, "w1"),
-        task("t-db1", "s-db", 1, "w1"),
+        task("t-db1", "s-db", 1, "w1", mounts=services["s-db"].mounts),
         task("t-agent1", "s-agent", 0, "mgr"),
         task("t-agent2", "s-agent", 0, "w1"),
         task("t-agent3", "s-agent", 0, "w2"),

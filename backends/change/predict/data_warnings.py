@@ -1,0 +1,66 @@
+"""Words the hazards to data. Like hazards share a sentence, so that the plan of a large stack stays short."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+
+from backends.change.effects import Action, PredictedEffect
+from backends.util.wording import listing
+
+_ORDER = (Action.UNMOUNT, Action.ABANDON, Action.REJECT, Action.OVERLAP, Action.SPLIT, Action.FLOAT)
+
+
+def data_warnings(effects: Sequence[PredictedEffect], stop_first: str) -> Iterator[str]:
+    """``stop_first`` is the setting that makes an update stop the old task first."""
+    told = {effect.name for effect in effects if effect.action in (Action.ABANDON, Action.SPLIT)}
+    for action in _ORDER:
+        groups: dict[Hashable, list[PredictedEffect]] = {}
+        for effect in effects:
+            if effect.action is action and not (action is Action.FLOAT and effect.name in told):
+                groups.setdefault((effect.risk_level, effect.certain, _topic(effect)), []).append(effect)
+        yield from (_sentence(group, stop_first) for group in groups.values())
+
+
+def _topic(effect: PredictedEffect) -> Hashable:
+    if effect.action is Action.ABANDON and effect.node:
+        return (effect.node, effect.old_copies, _outcome(effect)) if effect.certain else None
+    return effect.name if effect.action is Action.REJECT else effect.note
+
+
+def _listed(names: Iterable[str], limit: int = 3) -> str:
+    return listing(sorted(set(names)), limit)
+
+
+def _outcome(effect: PredictedEffect) -> str:
+    if not effect.old_copies:
+        return "without it" if effect.destinations else ""
+    copy = "an older copy" if effect.kind == "volume" else "other files at that path"
+    return (
+        f"{'without it, or ' * (effect.destinations > len(effect.old_copies))}on {copy} on {_listed(effect.old_copies)}"
+    )
+
+
+def _sentence(group: Sequence[PredictedEffect], stop_first: str) -> str:
+    first, services = group[0], {effect.service or "the service" for effect in group}
+    who, s = listing(sorted(services)) if len(services) < 3 else f"{len(services)} services", "s" * (len(services) == 1)
+    data, nodes = _listed((effect.name for effect in group), 4), _listed(effect.node for effect in group)
+    match first.action:
+        case Action.UNMOUNT:
+            lost = first.note or f"tasks run without the data that was in {_listed(effect.path for effect in group)}"
+            return f"{who} no longer mount{s} {data}: {lost}.{' No data is copied.' * bool(first.note)}"
+        case Action.ABANDON if first.certain:
+            outcome = _outcome(first)
+            return f"The data in {data} stays on {nodes}{outcome and f': {who} start{s} {outcome}'}."
+        case Action.ABANDON:
+            copies = _listed(node for effect in group for node in effect.old_copies)
+            where = f" (on {nodes}){copies and f', or on another copy ({copies})'}" if nodes else f": {first.note}"
+            return f"{who} may start on another node, without the data in {data}{where}."
+        case Action.REJECT:
+            return f"{who} cannot start on {nodes}: {data} does not exist there."
+        case Action.OVERLAP:
+            fix = f" Use {stop_first}." if first.rollout else ""
+            return f"{who} {f'add{s}' if first.certain else 'may add'} a second writer to {data}: {first.note}.{fix}"
+        case Action.SPLIT:
+            users, verb = f"Replicas of {who}" if s else who, "run" if first.certain else "may run"
+            return f"{users} share {data}, but {verb} on different nodes, each with its own copy."
+    return f"Nothing keeps {who} on one node: what is written to {data} stays behind if a task moves."
