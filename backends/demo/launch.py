@@ -112,7 +112,7 @@ class DemoNodes:
     """
 
     local, remote, automatic = True, False, False
-    relay_image = ""
+    relay_image = spare_image = ""
     waiting = ()
     confirmation = ""
     _OBSTACLE = SshObstacle(

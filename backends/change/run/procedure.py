@@ -180,6 +180,12 @@ class Run(Generic[S]):
             raise BackendError(message) from error
         self.state = state
 
+    def try_save(self, **fields: Any) -> None:
+        """For a change that recovery can also infer from the cluster: a full disk must not keep services stopped."""
+        self.state = replace(self.state, **fields)
+        with contextlib.suppress(BackendError):
+            self.save()
+
     def warn(self, text: str) -> None:
         self._warnings.append(text)
 

@@ -102,6 +102,9 @@ class RelayControl(Protocol):
     When the relay's state changes, listeners are notified just as they are when ``Nodes.access_status`` changes.
     """
 
+    spare_image: str
+    """The image to propose for a node that has no other candidate."""
+
     @property
     def refusal(self) -> str:
         """A message that says why the relay service is disabled; empty if it may be started."""

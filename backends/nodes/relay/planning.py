@@ -58,14 +58,16 @@ class DirectoryMissing(RelayFailed):
         self.directory = directory
 
 
-def plan(node: Node, tasks: Iterable[Task], relay_image: str = "", prefer: Collection[str] = ()) -> RelayPlan:
+def plan(
+    node: Node, tasks: Iterable[Task], relay_image: str = "", prefer: Collection[str] = (), spare: str = ""
+) -> RelayPlan:
     """Chooses the image for the relay task on ``node``.
 
     If the node cannot run a relay task, the result gives the reason instead.
 
     The first choice is an image that is running on the node and pinned by digest, because it needs no pull. The other
     candidates are ``relay_image``, then the images of the node's tasks. Candidates that are in ``prefer`` come before
-    the rest.
+    the rest. ``spare`` is the last resort.
     """
     if problem := _problem(node):
         return RelayPlan(node.id, problem=problem[0], hint=problem[1])
@@ -75,7 +77,7 @@ def plan(node: Node, tasks: Iterable[Task], relay_image: str = "", prefer: Colle
     if pinned := [image for image in running if _is_pinned(image)]:
         return RelayPlan(node.id, min(pinned))
     images = [*filter(None, [relay_image]), *sorted(running), *sorted({task.image for task in own})]
-    if not images:
+    if not (images := images or [*filter(None, [spare])]):
         hint = "Set relay_image to any small image that the node has or can pull."
         return RelayPlan(node.id, problem="has no known image to run the relay task from", hint=hint)
     image = min(images, key=lambda image: image not in prefer)

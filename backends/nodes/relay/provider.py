@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Literal, Protocol
 from backends.model import Changes, Kind, LinkState, Node, Task
 from backends.model.access.relay_service import RelayPlan, RelayPolicy, RelayRecord, RelayStatus, Route, ViaSwarm
 from backends.model.api import Engine, LinkListener, LinkProvider, NodeLink
+from backends.model.base import HELD_LABEL
 from backends.nodes.relay.consent import Consent
 from backends.util.errors import BackendError, Disconnected, PermissionRefused, Unreachable
 
@@ -61,6 +62,7 @@ class RelayProvider(LinkProvider):
         self._cluster, self._logins, self._engine_for, self.policy = cluster, logins, engine_for, policy
         self._consent = Consent(policy.mode is ViaSwarm.ALWAYS, policy.image)
         self._links: dict[str, SwitchingLink] = {}
+        self.spare_image = ""
         self._image_ids: dict[str, str] = {}
         """For each node, the ID of the digest-pinned image that its relay task last used.
 
@@ -292,7 +294,12 @@ class RelayProvider(LinkProvider):
             if isinstance(task, Task) and task.node_id in by_node:
                 by_node[task.node_id].append(task)
         nodes = self._cluster.snapshot.nodes
-        return tuple(planning.plan(nodes[id], by_node[id], self.policy.image, prefer) for id in ids if id in nodes)
+        # Stopping a service to copy its data deletes its tasks, which may have been the only ones on their node.
+        held = (each.image for each in self._cluster.snapshot.services.values() if HELD_LABEL in each.labels)
+        spare = min(held, default=self.spare_image)
+        return tuple(
+            planning.plan(nodes[id], by_node[id], self.policy.image, prefer, spare) for id in ids if id in nodes
+        )
 
     def _record_start(self, node_ids: Iterable[str]) -> None:
         """Records in the journal that dnet-tui is starting its relay service on these nodes.

@@ -48,6 +48,8 @@ async def draft(request: Move, inspector: Inspector, cluster: Cluster, env: Comm
         raise refuse(f"service {request.name} not found", "SERVICE", hint)
     node = _node(inspector.snapshot, request.destination, "NODE")
     chosen = _node(inspector.snapshot, text, "from").id if (text := request.options.text("from")) else ""
+    if cluster.nodes is not None:
+        cluster.nodes.relay_service.spare_image = service.image  # the destination needs it anyway
     await _read_history(service, chosen, inspector, cluster)
     services, sources = scope_of(service, inspector.snapshot, chosen)
     pin = pinning.constraint_for(node, inspector.snapshot)

@@ -10,7 +10,7 @@ import contextlib
 
 from backends.change.effects import Action, PredictedEffect
 from backends.change.run.procedure import Remaining, Run, reach
-from backends.change.service.pinning import compose_line
+from backends.change.service.pinning import compose_line, pin_of
 from backends.change.stack.stopping import stopped
 from backends.change.transfer.downtime import check_stopped, hold, launch, release, start, stop, tasks_of
 from backends.change.transfer.holding import holder, released
@@ -30,13 +30,14 @@ async def forward(run: Run[MoveState]) -> str:
     state = run.state
     if not state.committed:
         for user in state.movers:
-            if not holder((await run.service(user.id)).get("Spec")):
-                raise BackendError(f"Someone has redeployed or removed {user.name}.")
+            spec = (await run.service(user.id)).get("Spec", {})
+            if not holder(spec) or pin_of(spec) != state.pin:
+                raise BackendError(f"{user.name} has been changed or removed since its data was copied.")
         if run.resumed and await _has_arrived(run):
-            run.save(committed=True)
+            run.try_save(committed=True)
     if problems := await launch(run, state.arrived):
         if not run.state.committed:
-            run.save(phase=MovePhase.RETURNING)
+            run.try_save(phase=MovePhase.RETURNING)
         raise BackendError(" ".join(problems.values()))
     return await _conclude(run)
 
@@ -76,7 +77,7 @@ async def _switch(run: Run[MoveState]) -> None:
     for user in state.movers if run.resumed and not state.committed else ():
         spec, previous = map((await run.service(user.id)).get, ("Spec", "PreviousSpec"))
         if any(each and stopped(each) is not each for each in (spec, previous if holder(previous) else None)):
-            run.save(phase=MovePhase.RETURNING, started=True)
+            run.try_save(phase=MovePhase.RETURNING, started=True)
             raise BackendError(f"{user.name} has been started since its data was copied.")
     for user in state.arrived.services:
         await hold(run, user, state.moved)
@@ -93,9 +94,9 @@ async def _has_arrived(run: Run[MoveState]) -> bool:
 
 
 async def _conclude(run: Run[MoveState]) -> str:
-    run.save(committed=True)
+    run.try_save(committed=True)
     state = run.state
-    await release(run, state.movers)
+    await release(run, state.movers, state.moved)
     await start(run, Users(tuple(user for user in state.users.services if user not in state.movers)))
     text = f"{listing([*state.placements])} moved to {state.destination_name}"
     if sources := sorted({run.cluster.snapshot.node_name(store.source) for store in state.copied}):
@@ -109,7 +110,7 @@ async def back(run: Run[MoveState]) -> str:
         run.warn(f"The move was finished instead of undone: the copy on {there} is in use, and may have new writes.")
         return await _conclude(run)
     if state.phase == MovePhase.STARTING:
-        run.save(phase=MovePhase.RETURNING)
+        run.try_save(phase=MovePhase.RETURNING)
     await _switch_back(run)
     if state.started:
         run.warn(f"Anything that was written on {there} is only in the copy there, which is kept.")
