@@ -262,10 +262,8 @@ class Relations(Struct, frozen=True):
             return Users(self.services_on(network), self.containers_in(network))
         if key.kind in (Kind.CONFIG, Kind.SECRET):
             return Users(_SERVICES.of(s, f"{key.kind.value}:{key.id}"))
-        if key.kind is Kind.VOLUME and key.id in s.volumes:
-            volume = s.volumes[key.id]
-            containers = _HOLDING.of(s, f"volume:{volume.id}")
-            return Users(_SERVICES.of(s, f"volume:{volume.name}"), containers)
+        if key.kind is Kind.VOLUME:
+            return Users(_SERVICES.of(s, f"volume:{key.id.partition('/')[2]}"), _HOLDING.of(s, f"volume:{key.id}"))
         if key.kind is Kind.IMAGE and key.id in s.images:
             image = s.images[key.id]
             services: dict[str, Service] = {}
@@ -308,7 +306,7 @@ def _groups_of_service(service: Service) -> Iterable[str]:
     names |= {f"network:{v.network_id}" for v in service.virtual_ips}
     names |= {f"config:{i}" for i in service.config_ids}
     names |= {f"secret:{i}" for i in service.secret_ids}
-    names |= {f"volume:{m.source}" for m in service.mounts if m.type == "volume" and m.source}
+    names |= {f"volume:{m.source.rstrip('/')}" for m in service.mounts if m.type in ("volume", "bind") and m.source}
     tag, _, digest = service.image.partition("@")
     names.add(f"image:{tag}")
     if digest:
@@ -360,10 +358,12 @@ _NODE_NAMES: Memo[dict[str, str]] = Memo()
 
 
 def node_of(snapshot: Snapshot, key: Key) -> str:
-    """Returns the ID of the node that runs a task or container; empty if unknown.
+    """Returns the ID of the node that has a task, container or volume; empty if unknown.
 
     A container that is not in the snapshot yet is found through its task.
     """
+    if key.kind is Kind.VOLUME:
+        return key.id.partition("/")[0]
     item = snapshot.containers.get(key.id) or snapshot.tasks.get(key.id)
     item = item or relations(snapshot).task_with_container(key.id)
     return item.node_id if item is not None else ""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from backends.model import Key, Kind
 from backends.state.relations import relations
-from backends.util.quoting import command_line
 from tui.actions.copy_line import CopyLine, parse_copy
 from tui.actions.exec_targets import EXEC_KINDS, exec_targets
 from tui.actions.handlers import GoToFound, page_key, with_arguments
@@ -31,6 +30,7 @@ def _locate(context: ActionContext, key: Key) -> Location | str:
     """Returns where to open the file browser for a container or volume, or why it cannot be browsed.
 
     A container opens at its root directory. A volume opens at its mount point in a container, preferably a running one.
+    Without such a container, the page mounts it.
     """
     if key.kind is not Kind.VOLUME:
         container_key = _container(context, key)
@@ -41,8 +41,9 @@ def _locate(context: ActionContext, key: Key) -> Location | str:
         for mount in container.mounts:
             if mount.name == name:
                 return Location("files", (container.key,), argument=mount.destination)
-    command = command_line("docker create -v", f"{name}:/data", "IMAGE")
-    return f"no container mounts it; create one (stopped is OK): {command}"
+    if context.ui.readonly:
+        return "browsing it needs a temporary container, and this session is read-only"
+    return Location("files", (key,), argument="/")
 
 
 def _parse_arguments(context: ActionContext) -> tuple[Key, str, CopyLine]:

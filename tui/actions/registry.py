@@ -6,6 +6,7 @@ from tui.actions.alarms import ALARMS
 from tui.actions.arrange import ARRANGE, Tables, sort_actions
 from tui.actions.changing import CHANGING
 from tui.actions.containers import CONTAINERS
+from tui.actions.data import DATA
 from tui.actions.dock import DOCK
 from tui.actions.events import EVENT_ACTIONS
 from tui.actions.files import FILES
@@ -68,6 +69,7 @@ ACTIONS: tuple[ActionSpec, ...] = (
     *STORAGE,
     *STACKS,
     *WHOLE_STACK,
+    *DATA,
     *PROJECTS,
     *FORM_ACTIONS,
     *ROLLOUTS,

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 from backends.model import Key
 from backends.operations.files.copying import copy_in, copy_out
 from backends.operations.files.journaling import copy_line, journaled
+from backends.operations.files.source import FileSource
 from backends.operations.files.tree import CopyProgress
 from backends.operations.files.writing import Declined
-from backends.operations.port_forwards import container_at
 from backends.state.relations import node_of
 from backends.util import folders
 from backends.util.errors import BackendError
@@ -112,11 +112,11 @@ class Copies:
 
     async def _copy(self, copy: Copy, key: Key, copied: CopyLine) -> None:
         cluster, local = self._cluster, folders.expand(copied.local)
-        confirm = confirm_on(self._ui, copied.name)
+        confirm, source = confirm_on(self._ui, copied.name), FileSource(cluster, key)
         try:
             if not await self._ui.prompts.reach((copy.node_id,), to="copy files"):
                 raise Declined("The node was not connected.")
-            container = await container_at(cluster, key)
+            container = await source.container()
             if copied.into:
                 changer = self._ui.parts.change_flow.changer
                 command = copy_line(changer, container, local, copied.path, *copied.flags)
@@ -124,9 +124,8 @@ class Copies:
                 work = copy_in(cluster, container, local, copied.path, copy.progress, confirm, **options)
                 copy.destination = await journaled(changer, container, command, work)
             else:
-                await copy_out(
-                    cluster, container, copied.path, local, copy.progress, confirm, follow_link=copied.follow_link
-                )
+                path = source.root + copied.path
+                await copy_out(cluster, container, path, local, copy.progress, confirm, follow_link=copied.follow_link)
         except asyncio.CancelledError as cancelled:
             copy.outcome, copy.cancelled = (
                 f"cancelled. {cancelled}" if str(cancelled) else "cancelled; no partial data remains",
@@ -151,6 +150,8 @@ class Copies:
                 self._ui.show_toast(f"copied {copy.label}. {remark}", "warn")
             else:
                 self._ui.show_message(f"copied {copy.label}")
+        finally:
+            await source.close()
 
     def rows(self, now: float, cells: int) -> tuple[Line, ...]:
         """Renders one status row for each running file copy and for the most recently finished ones."""

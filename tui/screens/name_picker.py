@@ -20,6 +20,7 @@ class PickerUi(PageUi, OverlayUi, Protocol): ...
 
 class NamePicker(Prompt):
     headings: tuple[str, ...]
+    hint, no_match = "type a name", ""
 
     def __init__(self, ui: PickerUi, names: Sequence[str], choose: Callable[[str], None], selected: str = "") -> None:
         """An empty name stands for "all"."""
@@ -40,8 +41,9 @@ class NamePicker(Prompt):
         room = max(1, self._ui.size.height // 2 - 2)
         top = max(0, self._row - room + 1)
         rows = [self.row(name, ctx) for name in self._names[top : top + room]]
-        hint = "type a name" if not self._edit.text else "" if rows else f" no {self.headings[0].lower()} matches"
-        typed = line(("> ", "accent"), self._edit.render(cells - 20), muted(hint))
+        no_match = self.no_match or f" no {self.headings[0].lower()} matches"
+        hint = self.hint if not self._edit.text else "" if rows else no_match
+        typed = line(("> ", "accent"), self._edit.render(cells - 2 - len(hint)), muted(hint))
         return [typed, *cursor_table(self.headings, rows, self._row - top, cells)]
 
     def keys(self) -> Sequence[tuple[str, str]]:

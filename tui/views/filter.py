@@ -48,7 +48,7 @@ _FIELD = re.compile(r"([A-Za-z][\w-]*)(!?=)(.*)", re.DOTALL)
 #: Columns whose text changes over time. Plain search words ignore them, so that each row's text can be cached.
 _TIMED = frozenset({"age", "since", "updated", "created", "cpu", "memory", "net", "disk"})
 #: Columns that were added later, and would change the results of ``--filter``.
-_NOT_FOR_SCRIPTS = frozenset({"reserved"})
+_NOT_FOR_SCRIPTS = frozenset({"reserved", "copy", "sharing"})
 #: Shorter words would match, and so cause the redaction of, almost every container's command.
 _MIN_REDACTED = 3
 #: Maximum number of cached row texts; more than any table has.

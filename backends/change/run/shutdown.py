@@ -6,6 +6,7 @@ On SIGHUP or SIGTERM, dnet-tui can then wait for them before it exits. This modu
 from __future__ import annotations
 
 import asyncio
+from contextvars import ContextVar
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -35,6 +36,8 @@ class RunningChange:
 
 
 running: set[RunningChange] = set()
+#: The change that the current task started last.
+current: ContextVar[RunningChange | None] = ContextVar("running change", default=None)
 
 
 def has_records(state: Path) -> bool:

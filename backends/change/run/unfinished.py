@@ -19,7 +19,7 @@ import msgspec
 
 from backends.change.run.journal import Journal, cluster_ids
 from backends.change.run.outcome import Outcome, OutcomeState
-from backends.change.run.shutdown import FOLDER, RunningChange, running
+from backends.change.run.shutdown import FOLDER, RunningChange, current, running
 from backends.model import Snapshot
 from backends.util import folders
 
@@ -228,6 +228,7 @@ class Operation:
                         "Another dnet-tui session has taken over this interrupted change; nothing was sent."
                     ) from error
         running.add(self.running)
+        current.set(self.running)
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:

@@ -38,6 +38,19 @@ class IsFile(BackendError):
     """The step needs a directory, but a file is mounted."""
 
 
+def isolation(*, writes: bool) -> dict[str, Json]:
+    """Returns the ``HostConfig`` of a helper that handles data, without its mounts."""
+    return {
+        "NetworkMode": "none",
+        "ReadonlyRootfs": True,
+        # Without /etc/passwd, tar stores the IDs in ACLs, not names that mean other users on another node.
+        "Tmpfs": {"/tmp": "", "/etc": ""},
+        "CapDrop": ["ALL"],
+        "CapAdd": ["DAC_OVERRIDE", *(_WRITE_CAPABILITIES if writes else ())],
+        "SecurityOpt": ["label=disable", "no-new-privileges"],
+    }
+
+
 class HelperStep:
     """One run of the script. ``messages`` holds its latest warnings and errors."""
 
@@ -50,16 +63,7 @@ class HelperStep:
 
     async def start(self, mounts: Mapping[str, Json]) -> EngineSession:
         writes = self._name in WRITING_STEPS
-        host: dict[str, Json] = {
-            "NetworkMode": "none",
-            "ReadonlyRootfs": True,
-            # Without /etc/passwd, tar stores the IDs in ACLs, not names that mean other users on another node.
-            "Tmpfs": {"/tmp": "", "/etc": ""},
-            "CapDrop": ["ALL"],
-            "CapAdd": ["DAC_OVERRIDE", *(_WRITE_CAPABILITIES if writes else ())],
-            "SecurityOpt": ["label=disable", "no-new-privileges"],
-            **mounts,
-        }
+        host = {**isolation(writes=writes), **mounts}
         values = (f"{name}={value}" for name, value in self._values.items())
         command = ("sh", "-c", script.SCRIPT, script.NAME, self._name, self._marker.decode(), str(IDLE_LIMIT), *values)
         name = f"{NAME_PREFIX}data-{secrets.token_hex(4)}"  # the prefix hides it from dnet-tui's event log

@@ -44,6 +44,11 @@ class NodeData:
         with self._explained("inspect"):
             return {} if self._is_bind else await self._inspect()
 
+    async def read_only_mount(self) -> dict[str, Json]:
+        """Returns a mount at ``MOUNT`` that neither creates nor fills the data."""
+        with self._explained("read"):
+            return {**await self._mount(self.source), "ReadOnly": True}
+
     async def measure(self) -> Measurement:
         """Creates nothing. Raises if the node lacks the programs that the other methods need."""
         with self._explained("measure"):
@@ -188,7 +193,7 @@ class NodeData:
         finally:
             await session.close()
 
-    async def _start(self, name: str, source: str, **values: str) -> tuple[HelperStep, EngineSession]:
+    async def _mount(self, source: str) -> dict[str, Json]:
         mount: dict[str, Json] = {"Type": "bind", "Source": source, "Target": MOUNT}
         if not source.startswith("/"):
             options: dict[str, Json] = {"NoCopy": True}
@@ -196,6 +201,10 @@ class NodeData:
                 # If the volume is removed just now, the invalid option keeps the engine from creating an empty one.
                 options["DriverConfig"] = {"Name": "local", "Options": {"volume-was-removed": ""}}
             mount |= {"Type": "volume", "VolumeOptions": options}
+        return mount
+
+    async def _start(self, name: str, source: str, **values: str) -> tuple[HelperStep, EngineSession]:
+        mount = await self._mount(source)
         step = HelperStep(self._engine, name, {"child": "", **values})
         try:
             return step, await step.start({"Mounts": [{**mount, "ReadOnly": name not in WRITING_STEPS}]})

@@ -18,7 +18,7 @@ from tui.actions.spec import ActionContext, ActionSpec, Applies
 from tui.actions.views import GROUPED_IDS, LIST_IDS, ROW_KINDS, list_of
 from tui.text.spelling import nearest
 from tui.views.catalog import VIEWS
-from tui.views.details.objects import name_of
+from tui.views.details.objects import name_of, why_unlisted
 from tui.views.tabs import title
 
 #: Action ID suffixes that name the kind of object rather than the operation.
@@ -58,6 +58,10 @@ def availability(action: ActionSpec, context: ActionContext, *, check_when: bool
         return context.ui.readonly if isinstance(context.ui.readonly, str) else "this session is read-only"
     if not check_when:
         return True
+    if not action.id.startswith(("data.", "container.files")):
+        for target in targets:
+            if problem := why_unlisted(context.snapshot, target):
+                return problem
     if len(targets) < 2:
         return action.when(context)
     for target in targets:

@@ -9,18 +9,18 @@ from tui.actions.line.context import verbs
 
 #: Start of one of dnet-tui's own commands.
 OWN_LINE = re.compile(r"(?:[$#]\s+)?(?:sudo\s+(?:-\S+\s+)*)?dnet-tui\s")
-_DEPLOY = re.compile(r"deploy(?!\S)", re.IGNORECASE)
+_SHORT = re.compile(r"deploy(?!\S)|(?:move|backup|restore)(?=\s)", re.IGNORECASE)
 
 
 def spelled_out(line: str, keymap: Keymap) -> str:
-    """Expands ``deploy …`` to ``dnet-tui deploy …`` in a line typed at the ``:`` prompt.
+    """Expands a line typed at the ``:`` prompt, such as ``deploy …`` or ``move …``, to ``dnet-tui deploy …``.
 
-    The line is left unchanged if the user has defined an alias or a command named ``deploy``.
+    The line is left unchanged if the user has defined an alias or a command of that name.
     """
-    if not _DEPLOY.match(line) or "deploy" in keymap.aliases:
+    if not (match := _SHORT.match(line)) or (verb := match[0].lower()) in keymap.aliases:
         return line
-    is_builtin = any(action.id == "stack.deploy" for action in verbs(keymap).get("deploy", ()))
-    return _DEPLOY.sub("dnet-tui deploy", line, count=1) if is_builtin else line
+    is_builtin = any(action.id in ("stack.deploy", f"data.{verb}") for action in verbs(keymap).get(verb, ()))
+    return f"dnet-tui {verb}{line[match.end() :]}" if is_builtin else line
 
 
 def without_script_flags(line: str) -> tuple[str, bool]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import contextlib
+import glob
 import os
 import re
 import socket
@@ -49,6 +51,16 @@ def paths(typed: str, file_type: YamlFileType | None = None) -> tuple[tuple[str,
         return ()
     matches.sort(key=lambda match: (bool(file_type) and match[1] == "directory", match))
     return tuple(matches[:MAX_SUGGESTED])
+
+
+def backups(typed: str) -> dict[str, os.stat_result]:
+    """Returns the tar files whose path starts with ``typed``: an exact match, then the newest first."""
+    found, start = {}, folders.expand(typed)
+    for path in glob.iglob(f"{glob.escape(start)}*"):
+        with contextlib.suppress(OSError):
+            if (path == start or path.endswith(".tar")) and os.path.isfile(path):
+                found[path] = os.stat(path)
+    return dict(sorted(found.items(), key=lambda item: (item[0] != start, -item[1].st_mtime)))
 
 
 def _is_other_yaml(path: str, file_type: YamlFileType) -> bool:

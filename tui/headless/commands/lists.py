@@ -75,10 +75,11 @@ class ImagesCommand(ListCommand):
     everywhere = True
 
 
-class VolumesCommand(ListCommand):
+class VolumesCommand(WithPast):
     name = "volumes"
     summary = "list all nodes' volumes, and their users"
-    watched = "volume container"
+    all = Switch("include bind mounts, and copies known only from task history, as a state= filter does", "-a")
+    watched = "volume container task"
     everywhere = True
 
 

@@ -25,10 +25,11 @@ from backends.change.request import Request, RequestSequence, render
 from backends.change.run.atomic import AtomicBatch, prepare_atomic
 from backends.change.run.batch import Batch, prepare_all
 from backends.change.run.bound import Prepared
-from backends.change.run.changer import Changer
+from backends.change.run.changer import AcceptedCallback, Changer
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import written_fields
+from backends.change.run.procedure import NodesNeeded
 from backends.change.run.recovery import Recovery, prepare_recovery
 from backends.change.run.report import ChangeResult, target_noun
 from backends.change.run.takeover import take_over
@@ -46,6 +47,7 @@ from tui.actions.changing import format_error, may_be_elsewhere, request_of
 from tui.screens.change.active import ActiveChanges, SentChange
 from tui.screens.change.file_error import FileErrorDialog, offered_deploy
 from tui.screens.change.plan_dialog import DryRunDialog, PlanDialog
+from tui.screens.change.transfer import TransferDialog
 from tui.screens.change.usage_dialog import UsageDialog
 from tui.screens.change.waiting import PlanningCancelled, WaitingForPlan, WaitingUi, show_pending, status_row
 from tui.screens.custom_command import TerminalUi
@@ -56,6 +58,12 @@ from tui.views.details.objects import is_connected, unreached_nodes
 
 if TYPE_CHECKING:
     from tui.terminal.emulation.shell import Shell
+
+#: The title and button of the question that offers a flag, if only that flag's absence stops a move or restore.
+_OFFERED_FLAGS = {
+    "replace": ("Replace the existing copy?", "plan to replace it"),
+    "allow-paths": ("Use the paths that the backup names?", "plan with these paths"),
+}
 
 
 class FlowUi(WaitingUi, TerminalUi, Protocol):
@@ -142,6 +150,7 @@ class ChangeFlow:
         self._ui, self._underway = ui, underway
         self._journal = Journal(ui.session.journal, self._without_journal)
         self._planning: list[_Change] = []
+        self._transfers: list[TransferDialog] = []
         self._unjournaled_task: asyncio.Task[object] | None = None
         """The asyncio task whose docker command the user agreed to send even though it cannot be written to the
         journal. Stored so that the user is asked only once per task.
@@ -247,7 +256,7 @@ class ChangeFlow:
             nodes = (find_node(ui.cluster.snapshot, part.node) for part in parts if part.node)
             if not await ui.prompts.reach((node.id for node in nodes if node is not None), to="plan this change"):
                 raise PlanningCancelled
-            batch = await WaitingForPlan(ui, change.request, self._underway).result(self._prepare(change))
+            batch = await self._prepare_with_nodes(change)
             if await self._connect_more_nodes(change.request, batch):
                 batch = await WaitingForPlan(ui, change.request, self._underway).result(self._prepare(change))
         except PlanningCancelled:
@@ -282,12 +291,32 @@ class ChangeFlow:
             self._refused(f"{plan.title}: to see the output, run dnet-tui do -- {plan.redacted_command}", change)
         return None
 
+    async def _prepare_with_nodes(self, change: _Change) -> Batch | tuple[FlagError, ...]:
+        """A procedure finds out while planning which nodes it needs. The user is asked once about each."""
+        ui, asked = self._ui, set[str]()
+        state = change.request.procedure if isinstance(change.request, Recovery) else None
+        # A recovery can start the services without the nodes.
+        if state and not await ui.prompts.reach(state.nodes, optional=True, changes=True, to="recover this change"):
+            raise PlanningCancelled
+        while True:
+            try:
+                return await WaitingForPlan(ui, change.request, self._underway).result(self._prepare(change))
+            except NodesNeeded as needed:
+                if asked.issuperset(needed.ids):
+                    raise
+                asked.update(needed.ids)
+                if not await ui.prompts.reach(needed.ids, to="reach the data"):
+                    raise PlanningCancelled from None
+
     def _show_errors(self, errors: Sequence[FlagError], change: _Change) -> None:
         """Shows why a docker command is invalid. Errors in Compose files open a dialog from which the user can edit the
         file.
         """
         if errors[0].flag == "take-over" and (offer := offered_deploy(errors)):
             self._start(replace(change, request=offer, confirm=True))  # the plan itself is the offer
+            return
+        if errors[0].flag in _OFFERED_FLAGS and errors[0].flag not in change.request.options:
+            self._ui.start_task(self._offer_flag(errors[0], change), "change")
             return
         is_deploy = isinstance(change.request, StackDeploy)
         in_files = any(error.file is not None for error in errors) and (is_deploy or change.on.refused is None)
@@ -300,6 +329,15 @@ class ChangeFlow:
 
         self._cancelled("", change)  # a form can be edited and sent again
         self._ui.prompts.offer(FileErrorDialog(self._ui, errors, retry))
+
+    async def _offer_flag(self, error: FlagError, change: _Change) -> None:
+        (title, button), request = _OFFERED_FLAGS[error.flag], change.request
+        self._ui.hint("")
+        if await YesNo.ask(self._ui, title, (f"{error.message.rstrip('.')}.",), button):
+            options = request.options.with_values(request.flags, error.flag, ("true",))
+            self._start(replace(change, request=replace(request, options=options)))
+        else:
+            self._cancelled("cancelled, nothing was sent", change)
 
     async def _connect_more_nodes(self, request: Request, batch: Batch | tuple[FlagError, ...]) -> bool:
         """Connects to more nodes if the command names an object, such as a container, that was not found on the nodes
@@ -360,6 +398,7 @@ class ChangeFlow:
             or change.dialog is not None
             or bool(whole.plan.services)
             or isinstance(batch, AtomicBatch)
+            or whole.compiled.procedure is not None
         )
         if not whole.changes and _has_deploy_notes(whole.plan) and not await ui.prompts.confirmed(question):
             self._cancelled(f"nothing changes{_skipped_commands(change.then, '; ')}", change)
@@ -443,6 +482,11 @@ class ChangeFlow:
             sent.all_or_none = isinstance(batch, AtomicBatch)
             waiting = ui.start_task(show_pending(ui, sent, takes_time=takes_time), "waiting")
             try:
+                if batch.whole.compiled.procedure is not None:
+                    waiting.cancel()
+                    if (await self._transfer(batch, on_followed)).ok and change.then:
+                        ui.change(change.then, targets=(), typed=change.then)
+                    return
                 if isinstance(batch, AtomicBatch):
                     end = await batch.execute(on_status, on_followed)
                     if end.outcome.state is OutcomeState.DONE:
@@ -485,6 +529,31 @@ class ChangeFlow:
                 self._refused(f"{error} Nothing {'more ' if several else ''}was sent.", change)
             finally:
                 waiting.cancel()
+
+    async def _transfer(self, batch: Batch, on_waiting: AcceptedCallback) -> ChangeResult:
+        ((changer, prepared),), dialog = batch.parts, TransferDialog(self._ui, batch.whole.plan.title)
+        self._transfers.append(dialog)
+        self._ui.open_dialog(dialog)
+        try:
+            if isinstance(batch, AtomicBatch):
+                end = await batch.execute(dialog.show_step, on_waiting)
+            else:
+                end = await changer.apply(prepared, dialog.show_step, on_accepted=on_waiting)
+        except Exception:
+            self._transfers.remove(dialog)
+            self._ui.close_dialog(dialog)
+            raise
+        dialog.show_result(end)
+        return end
+
+    def show_transfer(self) -> None:
+        """Opens the moves, backups and restores that are running or unread, in turn; otherwise the last one."""
+        if not self._transfers:
+            self._ui.hint("no move, backup or restore has been started")
+            return
+        dialog = next((one for one in self._transfers if not one.is_read), self._transfers[-1])
+        self._transfers.sort(key=lambda one: one is dialog)
+        self._ui.open_dialog(dialog)
 
     @contextlib.contextmanager
     def in_flight(self, title: str) -> Iterator[SentChange]:

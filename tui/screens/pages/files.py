@@ -21,10 +21,10 @@ from backends.operations.files.editing import (
     read_unless_secret,
     write_content,
 )
-from backends.operations.files.folder import Entry, Folder, list_folder
+from backends.operations.files.folder import Entry, Folder
 from backends.operations.files.journaling import copy_line, journaled
+from backends.operations.files.source import FileSource
 from backends.operations.files.writing import Declined
-from backends.operations.port_forwards import container_at
 from backends.state.relations import node_of
 from backends.util.errors import BackendError
 from tui.actions.copy_line import CopyLine
@@ -38,6 +38,7 @@ from tui.terminal.editor import EditorError, Suspendable, edit_text
 from tui.text.fit import cut_line, wrap
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
+from tui.views.details.container import host_name
 from tui.views.details.objects import short_name
 from tui.views.locations import Location
 from tui.views.render import RenderContext
@@ -71,6 +72,7 @@ class FilesPage(ListPage):
     def __init__(self, location: Location) -> None:
         super().__init__(location, files_table(self._entries, self._content_of, self._below))
         self._folder: Folder | None = None
+        self._source: FileSource | None = None
         self._problem = ""
         self._content: tuple[str, FileContent | str] | None = None
         self._opened: Entry | None = None
@@ -112,6 +114,9 @@ class FilesPage(ListPage):
         if self._folder is None and self.ui.parts.copies.running:
             notes.append("Waiting: the engine cannot list a container's files during a copy.")
         container = ctx.snapshot.containers.get(self.location.scope[0].id) if self.location.scope else None
+        if self._is_volume:
+            node = host_name(node_of(ctx.snapshot, self.location.scope[0]), ctx.snapshot)
+            notes.append(f"Read-only, through a temporary container on {node}.")
         if container is None:
             return notes
         path = f"{self.location.argument.rstrip('/')}/"
@@ -140,6 +145,14 @@ class FilesPage(ListPage):
             self._read(location)
         super().open(location, ctx)
 
+    def close(self) -> None:
+        super().close()
+        if self._is_volume:
+            self._list_task.cancel()
+            self._preview_task.cancel()
+            self._folder = None
+            self._release()
+
     def tick(self, now: float) -> bool:
         moved = super().tick(now)
         if self.ctx is not None and self.ui.parts.copies.running:
@@ -161,10 +174,11 @@ class FilesPage(ListPage):
                 if self.display:
                     self.ui.back()
                 return
-            folder = await list_folder(self.ui.cluster, await self._container(location), location.argument or "/")
+            folder = await self._source_of(location).folder(location.argument or "/")
             self._folder, self._problem = folder, ""
         except BackendError as error:
             self._problem = error.with_hint
+            self._release()  # its container may be gone
         if self.ctx is not None:
             self.table.update(self.ctx)
             if cursor is not None and cursor in self.table.keys:
@@ -172,8 +186,21 @@ class FilesPage(ListPage):
             self.show_all()
             self._start_preview(PREVIEW_BYTES)
 
-    async def _container(self, location: Location) -> Container:
-        return await container_at(self.ui.cluster, location.scope[0])
+    @property
+    def _is_volume(self) -> bool:
+        return any(key.kind is Kind.VOLUME for key in self.location.scope)
+
+    def _source_of(self, location: Location) -> FileSource:
+        if location.scope[0].kind is Kind.VOLUME:
+            self.ui.parts.change_flow.changer.require_writable()
+        if self._source is None or self._source.key != location.scope[0]:
+            self._release()
+            self._source = FileSource(self.ui.cluster, location.scope[0])
+        return self._source
+
+    def _release(self) -> None:
+        if self._source is not None:
+            self.ui.start_task(self._source.close(), "files")
 
     def _reload(self, cursor: Key | None = None) -> None:
         """Lists the current directory again, then selects the row with the key ``cursor``, if given.
@@ -193,7 +220,7 @@ class FilesPage(ListPage):
         self._opened = entry if max_bytes == OPEN_BYTES or entry is self._opened else None
         cached = self._content_of(entry) if entry is not None else None
         enough = isinstance(cached, FileContent) and (cached.is_complete or len(cached.data) >= max_bytes)
-        if entry is None or not entry.is_file or enough:
+        if entry is None or not entry.is_file or enough or self._folder is None:
             return
         self._preview_task.replace(self.ui.start_task(self._read_preview(entry, max_bytes), "file"))
 
@@ -201,7 +228,8 @@ class FilesPage(ListPage):
         content: FileContent | str | None
         read = read_content if entry is self._opened else read_unless_secret
         try:
-            content = await read(self.ui.cluster, await self._container(self.location), self._path(entry), max_bytes)
+            source = self._source_of(self.location)
+            content = await read(self.ui.cluster, await source.container(), source.root + self._path(entry), max_bytes)
         except BackendError as error:
             content = str(error)
         self._content = (entry.name, content or f"Secret: press {self.ui.keymap.key('files.open')} to show it.")
@@ -212,7 +240,14 @@ class FilesPage(ListPage):
 
     # Actions
 
+    @property
+    def idle_actions(self) -> frozenset[str]:
+        return super().idle_actions | ({"files.edit", "files.in"} if self._is_volume else set())
+
     def act(self, name: str, arguments: Sequence[str]) -> bool:
+        if name in ("files-in", "files-edit") and self._is_volume:
+            self.ui.hint("the files are read-only here")
+            return True
         if name in ("files-in", "files-out"):
             self._copy(name == "files-in", arguments[0] if arguments else "")
             return True
@@ -287,7 +322,7 @@ class FilesPage(ListPage):
 
     async def _edit_file(self, path: str) -> None:
         ui = self.ui
-        container = await self._container(self.location)
+        container = await self._source_of(self.location).container()
         try:
             old = await read_for_editing(ui.cluster, container, path)
         except BackendError as error:

@@ -62,6 +62,16 @@ def get(snapshot: Snapshot, key: Key) -> Value | None:
     return obj
 
 
+def why_unlisted(snapshot: Snapshot, key: Key) -> str:
+    """Returns why Docker's commands cannot act on a row of Volumes; empty if they can."""
+    if key.kind is not Kind.VOLUME or key.id in snapshot.volumes:
+        return ""
+    node_id, _, name = key.id.partition("/")
+    if name.startswith("/"):
+        return "not available for a bind mount"
+    return "" if is_connected(snapshot, node_id) else f"{snapshot.node_name(node_id)} is not connected"
+
+
 def vanished(keys: Iterable[Key], snapshot: Snapshot, before: Snapshot) -> list[str]:
     """Returns the names of those objects in ``keys`` that exist in ``before`` but no longer in ``snapshot``."""
     return [name_of(before, key) for key in keys if get(before, key) is not None and get(snapshot, key) is None]
@@ -72,6 +82,8 @@ def name_of(snapshot: Snapshot, key: Key) -> str:
     obj = get(snapshot, key)
     if isinstance(obj, Task):
         return relations(snapshot).task_name(obj)
+    if key.kind is Kind.VOLUME:
+        return key.id.split("/", 1)[-1]
     return getattr(obj, "name", "") or bare_id(key.id)[:12]
 
 

@@ -24,14 +24,15 @@ from tui.text.span import Line, line, muted
 from tui.text.symbols import health_state, histogram, sym
 from tui.views.details import spec_text
 from tui.views.details.container import container_name
+from tui.views.details.data import copies_block, copies_line, data_of, storage_text
 from tui.views.details.errors import error_block, last_log_block
 from tui.views.details.load import cpu_line, load_row, memory_line, metric_line, percent, rate_line, traffic_block
 from tui.views.details.sheet import NONE, Sheet, excerpt, host, labelled, one_row, pairs, spaced
 from tui.views.details.task import task_state
 from tui.views.render import Detail, RenderContext
 
-#: Maximum number of replicas in the detail pane. The full-screen view shows all of them.
-_REPLICAS = 12
+#: Maximum numbers of replicas and volumes in the detail pane. The full-screen view shows all of them.
+_REPLICAS, _STORES = 12, 4
 _UPDATE_STATES = {
     "updating": "running",
     "rollback_started": "rolling back",
@@ -60,6 +61,7 @@ def service_detail(service: Service, ctx: RenderContext, cells: int, *, full: bo
     failing = h.severity == "err"
     if failing:
         _errors(sheet, service)
+    _data(sheet, service)
     _replica_loads(sheet, service.key)
     _networks(sheet, service)
     _ports(sheet, service)
@@ -125,6 +127,15 @@ def _replicas(sheet: Sheet, service: Service, h: ServiceHealth) -> None:
     title = "Replicas" if service.mode is Mode.REPLICATED else "Tasks"
     sheet.grid((title, "node", "address", "age"), rows, aligns="lllr", cuts="rmr")
     sheet.more(len(h.slots) - len(shown))
+
+
+def _data(sheet: Sheet, service: Service) -> None:
+    if stores := data_of(service, sheet.ctx.snapshot):
+        sheet.head("Data")
+        for data in (shown := sheet.first(stores, _STORES)):
+            sheet.text(spaced(data.name, muted(storage_text(data))), hang=2)
+            copies_block(sheet, data)
+        sheet.more(len(stores) - len(shown))
 
 
 def _loading(ctx: RenderContext) -> Line:
@@ -306,6 +317,11 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
         slots = [row[:-1] for row in slots]  # node names matter more than addresses
     unread = listed_tasks(service, ctx.snapshot) is None
     rows += (one_row("replicas", _loading(ctx) if unread else spaced(*slots), cells=cells), *reason)
+    if stores := data_of(service, ctx.snapshot):
+        data = max(stores, key=lambda data: (bool(data.strays), data.at_risk))
+        where = "shared" if data.sharing == "shared" else copies_line(data, ctx.snapshot)
+        name = data.name + (f" +{len(stores) - 1}" if stores[1:] else "")
+        rows.append(one_row("data", spaced(where, muted(name)), cells=cells))
     if load := load_row(ctx, service.key, cells):
         rows.append(load)
     vips = {v.network_id: host(v.address) for v in service.virtual_ips}

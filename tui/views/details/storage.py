@@ -15,6 +15,7 @@ from tui.text.fit import line_width, wrap_line
 from tui.text.span import BLANK, Line, line, muted
 from tui.text.symbols import state
 from tui.views.details.container import container_name, container_state_line, host_name
+from tui.views.details.data import copies_block, copies_line, copy_of, copy_state, last_use, storage_text
 from tui.views.details.sheet import NONE, Sheet, labelled, one_row, pairs, spaced
 from tui.views.render import Detail, RenderContext
 
@@ -80,17 +81,33 @@ def _common(key: Key, ctx: RenderContext, cells: int, *more: tuple[str, str]) ->
 
 def volume_detail(volume: Volume, ctx: RenderContext, cells: int, *, full: bool = False) -> Detail:
     sheet = Sheet(ctx, cells, full=full)
-    sheet.fact("state", used_line(volume.key, ctx.snapshot))
-    sheet.fact("node", host_name(volume.node_id, ctx.snapshot))
+    data, copy = copy_of(volume, ctx.snapshot)
+    status = line(copy_state(data, copy), f" on {host_name(volume.node_id, ctx.snapshot)}")
+    facts = {
+        "state": spaced(status, muted("" if copy.exists else "from task history, not checked")),
+        "last used": line(last_use(copy, ctx.now)),
+        "storage": line(storage_text(data)),
+    }
+    for label, value in facts.items():
+        sheet.fact(label, value)
+    facts["elsewhere"] = copies_line(data, ctx.snapshot, besides=volume.node_id)
+    facts["used by"] = line(listing(user_names(volume.key, ctx.snapshot), max_items=5) or NONE)
+    facts["path"] = line(volume.mountpoint)
+    compact = tuple(one_row(label, value, cells=cells) for label, value in facts.items() if value)
     sheet.fact("driver", volume.driver, f", {volume.scope} scope" if volume.scope else "")
-    sheet.fact("size", size(volume.size) if volume.size >= 0 else ("unknown; docker system df -v shows it", "muted"))
+    if copy.volume is not None:
+        unknown = ("unknown; docker system df -v shows it", "muted")
+        sheet.fact("size", size(volume.size) if volume.size >= 0 else unknown)
     sheet.fact("created", ago(volume.created, ctx.now))
     sheet.fact("mountpoint", volume.mountpoint)
+    sheet.head("Copies")
+    copies_block(sheet, data)
     _users(sheet, volume.key)
+    if copy.volume is None:
+        return sheet.detail(volume.name, compact, "")
     volume = redacted_in(volume, sheet.ctx.snapshot)
     sheet.section("Options", *pairs(volume.options), hang=2)
     sheet.section("Labels", *pairs(volume.labels), hang=2)
-    compact = _common(volume.key, ctx, cells, ("driver", volume.driver), ("mountpoint", volume.mountpoint))
     return sheet.recreating_detail(volume.name, compact, volume.key, "docker volume create")
 
 

@@ -9,6 +9,7 @@ from backends.model import Key, Kind, Snapshot
 from backends.model.api import Interest
 from backends.state.fold.inputs import LOCAL_KINDS
 from backends.state.load import history_key
+from backends.state.relations import relations
 from tui.views.locations import Location
 from tui.views.tables.spec import TableSpec
 
@@ -46,6 +47,10 @@ def interest_of(
     services |= {key.id for key in visible if key.kind is Kind.SERVICE}
     if snapshot is not None and len(tasks := snapshot.tasks) > MANY_TASKS:
         services |= {tasks[key.id].service_id for key in visible if key.kind is Kind.TASK and key.id in tasks} - {""}
+    if location.view == "volumes" and snapshot is not None:
+        # Task history tells which copy was used last.
+        services |= {service.id for key in visible for service in relations(snapshot).users(key).services}
+        services |= {id for id in services_without_tasks_read(snapshot) if snapshot.services[id].mounts}
     if location.view == "networks":
         # Standalone containers use IP addresses too, and they appear only in the container list.
         kinds.add(Kind.CONTAINER)

@@ -9,9 +9,10 @@ from msgspec.structs import replace
 
 from backends.model import Config, Image, Key, Kind, Secret, Snapshot, Volume
 from backends.state.relations import relations
-from tui.text.ago import size, stamp
+from tui.text.ago import age, size, stamp
 from tui.text.fit import image_line
 from tui.text.span import Line, muted
+from tui.views.details.data import COPY_STATES, copy_of, copy_state, store_named, unlisted_copies
 from tui.views.details.machines.access import is_stale
 from tui.views.details.objects import all_of
 from tui.views.details.storage import data_detail, image_detail, user_names, volume_detail
@@ -67,10 +68,21 @@ def _users(item: _Any, ctx: RenderContext) -> Record:
     return {"services": list(names[:count]), "containers": list(names[count:])}
 
 
-_VOLUME_FIELDS = {"name node node_id driver scope mountpoint created options labels": "", **_USER_FIELDS}
+_VOLUME_FIELDS = {
+    "name node node_id driver scope mountpoint created options labels": "",
+    **_USER_FIELDS,
+    "type": "`volume`, or with `--all` also `bind`",
+    "state": "Of this node's copy: `in use`, `current`, `old`, `left behind` or `unused`",
+    "exists": "`true`, or `null` if only the task history tells of the copy",
+    "last_used last_used_by": "When and by which task or container, if known",
+    "sharing": "`local`, `shared` or `unknown`",
+    "disposable": "Whether losing the data is acceptable",
+    "copies unchecked": "The nodes with a copy, and the other nodes that may have one",
+}
 
 
 def _volume_record(v: Volume, ctx: RenderContext) -> Record:
+    data, copy = copy_of(v, ctx.snapshot)
     return {
         "name": v.name,
         "node": ctx.snapshot.node_name(v.node_id),
@@ -82,6 +94,15 @@ def _volume_record(v: Volume, ctx: RenderContext) -> Record:
         "created": stamp(v.created),
         "options": dict(v.options),
         "labels": dict(v.labels),
+        "type": data.kind,
+        "state": data.state_of(copy),
+        "exists": copy.exists,
+        "last_used": stamp(_last_used(v, ctx) or None),
+        "last_used_by": copy.last_use.name if copy.last_use else "",
+        "sharing": data.sharing,
+        "disposable": data.disposable,
+        "copies": [ctx.snapshot.node_name(one.node_id) for one in data.copies],
+        "unchecked": [*sorted(map(ctx.snapshot.node_name, data.unknown))],
     }
 
 
@@ -184,23 +205,72 @@ def _per_node_table(
     )
 
 
-VOLUMES: TableSpec[Volume] = _per_node_table(
+def _volume_name(volume: Volume, ctx: RenderContext) -> Line:
+    """Dims the name of each further copy, so that the copies read as one group."""
+    first = store_named(ctx.snapshot, volume.name).copies[:1]
+    return ((volume.name, "faint" if first and first[0].node_id != volume.node_id else ""),)
+
+
+def _state(volume: Volume, ctx: RenderContext) -> str:
+    data, copy = copy_of(volume, ctx.snapshot)
+    return data.state_of(copy)
+
+
+def _last_used(volume: Volume, ctx: RenderContext) -> float:
+    use = copy_of(volume, ctx.snapshot)[1].last_use
+    return 0.0 if use is None else ctx.now if use.end is None else use.end
+
+
+def _last_used_cell(volume: Volume, ctx: RenderContext) -> Line:
+    return muted("now" if (at := _last_used(volume, ctx)) == ctx.now else age(at or None, ctx.now))
+
+
+def _sharing(volume: Volume, ctx: RenderContext) -> str:
+    return store_named(ctx.snapshot, volume.name).sharing
+
+
+def _copies(snapshot: Snapshot, location: Location) -> list[Volume]:
+    rows = (*snapshot.volumes.values(), *unlisted_copies(snapshot))
+    return [row for row in rows if not location.scope or _is_on_node(row, location.scope[-1], snapshot)]
+
+
+_VOLUMES: TableSpec[Volume] = _per_node_table(
     Kind.VOLUME,
     (
-        name_column("name", "NAME", 30, lambda r, ctx: r.name, narrow=24),
+        name_column("name", "NAME", 30, _volume_name, lambda r, ctx: r.name, narrow=24),
         node_column(10, lambda r: r.node_id),
+        Column(
+            "copy",
+            "STATE",
+            14,
+            lambda r, ctx: copy_state(*copy_of(r, ctx.snapshot)),
+            lambda r, ctx: [*COPY_STATES].index(_state(r, ctx)),
+            keep=True,
+        ),
+        Column("since", "LAST USED", 9, _last_used_cell, _last_used, align="r", drop_order=5, descending=True),
+        text_column("sharing", "STORAGE", 7, _sharing, "muted", drop_order=4),
         text_column("driver", "DRIVER", 8, lambda r, ctx: r.driver, "muted", drop_order=2, sort_key="I"),
         _users_column(26),
         Column("path", "MOUNTPOINT", 34, lambda r, ctx: muted(r.mountpoint), truncate="m", wide=True),
         labels_column(lambda r: r.labels),
         age_column("age", "AGE", 4, lambda r: r.created, drop_order=3, sort_key="B"),
     ),
-    {"name": lambda r, ctx: r.name, "driver": lambda r, ctx: r.driver},
+    {"name": lambda r, ctx: r.name, "driver": lambda r, ctx: r.driver, "state": _state},
     volume_detail,
     _volume_record,
     _VOLUME_FIELDS,
-    "name node driver age used mountpoint+ labels+",
+    "name node driver age used mountpoint+ labels+ sharing+ last_used+ last_used_by+ state",
     "Create one with docker volume create; services create them automatically.",
+)
+VOLUMES = replace(
+    _VOLUMES,
+    rows=_copies,
+    row=None,  # a copy's state depends on the other copies
+    affected=None,
+    depends=_VOLUMES.depends | {Kind.TASK, Kind.NODE},
+    order=("name", "node"),
+    fault=lambda r, ctx: _state(r, ctx) == "left behind",
+    cli_current=lambda r: bool(r.scope),
 )
 
 

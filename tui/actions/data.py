@@ -1,0 +1,79 @@
+"""Actions that move, back up and restore data. With arguments, ``tui.actions.line.own_lines`` parses their commands."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from backends.model import Key, Kind, Service, Snapshot
+from tui.actions.handlers import Prompts, needs_manager, program_command
+from tui.actions.spec import ActionContext, ActionSpec, Applies
+from tui.views.details.data import data_of, store_named
+
+
+def service_to_move(snapshot: Snapshot, key: Key) -> tuple[Service | None, str]:
+    """Returns the service of a row, and the ID of the node whose copy the row stands for, if any."""
+    if key.kind is Kind.VOLUME:
+        node_id, _, name = key.id.partition("/")
+        return next(iter(store_named(snapshot, name).services), None), node_id
+    task = snapshot.tasks.get(key.id) if key.kind is Kind.TASK else None
+    return snapshot.services.get(task.service_id if task else key.id), ""
+
+
+def _can_move(context: ActionContext) -> Applies:
+    service, _ = service_to_move(context.snapshot, context.targets[0])
+    if service is None:
+        return "only a service can be moved, and this has none"
+    return "a global service runs on every node" if service.mode.is_global else needs_manager(context)
+
+
+def _can_back_up(context: ActionContext) -> Applies:
+    key, snapshot = context.targets[0], context.snapshot
+    if key.kind is Kind.SERVICE and key.id in snapshot.services and not data_of(snapshot.services[key.id], snapshot):
+        return "it has no named volume or writable bind mount"
+    return True
+
+
+_data = partial(ActionSpec, changes=True, low_priority=True)
+DATA: tuple[ActionSpec, ...] = (
+    _data(
+        id="data.move",
+        title="move",
+        help="Moves the service to another node, with its volumes; the source is kept as an old copy.",
+        kinds=frozenset({Kind.SERVICE, Kind.TASK, Kind.VOLUME}),
+        verb="move",
+        arguments="[SERVICE NODE]",
+        synonyms="migrate relocate transfer data",
+        when=_can_move,
+        run=Prompts("move"),
+    ),
+    _data(
+        id="data.backup",
+        title="back up",
+        help="Saves the data of the stack, service or volume in a tar file on this machine.",
+        kinds=frozenset({Kind.STACK, Kind.SERVICE, Kind.VOLUME}),
+        verb="backup",
+        arguments="[STACK|SERVICE|VOLUME FILE]",
+        synonyms="archive dump export save snapshot tar data",
+        when=_can_back_up,
+        run=Prompts("backup"),
+    ),
+    _data(
+        id="data.restore",
+        title="restore",
+        help="Restores a stack, service or volume from a backup file on this machine.",
+        group="Program",
+        verb="restore",
+        arguments="[FILE]",
+        synonyms="backup archive import recover tar data",
+        run=Prompts("restore"),
+    ),
+    program_command(
+        id="data.progress",
+        title="transfer progress",
+        help="Shows the running move, backup or restore, where it can be cancelled, or else the last result.",
+        verb="transfer",
+        synonyms="cancel abort result",
+        low_priority=True,
+        run=Prompts("transfer"),
+    ),
+)

@@ -1,0 +1,169 @@
+"""Asks where to move a service, where to save a backup, and which backup to restore."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from backends.change.service.pinning import names_node
+from backends.model import Key, Node, Snapshot
+from backends.model.base import STOPPED_CONSTRAINT
+from backends.state.placement import placement
+from backends.state.relations import node_of, relations
+from backends.util import folders
+from backends.util.quoting import command_line
+from tui.actions.data import service_to_move
+from tui.actions.line.paths import backups, paths
+from tui.screens.change.protocol import ChangeDialogUi
+from tui.screens.name_picker import NamePicker
+from tui.screens.protocol import PageUi
+from tui.text.ago import ago, size
+from tui.text.line_edit import LineEdit
+from tui.text.names import shorten_name
+from tui.text.span import Line, line, muted
+from tui.views.details.data import copy_state, data_of
+from tui.views.details.objects import name_of
+from tui.views.render import RenderContext
+
+
+def _submit(ui: PageUi, *words: str, targets: Sequence[Key] = ()) -> None:
+    """A command that is refused opens in the command line, where it can be corrected."""
+    command = command_line("dnet-tui", *words)
+    ui.change(command, targets=targets, typed=command)
+
+
+def _unique_name(node: Node, snapshot: Snapshot) -> str:
+    return node.id if sum(other.name == node.name for other in snapshot.nodes.values()) > 1 else node.name
+
+
+def _file_argument(path: str) -> str:
+    return f"./{path}" if path.startswith("-") else folders.expand(path)
+
+
+class MovePrompt(NamePicker):
+    """Lists the nodes that can take the service first."""
+
+    headings = ("NODE", "DATA", "CAN RUN IT")
+
+    def __init__(self, ui: ChangeDialogUi, key: Key) -> None:
+        snapshot = ui.cluster.snapshot
+        service, source = service_to_move(snapshot, key)
+        assert service is not None
+        self._service = service
+        self._stores = [data for data in data_of(service, snapshot) if data.at_risk]
+        # The move replaces the constraints that name a node.
+        kept = tuple(text for text in service.constraints if not names_node(text) and text != STOPPED_CONSTRAINT)
+        verdicts = placement(replace(service, constraints=kept), snapshot).nodes
+        self._nodes = {_unique_name(v.node, snapshot): v for v in verdicts}
+        self._source = [name for name, verdict in self._nodes.items() if verdict.node.id == source]
+        self._here = {task.node_id for task in relations(snapshot).tasks_of(service.id) if task.is_active}
+        rank = {name: (v.node.id in self._here, not v.fits, name) for name, v in self._nodes.items()}
+        super().__init__(ui, sorted(rank, key=rank.__getitem__), self._move)
+
+    def title(self) -> str:
+        return f"Move {self._service.name}{''.join(f' from {name}' for name in self._source)} to a node"
+
+    def row(self, name: str, ctx: RenderContext) -> Sequence[Line]:
+        verdict = self._nodes[name]
+        id = verdict.node.id
+        copies = (copy_state(data, copy) for data in self._stores if (copy := data.copy_on(id)))
+        none = "not checked" if any(id in data.unknown for data in self._stores) else "no copy"
+        fits = line("yes") if verdict.fits else line((f"no: {verdict.reasons[0]}", "warn"))
+        return (line(name), next(copies, muted(none)), muted("is there now") if id in self._here else fits)
+
+    def _move(self, node: str) -> None:
+        # Moving to data that was left behind returns to that data.
+        is_home = any(stray.home == self._nodes[node].node.id for data in self._stores for stray in data.strays)
+        source = (f"--from={name}" for name in self._source or [node] * is_home)
+        _submit(self._ui, "move", *source, self._service.name, node, targets=(self._service.key,))
+
+
+class _FilePrompt(NamePicker):
+    """A picker whose text is a local path."""
+
+    _ui: ChangeDialogUi
+    hint = "type a path"
+
+    def note(self) -> str:
+        return (
+            f"in {shorten_name(folders.abbreviate(self._ui.parts.change_flow.changer.environment.absolute('.')), 24)}"
+        )
+
+    def keys(self) -> Sequence[tuple[str, str]]:
+        return (("enter", "show the plan"), ("↓↑", "choose"), ("tab", "complete the path"))
+
+    def press(self, key: str, character: str | None) -> None:
+        if key != "tab":
+            super().press(key, character)
+        elif found := [path for path, _ in paths(self._edit.text)]:
+            self._type(LineEdit.of(os.path.commonprefix(found)))  # noqa: RUF071
+
+
+_METHODS = {
+    "stop writers": line("consistent; they start again afterwards"),
+    "live": line("no downtime, but ", ("a database may be corrupt", "warn")),
+}
+
+
+class BackupPrompt(_FilePrompt):
+    headings = ("METHOD", "RESULT")
+
+    def __init__(self, ui: ChangeDialogUi, key: Key) -> None:
+        super().__init__(ui, [*_METHODS], self._back_up)
+        snapshot = ui.cluster.snapshot
+        self._key, self._name = key, name_of(snapshot, key)
+        node = snapshot.nodes.get(node_of(snapshot, key))
+        self._nodes = [_unique_name(node, snapshot)] if node else []
+        self._file = f"{os.path.basename(self._name)}-{time.strftime('%Y%m%d-%H%M%S')}.tar"
+        self._edit = LineEdit.selecting(self._file)
+
+    def title(self) -> str:
+        return f"Back up {self._key.kind} {self._name}" + "".join(f" on {node}" for node in self._nodes)
+
+    def row(self, name: str, ctx: RenderContext) -> Sequence[Line]:
+        return (line(name), _METHODS[name])
+
+    def _type(self, edit: LineEdit) -> None:
+        self._edit = edit
+
+    def _back_up(self, method: str) -> None:
+        path = folders.expand(self._edit.text.strip())
+        path = os.path.join(path, self._file) if not os.path.basename(path) or os.path.isdir(path) else path
+        flags = [
+            f"--type={self._key.kind}",
+            *(f"--from={node}" for node in self._nodes),
+            *["--live"] * (method == "live"),
+        ]
+        _submit(self._ui, "backup", *flags, self._name, _file_argument(path), targets=(self._key,))
+
+
+class RestorePrompt(_FilePrompt):
+    headings = ("FILE", "SIZE", "SAVED")
+
+    def __init__(self, ui: ChangeDialogUi) -> None:
+        super().__init__(ui, (), lambda path: _submit(ui, "restore", _file_argument(path)))
+        self._type(self._edit)
+
+    def title(self) -> str:
+        return "Restore a backup"
+
+    def row(self, name: str, ctx: RenderContext) -> Sequence[Line]:
+        found = self._files.get(name)
+        return (line(name), line(size(found.st_size)), muted(ago(found.st_mtime, ctx.now))) if found else (muted(name),)
+
+    def press(self, key: str, character: str | None) -> None:
+        chosen = self._names[self._row] if self._names else ""
+        if chosen and (key == "tab" or (key == "enter" and chosen.endswith("/"))):
+            self._type(LineEdit.of(chosen))
+        else:
+            super().press(key, character)
+
+    def _type(self, edit: LineEdit) -> None:
+        self._edit, self._selected, self._files = edit, "", backups(edit.text)
+        typed = [edit.text] if os.path.basename(edit.text) else []
+        self._names = [*self._files, *(path for path, _ in paths(edit.text) if path.endswith("/"))] or typed
+        self.hint = "type a path" if self._files else "no .tar file here; type a path"
+        self.no_match = " no .tar file there"

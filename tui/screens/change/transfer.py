@@ -1,0 +1,80 @@
+"""Shows the progress of a move, backup or restore, and then its result."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from backends.change.run import shutdown
+from backends.change.run.progress import TransferProgress
+from backends.change.run.report import ChangeResult
+from tui.screens.change.waiting import WaitingUi
+from tui.screens.dialog import SCROLL, Button, Dialog
+from tui.text.fit import wrapped
+from tui.text.span import BLANK, Line, line
+from tui.text.symbols import gauge
+from tui.views.render import RenderContext
+
+
+class TransferDialog(Dialog):
+    """Closing it does not cancel the transfer."""
+
+    docked, status, is_read = False, "running", False
+
+    def __init__(self, ui: WaitingUi, title: str) -> None:
+        self._ui, self._title, self._step = ui, title, "starting"
+        self._running: shutdown.RunningChange | None = None
+        self.result: ChangeResult | None = None
+
+    def show_step(self, text: str) -> None:
+        """Must be called by the task of the transfer."""
+        self._step, self._running = text, shutdown.current.get()
+        if self._ui.dialog.content is self:
+            self._ui.dialog.redraw()
+        else:
+            self._ui.hint(f"see :transfer; {text.figures if isinstance(text, TransferProgress) else text}")
+
+    def show_result(self, result: ChangeResult) -> None:
+        self.result, self.at = result, 0
+        self.status, self.border_color = ("done", "ok") if result.ok else ("not completed", "err")
+        self._ui.hint("")
+        if self._ui.dialog.content is self:
+            self._ui.dialog.redraw()
+        else:
+            self._ui.show_message(f"{self._title}: {self.status}; :transfer shows the result.", bad=not result.ok)
+
+    def title(self) -> str:
+        return self._title
+
+    def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
+        if self.result is not None:
+            warnings = (row for text in self.result.outcome.warnings for row in wrapped(text, cells, "warn"))
+            return [BLANK, *(row for text in self.result.text.splitlines() for row in wrapped(text, cells)), *warnings]
+        if not isinstance(step := self._step, TransferProgress):
+            return [BLANK, *wrapped(step, cells), BLANK, BLANK]
+        return [BLANK, *wrapped(step.label, cells), gauge(step.done, step.total, cells, "chg"), line(step.figures)]
+
+    def buttons(self) -> Sequence[Button]:
+        if self.result is not None:
+            return (Button("Close", "cancel"),)
+        return (Button("Continue in the background", "cancel"), Button("Cancel and undo", "undo", "^x"))
+
+    def keys(self) -> Sequence[tuple[str, str]]:
+        return (("c", "copy"), SCROLL) if self.result else ()
+
+    def press(self, key: str, character: str | None) -> bool:
+        if key == "c" and self.result is not None:
+            self._ui.copy(self.result.text, "the result")
+        elif key == "ctrl+x":
+            self.on_button("undo")
+        return key in ("c", "ctrl+x")
+
+    def on_button(self, act: str) -> None:
+        if act == "cancel":
+            self._ui.close_dialog(self)
+            self.is_read = self.result is not None
+            if not self.is_read:
+                self._ui.hint("still running; :transfer shows or cancels it")
+        elif self._running is not None and self.result is None:
+            self._running.cancel.set()
+            self.status = "cancelling"
+            self._ui.hint("cancelling; if the data was already replaced, it finishes instead")
