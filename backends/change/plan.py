@@ -5,7 +5,7 @@ The result, a ``Plan``, is shown to the user for confirmation.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import dataclass, field, fields, replace
 from enum import IntEnum
 from typing import Any, Self
@@ -17,6 +17,8 @@ from backends.change.cli.secrets import has_redacted_secret
 from backends.change.diagnostic import Diagnostic, DiagnosticLevel, format_diagnostic
 from backends.change.effects import Action, PredictedEffect, RiskLevel, danger_of
 from backends.change.kept_volumes import with_kept_volumes
+from backends.change.pins.choice import choose_pins
+from backends.change.pins.writes import after_extra_pins, keeping_pins, pin_notes, pin_text, with_pins
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict import summary
 from backends.change.predict.inspector import EngineOf, Inspector, OtherTasks
@@ -67,6 +69,8 @@ class Plan(PlanSummary):
     """The API calls to send; ``None`` if the plan was built from cached data, without querying the engine."""
     undo: Undo = field(default_factory=Undo)
     """How to revert the change; empty if the plan was built from cached data, without querying the engine."""
+    pinned: Plan | None = None
+    """The plan of the same command with ``--pin-data``, if that would keep a service with its data."""
 
     @classmethod
     def of(cls, *sources: PlanSummary, **values: Any) -> Self:
@@ -187,11 +191,12 @@ async def plan(
     engine_of: EngineOf | None = None,
     other_tasks: OtherTasks | None = None,
     preflight: PreflightCheck | None = None,
+    alongside: Sequence[Request] = (),
 ) -> Plan | tuple[FlagError, ...]:
     """Works out what a docker command would do, without changing anything.
 
     Returns errors instead of a plan if the docker CLI would reject the command. Raises ``BackendError`` if the engine
-    cannot be queried. ``preflight`` replaces the verb's own.
+    cannot be queried. ``preflight`` replaces the verb's own. ``alongside`` holds the other commands of a batch.
     """
     env, complete = env or CommandEnvironment(), verb_of(request).fetch_inputs
     if complete is not None:
@@ -207,15 +212,48 @@ async def plan(
     if custom_steps is not None:
         compiled = replace(compiled, steps=custom_steps(request, snapshot))
     inspector, preflight = Inspector(snapshot, lookup, engine_of, other_tasks), preflight or verb_of(request).preflight
-    if preflight is not None and not request.options.flag("skip-checks"):
-        try:
-            compiled = await preflight(compiled, inspector)
-        except BadCommand as refused:
-            return refused.errors
-    return await plan_of(compiled, inspector, env)
+
+    async def checked(calls: Compiled, undo: Undo | None = None) -> Plan:
+        if preflight is not None and not request.options.flag("skip-checks"):
+            calls = await preflight(calls, inspector)
+        return await plan_of(calls, inspector, env, undo)
+
+    try:
+        return await _with_pin_choice(compiled, checked, inspector, alongside)
+    except BadCommand as refused:
+        return refused.errors
 
 
-async def plan_of(compiled: Compiled, inspector: Inspector, env: CommandEnvironment | None = None) -> Plan:
+async def _with_pin_choice(
+    compiled: Compiled,
+    checked: Callable[[Compiled, Undo | None], Awaitable[Plan]],
+    inspector: Inspector,
+    alongside: Sequence[Request],
+) -> Plan:
+    """Plans a command, and once more with pins if they are requested or would help. Raises ``BadCommand``."""
+    plain, request = await checked(compiled, None), compiled.request
+    at_risk = {effect.service for effect in plain.effects if effect.wants_pin}
+    if not request.can_pin or plain.errors or not (at_risk or request.pin_data):
+        return plain
+    pins, obstacles, doubts = await choose_pins(compiled, at_risk, inspector, alongside)
+    plain = replace(plain, warnings=(*plain.warnings, *obstacles))
+    if not any(request.pin_data or pin.service in at_risk for pin in pins):
+        return plain
+    warnings = (*compiled.warnings, *obstacles, *doubts)
+    compiled = replace(compiled, request=replace(request, pin_data=True), warnings=warnings)
+    inspector.snapshot = after_extra_pins(inspector.snapshot, pins)
+    try:
+        pinned = await checked(await with_pins(compiled, pins, inspector), keeping_pins(plain.undo))
+    except BadCommand as refused:
+        if request.pin_data:
+            raise
+        return replace(plain, warnings=(*plain.warnings, f"Cannot keep {pin_text(pins)}: {refused.errors[0].message}"))
+    return pinned if request.pin_data else replace(plain, pinned=pinned)
+
+
+async def plan_of(
+    compiled: Compiled, inspector: Inspector, env: CommandEnvironment | None = None, undo: Undo | None = None
+) -> Plan:
     """Builds the plan of a docker command.
 
     ``compiled`` holds the command's API calls. The engine is queried to predict what those calls would do. Raises
@@ -223,21 +261,26 @@ async def plan_of(compiled: Compiled, inspector: Inspector, env: CommandEnvironm
     """
     compiled = await with_placements(compiled, inspector)
     compiled = await with_kept_volumes(await predicted(compiled, inspector), inspector)
-    return preview(compiled.request, inspector.snapshot, compiled, env=env)
+    return preview(compiled.request, inspector.snapshot, compiled, env=env, undo=undo)
 
 
 def preview(
-    request: Request, snapshot: Snapshot, compiled: Compiled | None = None, *, env: CommandEnvironment | None = None
+    request: Request,
+    snapshot: Snapshot,
+    compiled: Compiled | None = None,
+    *,
+    env: CommandEnvironment | None = None,
+    undo: Undo | None = None,
 ) -> Plan:
     """Describes what a docker command would do, for the user to confirm. Does no I/O.
 
     ``compiled`` holds the command's API calls. Without it, the result has no API calls, predicted effects or undo
-    command.
+    command. ``undo`` replaces the verb's own.
     """
     env, verb = env or CommandEnvironment(environ={}), verb_of(request)
     pairs: list[tuple[Spec, Spec]] = [
         (t.before, t.after)
-        for t in (compiled.targets if compiled is not None else ())
+        for t in (compiled.own_targets if compiled is not None else ())
         if t.kind == "service" and isinstance(t.before, dict) and isinstance(t.after, dict)
     ]
     findings = [
@@ -248,7 +291,7 @@ def preview(
     named = (service for service in snapshot.services.values() if service.name in request.subjects)
     request = knowing(request, secrets_of(*([spec for pair in pairs for spec in pair] or named)))
     description = verb.plan(request, snapshot, compiled)
-    undo = verb.undo(request, compiled, snapshot) if compiled is not None and compiled.writes else Undo()
+    undo = undo or (verb.undo(request, compiled, snapshot) if compiled is not None and compiled.writes else Undo())
     if undo.request is not None and description.quorum is not None and not description.quorum.after.has_quorum:
         undo = Undo.impossible("without quorum nothing can be changed")
     effects = compiled.effects if compiled is not None else ()
@@ -264,6 +307,7 @@ def preview(
     if compiled is not None and len(compiled.writes) > 1 and len(request.subjects) > 1:
         # This describes the behavior of ``run/send.py``.
         facts.append(("on error", "if one is rejected, the others are still applied"))
+    facts += [("pin", text) for text in pin_notes(compiled.pins if compiled is not None else ())]
     if undo_command or undo.note:
         how = "; ".join(filter(None, (undo_command, undo.note)))
         facts.append(("undo", how))

@@ -176,6 +176,18 @@ class SpecChange:
 
 
 @dataclass(frozen=True, slots=True)
+class Pin:
+    """A service that ``--pin-data`` keeps on one node."""
+
+    service: str
+    node: str
+    constraint: str
+    in_stack: bool
+    extra_id: str = ""
+    """The service's ID, if it is updated only for the pin."""
+
+
+@dataclass(frozen=True, slots=True)
 class Compiled:
     """A docker command translated into the exact API requests that the docker CLI would send.
 
@@ -216,6 +228,13 @@ class Compiled:
     """Those ``warnings`` of a deploy that are about images without a digest."""
     procedure: Any = None
     """The first ``ProcedureState`` of a procedure, whose ``steps`` only describe what its verb will send."""
+    pins: tuple[Pin, ...] = ()
+
+    @property
+    def own_targets(self) -> tuple[SpecChange, ...]:
+        """The ``targets``, without the services that are only pinned."""
+        extra = {pin.extra_id for pin in self.pins if pin.extra_id}
+        return tuple(target for target in self.targets if target.id not in extra)
 
     def target_of(self, write: ApiCall) -> SpecChange | None:
         """Returns the old and new spec of the object that an API request updates.

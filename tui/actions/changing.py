@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from msgspec import Struct
 
 from backends.model import RUNNING, Container, Key, Kind, Mode, Service, Snapshot
+from backends.model.base import PINNED_LABEL
 from backends.state.relations import relations
 from backends.util import quoting
 from backends.util.wording import listing, short_image
@@ -167,6 +168,25 @@ def _restart(context: ActionContext) -> ChangeLines:
 def rollback(context: ActionContext) -> ChangeLines:
     """Builds ``docker service rollback`` commands for the services that the user named or selected."""
     return _service_lines(context, "rollback", context.arguments, "rollback")
+
+
+def _pin(context: ActionContext) -> ChangeLines:
+    return _service_lines(context, "pin", context.arguments, "update", "--pin-data")
+
+
+def _unpin(context: ActionContext) -> ChangeLines:
+    from backends.change.service.pinning import unpin_command
+
+    snapshot, lines = context.snapshot, []
+    rows = () if context.arguments else _services(context, "unpin")
+    for key in rows or [find(snapshot, name, (Kind.SERVICE,)) for name in context.arguments]:
+        if not isinstance(key, Key):
+            raise ValueError(key)
+        if isinstance(service := get(snapshot, key), Service) and PINNED_LABEL in service.labels:
+            lines.append(unpin_command(service))
+    if not lines:
+        raise ValueError("There is no pin to remove. To change other constraints, edit the service.")
+    return ChangeLines(tuple(lines), rows)
 
 
 def _service_lines(context: ActionContext, verb: str, names: Sequence[str], *command: str) -> ChangeLines:
@@ -354,6 +374,17 @@ CHANGING: tuple[ActionSpec, ...] = (
         "ctrl+l",
         rollback,
         footer=4,
+    ),
+    _service(
+        "pin",
+        "pin to its data",
+        "Keeps the service on the node that has its data; restarts nothing.",
+        "",
+        _pin,
+        keys=(),
+    ),
+    _service(
+        "unpin", "unpin", "Lets the service run on other nodes again; its data does not follow.", "", _unpin, keys=()
     ),
     _service(
         "remove",

@@ -6,9 +6,11 @@ import sys
 from dataclasses import replace
 
 from backends.change.diagnostic import format_diagnostic
+from backends.change.pins.writes import pin_text
 from backends.change.plan import ConfirmationLevel, Plan
 from backends.change.run.atomic import AtomicBatch
 from backends.change.run.batch import Batch
+from backends.change.run.bound import Prepared
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome
 from backends.change.run.report import ChangeResult
@@ -21,7 +23,7 @@ from tui.headless import plain
 from tui.headless.commands.spec import ChangeCommand, SwarmCommand, VerbCommand, WithConfirmation
 from tui.headless.commands.stacks import StackCommand
 from tui.headless.failure import record_error
-from tui.headless.plan import USAGE_ERROR, file_report, is_for_stack, plan_rows, prepare, print_usage
+from tui.headless.plan import USAGE_ERROR, file_report, is_for_stack, pin_remarks, plan_rows, prepare, print_usage
 from tui.headless.progress import ProgressPrinter
 from tui.headless.settle import ConnectedCluster
 from tui.text.clean import clean
@@ -46,7 +48,22 @@ async def run(connection: ConnectedCluster, args: VerbCommand) -> int:
     prepared = await prepare(connection, args, journal_of(connection, args))
     if prepared is None:
         return USAGE_ERROR
-    return await confirm_and_send(Batch((prepared,), prepared[1]), args, connection.production)
+    batch = Batch((prepared,), prepared[1])
+    if not (args.yes or args.confirm or connection.readonly) and await _accepts_pins(batch.whole):
+        batch = batch.with_pins()
+    return await confirm_and_send(batch, args, connection.production)
+
+
+async def _accepts_pins(prepared: Prepared) -> bool:
+    if prepared.pinned is None or not plain.can_ask():
+        return False
+    for text in prepared.plan.all_warnings:
+        if text not in prepared.pinned.plan.all_warnings:
+            plain.print_message(text)
+    question = f"Pin to the data (--pin-data): keep {pin_text(prepared.pinned.compiled.pins)}?"
+    if not prepared.recommends_pins:
+        return await plain.agrees(f"{question} Two tasks could then write to the same files.")
+    return (await plain.prompt(f"{question} [Y/n] ")).lower() not in ("n", "no")
 
 
 def journal_of(connection: ConnectedCluster, args: SwarmCommand) -> Journal:
@@ -87,6 +104,8 @@ async def confirm_and_send(batch: Batch, args: ChangeCommand, production: bool) 
         changer.require_writable()
     if plan.errors and not plan.fatal and (prepared.changes or not plan.request.is_docker):
         return _fail(args, FAILED, *map(format_diagnostic, plan.errors))
+    for text in () if shows_plan else pin_remarks(plan):
+        plain.print_message(text)
     if prepared.changes:
         confirmed = False
         try:

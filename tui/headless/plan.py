@@ -17,6 +17,7 @@ from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.diagnostic import format_diagnostic, with_suggestion
 from backends.change.effects import EFFECT_FIELDS
 from backends.change.line import locate_in_words, parse_line, parse_words
+from backends.change.pins.writes import pin_hint, pin_notes
 from backends.change.plan import Plan
 from backends.change.predict.summary import lost_volumes, mounted_at, when_deleted
 from backends.change.request import Request
@@ -33,7 +34,7 @@ from backends.util import folders
 from backends.util.errors import TimedOut
 from backends.util.redaction import redacted
 from tui.headless import plain
-from tui.headless.commands.spec import PlannedCommand, WithConfirmation, WithNode
+from tui.headless.commands.spec import PlannedCommand, WithConfirmation, WithNode, WithPin
 from tui.headless.failure import record_error
 from tui.headless.service_changes import service_rows
 from tui.headless.settle import (
@@ -66,7 +67,7 @@ async def run(connection: ConnectedCluster, args: PlannedCommand) -> int:
     plan = prepared[1].plan
     if args.json:
         remarks = (*file_report(plan), *plan.all_warnings) if is_for_stack(plan) else plan.warnings
-        for text in (*map(format_diagnostic, plan.errors), *remarks):
+        for text in (*map(format_diagnostic, plan.errors), *remarks, *pin_remarks(plan)):
             plain.print_message(text)
         plain.write(json.dumps(plan.requests, indent=2) + "\n")
     else:
@@ -162,6 +163,8 @@ def _environment(connection: ConnectedCluster) -> CommandEnvironment:
 def _parse(args: PlannedCommand, environment: CommandEnvironment) -> Request | None:
     request = parse_words(args.words, environment)
     if isinstance(request, Request):
+        if isinstance(args, WithPin) and args.pin_data:
+            request = replace(request, pin_data=request.can_pin)
         return replace(request, node=args.node) if isinstance(args, WithNode) and args.node else request
     _print_errors(request, args)
     return None
@@ -229,6 +232,13 @@ def _purpose(step: ApiCall) -> str:
     return ""
 
 
+def pin_remarks(plan: Plan) -> list[str]:
+    """Says what the plan pins, or what it would pin with ``--pin-data``."""
+    compiled = (plan.pinned or plan).compiled
+    pins = compiled.pins if compiled is not None else ()
+    return [pin_hint(pins)] if plan.pinned else [*pin_notes(pins)]
+
+
 def is_for_stack(plan: Plan) -> bool:
     return plan.compiled is not None and plan.compiled.stack is not None
 
@@ -248,6 +258,7 @@ def plan_rows(plan: Plan) -> list[str]:
     rows = list(plan.main) or [f"{plan.title}."]
     rows += [f"  error      {format_diagnostic(finding)}" for finding in plan.errors]
     rows += [f"  warning    {text}" for text in plan.all_warnings]
+    rows += [f"  remedy     {text}" for text in pin_remarks(plan) if plan.pinned]
     rows += [f"  note       {text}" for text in plan.notes]
     rows += [f"  {'translated' if note.translated else 'no effect':<10} {note.text}" for note in plan.file_notes]
     rows += [f"  variable   {each.name}={each.value}  ({each.origin})" for each in plan.variables]

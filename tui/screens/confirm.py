@@ -33,8 +33,12 @@ class ConfirmDialog(Dialog):
     """The badge beside the input field that says why the user must type a word to confirm, such as ``NO QUORUM``."""
 
     def __init__(self, ui: PageUi, answer: Callable[[bool], None], word: str | None = None) -> None:
-        self._ui, self._answer, self._word = ui, answer, word
-        self._typed = LineEdit()
+        self._ui, self._answer = ui, answer
+        self.require(word)
+
+    def require(self, word: str | None) -> None:
+        """Sets the word to type, and starts the confirmation anew."""
+        self._word, self._typed, self.at = word, LineEdit(), 0
         self.fields = 0 if word is None else 1
 
     @property

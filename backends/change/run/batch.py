@@ -67,6 +67,10 @@ class Batch:
         """Whether the commands are independent prunes, of which the user may skip some."""
         return type(self.whole.plan.request) is RequestSequence and _all_prune([part.plan for _, part in self.parts])
 
+    def with_pins(self) -> Batch:
+        """Returns the batch that ``whole.pinned`` describes."""
+        return Batch(tuple((at, part.pinned or part) for at, part in self.parts), self.whole.pinned or self.whole)
+
     def only(self, chosen: Sequence[bool]) -> Batch:
         parts = tuple(compress(self.parts, chosen))
         return Batch(parts, merge_plans([part for _, part in parts]) if parts[1:] else parts[0][1])
@@ -156,6 +160,9 @@ async def prepare_all(
         parts.append((node_changer, result))
     planned = [prepared for _, prepared in parts]
     whole = merge_plans(planned)
+    if not in_order and any(part.pinned for part in planned):
+        pinned = [part.pinned or part for part in planned]
+        whole = replace(whole, pinned=await _with_joint_effects(merge_plans(pinned), pinned, changer))
     return Batch(tuple(parts), whole if in_order else await _with_joint_effects(whole, planned, changer))
 
 
@@ -197,6 +204,7 @@ def merge_plans(parts: Sequence[Prepared]) -> Prepared:
         tuple(step for part in parts for step in part.compiled.steps),
         tuple(text for part in parts for text in part.compiled.warnings),
         tuple(target for part in parts for target in part.compiled.targets),
+        pins=tuple(pin for part in parts for pin in part.compiled.pins),
     )
     drains = [plan.drain for plan in plans if plan.drain is not None]
     shared = set.intersection(*(set(plan.facts) for plan in plans))

@@ -9,11 +9,12 @@ Volumes and image tags can be removed only by name, so they are inspected again 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from types import MappingProxyType
 from typing import Any
 
 from backends.change.cli.flags import Source
+from backends.change.effects import Action
 from backends.change.names import find
 from backends.change.plan import Plan
 from backends.change.request import Request
@@ -44,6 +45,20 @@ class Prepared:
     """The command's entry for the journal, as it is before the command is sent."""
     bound: Bound = field(default_factory=dict)
     """IDs of the target objects. The change applies to these even if their names are later reused."""
+    pinned: Prepared | None = None
+    """``Plan.pinned``, ready to be sent instead."""
+
+    @property
+    def recommends_pins(self) -> bool:
+        """False also if the pins would bring two writers of the same files together."""
+        if self.pinned is None:
+            return False
+        services = {pin.service for pin in self.pinned.compiled.pins}
+        return not any(each.action is Action.OVERLAP and each.service in services for each in self.pinned.plan.effects)
+
+    def with_cautions(self, *texts: str) -> Prepared:
+        plan = replace(self.plan, cautions=(*filter(None, texts), *self.plan.cautions))
+        return replace(self, plan=plan, pinned=self.pinned and self.pinned.with_cautions(*texts))
 
     @property
     def keys(self) -> tuple[Key, ...]:

@@ -22,6 +22,7 @@ from backends.change.service.parts import CONTAINER, Path
 from backends.change.service.ports import show_port
 from backends.change.service.task_parts import resource_kind
 from backends.model import STACK_LABEL
+from backends.model.base import PINNED_LABEL
 from backends.model.spec import Spec, nested, target_of
 from backends.util.redaction import HIDDEN, SecretValues, redacted, secrets_of
 from backends.util.redaction.values import FINGERPRINTS_LABEL
@@ -262,7 +263,15 @@ _LONG_VALUE = 60
 IMAGE, PLATFORMS = (*CONTAINER, "Image"), ("TaskTemplate", "Placement", "Platforms")
 FINGERPRINTS = ("Labels", FINGERPRINTS_LABEL)
 #: Spec paths that are not shown as changes: values derived from others, and the counter that ``--force`` increments.
-_DERIVED = frozenset({PLATFORMS, FINGERPRINTS, ("TaskTemplate", "ForceUpdate"), ("Labels", "com.docker.stack.image")})
+_DERIVED = frozenset(
+    {
+        PLATFORMS,
+        FINGERPRINTS,
+        ("TaskTemplate", "ForceUpdate"),
+        ("Labels", "com.docker.stack.image"),
+        ("Labels", PINNED_LABEL),
+    }
+)
 
 
 def changed_values(

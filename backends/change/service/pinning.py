@@ -9,7 +9,7 @@ from __future__ import annotations
 import copy
 from collections.abc import Iterable, Iterator
 
-from backends.model import Node, Snapshot
+from backends.model import Node, Service, Snapshot
 from backends.model.base import PINNED_LABEL, STOPPED_CONSTRAINT
 from backends.model.spec import Spec, assign, ensure_dict, nested
 from backends.state.constraints import matching_nodes, parse_constraint
@@ -96,8 +96,10 @@ def overruled_warnings(current: Spec, wanted: Spec, source: str) -> Iterator[str
         )
 
 
-def unpin_command(service: str, constraint: str) -> str:
-    return command_line("docker service update", "--constraint-rm", constraint, "--label-rm", PINNED_LABEL, service)
+def unpin_command(service: Service) -> str:
+    pin = parse_constraint(service.labels[PINNED_LABEL])
+    flags = (f"--constraint-rm={text}" for text in service.constraints if parse_constraint(text) == pin)
+    return command_line("docker service update", *flags, "--label-rm", PINNED_LABEL, service.name)
 
 
 def conflicts(spec: Spec, node: Node) -> list[str]:

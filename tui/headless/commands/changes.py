@@ -9,12 +9,13 @@ from tui.headless.commands.spec import (
     PlannedCommand,
     VerbCommand,
     WithNode,
+    WithPin,
 )
 
 GROUP = "Change anything with a docker command"
 
 
-class DockerCommand(WithNode, PlannedCommand):
+class DockerCommand(WithPin, WithNode, PlannedCommand):
     """Takes a docker command, whose first word ends our options."""
 
     usage = ("-- docker COMMAND ...",)

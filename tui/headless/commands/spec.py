@@ -164,6 +164,10 @@ class WithNode(SwarmCommand):
         return True
 
 
+class WithPin(SwarmCommand):
+    pin_data = Switch("keep services on the node that has their data")
+
+
 class WithYes(SwarmCommand):
     yes = Switch("continue without safeguards, if dnet-tui runs in a container without your configuration")
 

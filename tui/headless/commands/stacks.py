@@ -7,6 +7,7 @@ from tui.config.options import UsageError
 from tui.headless.commands.spec import (
     SwarmCommand,
     VerbCommand,
+    WithPin,
     WithTable,
 )
 
@@ -70,7 +71,7 @@ class StackCommand(VerbCommand):
             raise UsageError(f"{self.name} needs the name of a stack: dnet-tui {self.name} STACK")
 
 
-class DeployCommand(StackCommand):
+class DeployCommand(WithPin, StackCommand):
     name = "deploy"
     summary = "deploy a Compose project as a stack, and record a revision"
     usage = ("[STACK]",)
@@ -104,7 +105,7 @@ class RevisionsCommand(WithTable):
     )
 
 
-class RollbackCommand(StackCommand):
+class RollbackCommand(WithPin, StackCommand):
     name = "rollback"
     summary = "roll a whole stack back to an earlier revision"
     usage = ("STACK [REVISION]",)
@@ -114,23 +115,23 @@ class RollbackCommand(StackCommand):
     )
 
 
-class StopCommand(StackCommand):
+class StopCommand(WithPin, StackCommand):
     name = "stop"
     summary = "stop all services of a stack"
     notes = "Global services stop too. Networks, volumes, secrets and configs stay."
 
 
-class StartCommand(StackCommand):
+class StartCommand(WithPin, StackCommand):
     name = "start"
     summary = "start a stopped stack with its old replica counts"
 
 
-class RestartCommand(StackCommand):
+class RestartCommand(WithPin, StackCommand):
     name = "restart"
     summary = "restart a stack's services in dependency order"
 
 
-class UpdateImagesCommand(StackCommand):
+class UpdateImagesCommand(WithPin, StackCommand):
     name = "update-images"
     summary = "update a stack's services to their tags' newest digests"
     usage = ("STACK [SERVICE ...]",)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import time
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 
 from backends.change.request import Request
@@ -135,8 +135,7 @@ class DockerFixDialog(PlanDialog):
     def __init__(
         self, offer: FixOffer, later: Sequence[Request], prepared: Prepared, answer: Callable[[bool], None]
     ) -> None:
-        cautions = tuple(filter(None, (offer.fault.fix.warning, *prepared.plan.cautions)))
-        prepared = replace(prepared, plan=replace(prepared.plan, cautions=cautions))
+        prepared = prepared.with_cautions(offer.fault.fix.warning)
         super().__init__(offer.ui, prepared, offer.ui.session.mark == "production", answer)
         self._later = f"then {plural(len(later), 'more command')}, each with its own plan" if later else ""
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable
+from dataclasses import replace
 
 from backends.change.run.journal import ChangeStatus
 from backends.change.run.one_off import OneOff, plan_one_off
@@ -34,7 +35,8 @@ async def start_one_off(
     copy = await plan_one_off(changer, service.id, request)
     ui.hint("")
     production = ui.session.mark == "production"
-    accepted = await ui.prompts.confirmed(lambda answer: PlanDialog(ui, copy.prepared, production, answer))
+    prepared = replace(copy.prepared, pinned=None)
+    accepted = await ui.prompts.confirmed(lambda answer: PlanDialog(ui, prepared, production, answer))
     on_answer()
     if accepted and not is_connected(ui.cluster.snapshot, copy.node_id):
         # Connect before creating the copy, so that nothing needs removing if the user declines the relay service.

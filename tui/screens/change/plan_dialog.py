@@ -7,15 +7,19 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from backends.change.outline import Row, outline, with_choices
+from backends.change.pins.writes import pin_hint, pin_text
 from backends.change.plan import ConfirmationLevel, Plan
 from backends.change.request import render
 from backends.change.run.bound import Prepared
 from backends.change.verbs import verb_of
+from backends.util.wording import listing, plural
 from tui.screens.confirm import ConfirmDialog
 from tui.screens.dialog import Button
 from tui.screens.protocol import PageUi
+from tui.text.fit import wrapped
 from tui.text.span import BLANK, Line
 from tui.views.details.plan import detail_rows, file_summary, outline_rows, request_rows
+from tui.views.details.sheet import hanging_rows
 from tui.views.render import RenderContext
 
 
@@ -26,6 +30,7 @@ class PlanDialog(ConfirmDialog):
     """
 
     details_label = "details and command"
+    offers_pins = True
 
     def __init__(
         self,
@@ -37,20 +42,28 @@ class PlanDialog(ConfirmDialog):
         choices: list[Row] | None = None,
     ) -> None:
         """``choices`` are rows that the user can tick. They replace the table, and the list is updated in place."""
-        self._prepared, self._choices, self._row = prepared, choices or [], 0 if choices else -1
-        self._plan = plan = prepared.plan
-        typed = plan.fatal or (production and plan.verdict >= ConfirmationLevel.CONFIRM)
-        super().__init__(ui, answer, plan.confirmation_text if typed else None)
+        super().__init__(ui, answer)
+        self._choices, self._row, plan = choices or [], 0 if choices else -1, prepared.plan
+        self._plain, self._production = prepared, production
+        self.pins = prepared.recommends_pins and self.offers_pins
+        """Whether the dialog shows, and so confirms, ``prepared.pinned``."""
         self._safer = verb_of(plan.request).safer_alternative(plan.request)
         self._title = title or plan.title
         self.width = 140 if plan.services else self.width  # a stack's label keys are long
-        self._rendered: tuple[object, Sequence[Line]] = (None, ())
         self.confirm_label = "remove" if choices else plan.confirm_label
+        self._show((self.pins and prepared.pinned) or prepared)
+
+    def _show(self, prepared: Prepared) -> None:
+        self._prepared, self._plan = prepared, (plan := prepared.plan)
+        typed = plan.fatal or (self._production and plan.verdict >= ConfirmationLevel.CONFIRM)
+        self.require(plan.confirmation_text if typed else None)
+        self._rendered: tuple[object, Sequence[Line]] = (None, ())
+        self.status, self.status_is_warning = ConfirmDialog.status, False
         if plan.fatal:
             self.border_color, self.reason, self.status = "err", "NO QUORUM", "needs typed confirmation"
         elif not prepared.changes:
             self.border_color, self.status, self.confirm_label = "accent", "nothing changes", "check service health"
-        elif choices or not plan.undo.possible:
+        elif self._choices or not plan.undo.possible:
             self.status, self.status_is_warning = "cannot be undone", True
 
     def title(self) -> str:
@@ -65,10 +78,24 @@ class PlanDialog(ConfirmDialog):
     def _rows(self, cells: int) -> Sequence[Line]:
         content = outline(self._plan, self._prepared.snapshot, full=self.shows_details)
         if self.shows_details:
-            return detail_rows(self._plan, content, cells)
+            return [*self._pin_rows(cells), *detail_rows(self._plan, content, cells)]
         content, last = with_choices(content, self._choices) if self._choices else content, self._last_rows(cells)
-        rows = [*outline_rows(content, cells, self.room - len(last), self._row), *last]
+        first = self._pin_rows(cells)
+        rows = [*first, *outline_rows(content, cells, self.room - len(first) - len(last), self._row), *last]
         return [BLANK, *rows] if len(rows) < self.room else rows
+
+    def _pin_rows(self, cells: int) -> Sequence[Line]:
+        if self._plain.pinned is None:
+            return ()
+        pins = self._plain.pinned.compiled.pins
+        if not self.offers_pins:
+            return wrapped(pin_hint(pins), cells, "accent")
+        services, nodes = {pin.service for pin in pins}, sorted({pin.node for pin in pins})
+        mark, style = "[x] " if self.pins else "[ ] ", "accent bold"
+        for text in (pin_text(pins), f"{plural(len(services), 'service')} on {listing(nodes, 2)}"):
+            if len(rows := hanging_rows((mark, style), f"Pin to the data: keep {text}", cells, style)) <= 2:
+                break
+        return rows
 
     def _last_rows(self, cells: int) -> Sequence[Line]:
         return file_summary(self._plan, cells)
@@ -80,7 +107,8 @@ class PlanDialog(ConfirmDialog):
     def keys(self) -> Sequence[tuple[str, str]]:
         choose = (("↓↑", "move"), ("space", "toggle")) if self._is_choosing else ()
         pause = (("p", f"{self._safer[0]} instead"),) if self._safer is not None and not self.typing else ()
-        return (*choose, *pause, *_copy_keys(self._plan, "^y" if self.typing else "c"))
+        pin = (("space", "do not pin" if self.pins else "pin"),) if self._plain.pinned and self.offers_pins else ()
+        return (*pin, *choose, *pause, *_copy_keys(self._plan, "^y" if self.typing else "c"))
 
     def press(self, key: str, character: str | None) -> bool:
         plan = self._plan
@@ -91,6 +119,9 @@ class PlanDialog(ConfirmDialog):
             self._row = (self._row + (1 if key in ("down", "j") else -1)) % len(self._choices)
         elif self._is_choosing and key == "space":
             self._choices[self._row] = replace(row := self._choices[self._row], chosen=not row.chosen)
+        elif key == "space" and self._plain.pinned and self.offers_pins:
+            self.pins = not self.pins
+            self._show(self._plain.pinned if self.pins else self._plain)
         elif self.typing:
             return super().press(key, character)
         elif key == "c":
@@ -112,7 +143,7 @@ class PlanDialog(ConfirmDialog):
 class DryRunDialog(PlanDialog):
     """Dialog for ``:plan``: shows what a docker command would do and its API requests, without sending them."""
 
-    details_label, shows_details = "", True
+    details_label, shows_details, offers_pins = "", True, False
 
     def __init__(self, ui: PageUi, prepared: Prepared, go: Callable[[], None]) -> None:
         """``go`` starts the change anew, with its usual confirmation."""

@@ -1,0 +1,140 @@
+"""``--pin-data`` keeps services with their data, and the pin outlasts deploys and rollbacks."""
+
+import asyncio
+
+import pytest
+
+from backends.change.line import parse_line
+from backends.change.predict.summary import may_stop
+from backends.change.request import render
+from backends.change.run.batch import prepare_all
+from backends.change.service.pinning import constraints_of, pin_of, pinned
+from tests.needs import needs_compose
+
+PIN = "dnet-tui deploy --pin-data"
+
+
+async def running(shop, name, *volumes, node="worker-1", flags=""):
+    """Starts a service on ``node``, without a lasting constraint."""
+    mounts = " ".join(f"--mount src={volume},dst=/{volume}" for volume in volumes)
+    await shop.send(f"docker service create --name {name} {mounts} {flags} --constraint node.hostname=={node} nginx")
+    id = shop.world.find("service", name)["ID"]
+    async with asyncio.timeout(60):
+        while not any(task["Status"]["State"] == "running" for task in shop.world.tasks_of(id)):  # noqa: ASYNC110
+            await asyncio.sleep(0.02)
+    del shop.harness.spec(name)["TaskTemplate"]["Placement"]["Constraints"]
+    shop.world.changed("service", shop.world.find("service", name))
+
+
+def pins(shop, *names):
+    return [pin_of(shop.harness.spec(name)).removeprefix("node.hostname==") for name in names]
+
+
+@pytest.mark.parametrize(
+    ("typed", "shown"),
+    [
+        ("docker service scale --pin-data a=1", "dnet-tui do --pin-data -- docker service scale a=1"),
+        ("dnet-tui restart s --pin-data", "dnet-tui restart --pin-data s"),
+        ("docker service create nginx --pin-data", "docker service create nginx --pin-data"),
+    ],
+)
+def test_the_shown_command_runs_in_a_shell_and_parses_again(typed, shown):
+    assert render(parse_line(typed)) == shown
+    assert parse_line(shown) == parse_line(typed)
+
+
+async def test_services_that_share_volumes_are_pinned_together(shop):
+    # GIVEN a chain of shared volumes, and a bystander
+    for name, *volumes in ("ax", "bxy", "cy", "dz"):
+        await running(shop, name, *volumes)
+    # WHEN one end is updated THEN the offer is the plan of --pin-data, in which only that service restarts
+    offer = (await shop.plan("docker service update --env-add A=1 a")).pinned.plan
+    sent = await shop.send(offer.command)
+    assert sent.requests == offer.requests
+    assert pins(shop, *"abcd") == ["worker-1", "worker-1", "worker-1", ""]
+    assert [name for name in "abc" if may_stop(sent.effects, name)] == ["a"]
+    assert not any(effect.wants_pin for effect in sent.effects)
+    assert render(sent.undo.request) == "docker service update --env-rm A a"
+
+
+async def test_the_parts_of_a_batch_do_not_write_each_others_services(shop):
+    for name in "abc":
+        await running(shop, name, "x")
+    requests = [parse_line(f"docker service update -d --force {name}") for name in "ab"]
+    batch = await prepare_all(shop.harness.changer, requests, expected=())
+    assert [result.ok for result in await batch.with_pins().apply(lambda _: None)] == [True, True]
+    assert pins(shop, *"abc") == ["worker-1"] * 3
+
+
+async def test_a_drain_pins_first(shop):
+    await running(shop, "a", "x")
+    plan = (await shop.plan("docker node update --availability drain worker-1")).pinned.plan
+    assert plan.compiled.writes[-1].parsed.collection == "nodes"
+    assert [effect.action for effect in plan.effects if effect.service == "a" and effect.certain] == ["evict"]
+
+
+async def test_both_kinds_of_service_rollback_keep_the_pin(shop):
+    await running(shop, "a", "x", flags="--update-failure-action rollback")
+    await running(shop, "b", "y")
+    for name in "ab":
+        await shop.send(f"docker service update --pin-data --env-add A=1 {name}")
+    await shop.send("docker service rollback --pin-data b")
+    assert pin_of(shop.world.find("service", "a")["PreviousSpec"])
+    assert pins(shop, "b") == ["worker-1"]
+    assert not shop.harness.spec("b")["TaskTemplate"]["ContainerSpec"].get("Env")
+
+
+@pytest.mark.parametrize(
+    ("flags", "reason"),
+    [
+        ("--mount-add src=y,dst=/y", "the data is on several nodes, worker-1 and worker-2"),
+        ("--constraint-add node.role==manager", "the data is on worker-1, but a requires node.role==manager"),
+        ("--replicas 2 --replicas-max-per-node 1", "the 2 replicas of a cannot share a node"),
+    ],
+)
+async def test_a_wrong_pin_is_explained_instead(shop, flags, reason):
+    await running(shop, "a", "x")
+    await running(shop, "b", "y", node="worker-2")
+    plan = (await shop.plan(f"docker service update --pin-data {flags} a")).plan
+    assert not plan.compiled.pins
+    assert reason in " ".join(plan.all_warnings)
+
+
+async def test_a_pin_that_joins_two_writers_is_not_preselected(shop):
+    await running(shop, "a", "x")
+    assert (await shop.plan("docker service update --force a")).recommends_pins
+    for flags in ("--force --update-order start-first", "--replicas 2"):
+        assert not (await shop.plan(f"docker service update {flags} a")).recommends_pins
+
+
+@needs_compose
+async def test_a_new_stack_gets_a_node_that_fits_all_users_of_a_volume(shop):
+    placed = {"deploy": {"placement": {"constraints": ["node.hostname==worker-2"]}}}
+    shop.write({"a": {"volumes": ["x:/x:ro"]}, "b": {"volumes": ["x:/x"], **placed}, "c": {}}, volumes={"x": {}})
+    plan = await shop.send(PIN)
+    assert pins(shop, "s_a", "s_b", "s_c") == ["worker-2", "", ""]
+    assert "constraints: [node.hostname==worker-2]" in dict(plan.facts)["pin"]
+    assert not (await shop.plan()).changes
+    assert not (await shop.plan(PIN)).changes
+
+
+@needs_compose
+async def test_neither_the_file_nor_a_revision_returns_a_moved_service(shop):
+    # GIVEN a service that was moved from the node in its file
+    placed = {"deploy": {"placement": {"constraints": ["node.hostname == worker-1"]}}}
+    shop.write({"a": {"volumes": ["x:/x"], **placed}}, volumes={"x": {}})
+    await shop.send()
+    snapshot, service = (await shop.plan()).snapshot, shop.world.find("service", "s_a")
+    node = next(node for node in snapshot.nodes.values() if node.name == "worker-2")
+    service["Spec"] = pinned(service["Spec"], node, snapshot)
+    shop.world.changed("service", service)
+    assert (await shop.state()).drift == ()
+    shop.write({"a": {"volumes": ["x:/x"], "user": "1", **placed}}, volumes={"x": {}})
+    for line in ("dnet-tui deploy", "dnet-tui rollback s 1"):
+        # WHEN it is changed THEN it stays, and the plan says so
+        assert "s_a stays pinned" in " ".join((await shop.send(line)).all_warnings)
+        assert constraints_of(shop.harness.spec("s_a")) == ["node.hostname==worker-2"]
+    # WHEN the pin is removed THEN a revision does not bring it back
+    await shop.send("docker service update --constraint-rm node.hostname==worker-2 s_a")
+    await shop.send("dnet-tui rollback s 2")
+    assert constraints_of(shop.harness.spec("s_a")) == []
