@@ -60,7 +60,7 @@ class End:
 
     def __init__(self, node: LabNode) -> None:
         self.node, self.name = node, f"stream-{secrets.token_hex(4)}"
-        self.path = f"/var/{self.name}"
+        self.path = str(node.folder / self.name)
         self.engine = SdkEngine(transport_for(EndpointSpec(f"unix://{node.socket}")))
 
     def at(self, name: str) -> NodeData:

@@ -29,7 +29,7 @@ from tests.lab import lab as labs
 from tests.lab.lab import Lab
 from tests.lab.spec import REPOSITORY, LabSpec
 
-_PATH, _LIMIT = "/var/volume-bench", 1800
+_PATH, _LIMIT = "/run/volume-bench", 1800
 _DATA = {
     "500MB": "head -c 500MB /dev/urandom >file",
     "5GB": "head -c 5GB /dev/urandom >file",
@@ -123,7 +123,8 @@ def main() -> None:
         return
     with labs.borrowed(LabSpec(options.name, sample=False)) as lab:
         for node in lab.engines[1:3]:
-            node.run("mkdir", "-p", _PATH)
+            node.run("mkdir", "-p", _PATH, on_disk := str(node.folder / "volume-bench"))
+            node.run("mount", "--bind", on_disk, _PATH)
             node.docker("volume", "create", "-o", "type=none", "-o", "o=bind", "-o", f"device={_PATH}", "bench")
         # The relay service needs an image that a task uses.
         lab.manager.docker("service", "create", "-q", "--no-resolve-image", *_SERVICE, timeout=_LIMIT)
@@ -132,7 +133,7 @@ def main() -> None:
         finally:
             lab.manager.docker("service", "rm", "bench")
             for node in lab.engines[1:3]:
-                node.run("rm", "-rf", _PATH, timeout=_LIMIT)
+                node.run("sh", "-c", f"find {_PATH} -mindepth 1 -delete; umount {_PATH}", timeout=_LIMIT)
 
 
 if __name__ == "__main__":
