@@ -6,8 +6,8 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from backends.change.cli.flag_error import refuse
-from backends.change.deploy.probes import has_bind_source
 from backends.change.predict.inspector import Inspector
+from backends.change.predict.probes import has_bind_source
 from backends.change.service.registry import LookupFailure, failure_reason, look_up
 from backends.change.steps import Recorder, inspect_path
 from backends.model import Node, Service
