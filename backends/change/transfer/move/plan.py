@@ -102,7 +102,7 @@ async def _read_history(service: Service, chosen: str, inspector: Inspector, clu
         await reach(cluster, ready)
     elif cluster.nodes is not None and cluster.nodes.relay_service.automatic:
         return  # the relay service starts only where it is needed
-    await inspector.read_volumes(ready)
+    await inspector.read_stores((), ready)
 
 
 async def _measured(
