@@ -363,7 +363,7 @@ class ChangeFlow:
         if isinstance(request, RequestSequence):
             batch = await prepare_all(self.changer, request.parts, expected=change.targets)
             return (
-                replace(batch, whole=_with_skipped_warning(batch.whole, change)) if isinstance(batch, Batch) else batch
+                replace(batch, whole=batch.whole.with_cautions(change.left_out)) if isinstance(batch, Batch) else batch
             )
         changer = self.changer
         if change.merged is not None:
@@ -376,7 +376,7 @@ class ChangeFlow:
             prepared = await changer.prepare(request, expected=change.targets)
         if not isinstance(prepared, Prepared):
             return prepared
-        prepared = _with_skipped_warning(prepared, change)
+        prepared = prepared.with_cautions(change.left_out)
         return Batch(((changer, prepared),), prepared)
 
     # Confirmation
@@ -384,17 +384,24 @@ class ChangeFlow:
     async def _confirm(self, batch: Batch, change: _Change) -> Batch | None:
         """Asks the user to confirm the docker commands in ``batch``, if needed. Returns those to send."""
         ui, whole = self._ui, _with_shell_warning(batch, self._ui.all_shells)
+        if whole.pinned is not None:
+            whole = replace(whole, pinned=_with_shell_warning(batch.with_pins(), ui.all_shells))
         choices = _choices(batch, ui.page)
+        dialog: Dialog | None = None
 
         def question(answer: Callable[[bool], None]) -> Dialog:
+            nonlocal dialog
             change.on.asking(True)
             if change.dialog is not None:
-                return change.dialog(whole, answer)
-            return PlanDialog(ui, whole, ui.session.mark == "production", answer, change.title, choices)
+                dialog = change.dialog(whole, answer)
+            else:
+                dialog = PlanDialog(ui, whole, ui.session.mark == "production", answer, change.title, choices)
+            return dialog
 
         needs_confirmation = (
             whole.plan.verdict is not ConfirmationLevel.DO
             or change.confirm
+            or whole.pinned is not None
             or change.dialog is not None
             or bool(whole.plan.services)
             or isinstance(batch, AtomicBatch)
@@ -410,6 +417,8 @@ class ChangeFlow:
         change.on.asking(False)
         if change.page is not None:
             change.page.unmark(change.targets)
+        if isinstance(dialog, PlanDialog) and dialog.pins:
+            return batch.with_pins()
         chosen = [bool(row.chosen) for row in choices]
         return batch.only(chosen) if any(chosen) else batch
 
@@ -691,13 +700,6 @@ def _changed_since(prepared: Prepared, read: Json) -> Outcome | None:
         return None
     message = f"{targets[0].name or targets[0].kind} was changed by someone else in the meantime."
     return Outcome(prepared.plan.request, OutcomeState.CONFLICT, message, retry=prepared.compiled)
-
-
-def _with_skipped_warning(prepared: Prepared, change: _Change) -> Prepared:
-    """Adds a warning to ``prepared.plan`` if the command skips some of the rows that the user selected."""
-    if not change.left_out:
-        return prepared
-    return replace(prepared, plan=replace(prepared.plan, cautions=(change.left_out, *prepared.plan.cautions)))
 
 
 def _skipped_commands(then: str, prefix: str) -> str:
