@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import random
 from collections import Counter
-from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import replace
 from functools import partial
@@ -127,6 +127,13 @@ class EngineCluster:
         from backends.diagnosis.why.run import diagnose_services
 
         return {one.key.id: one.known for one in await diagnose_services(self, service_ids, connects=connects)}
+
+    async def read_storage(
+        self, nodes: Collection[str], services: Collection[str] = (), *, connects: bool = True, limit: float = 4.0
+    ) -> None:
+        from backends.cluster.storage import read_storage
+
+        await read_storage(self, self._store, nodes, services, connects, limit)
 
     def set_diagnoses(self, diagnoses: Mapping[str, KnownCause]) -> None:
         s = self.snapshot

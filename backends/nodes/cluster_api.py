@@ -5,7 +5,7 @@ The interfaces for a single node are in ``backends.model.api``.
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from typing import TYPE_CHECKING, Protocol
 
@@ -207,6 +207,14 @@ class Cluster(Protocol):
         """Diagnoses the services as ``why`` does, and stores the results in the snapshot. Raises nothing.
 
         Without ``connects``, it neither logs in to a node nor starts the relay service.
+        """
+
+    async def read_storage(
+        self, nodes: Collection[str], services: Collection[str] = (), *, connects: bool = True, limit: float = 4.0
+    ) -> None:
+        """Adds the volumes and network mounts of ``nodes``, and the tasks of ``services``, to the snapshot.
+
+        What cannot be read within ``limit`` seconds stays unknown. Without ``connects``, it logs in to no node.
         """
 
     def set_diagnoses(self, diagnoses: Mapping[str, KnownCause]) -> None:

@@ -102,6 +102,7 @@ RULES: tuple[Rule, ...] = (
         notify=(),
     ),
     Rule(id="certificate", when="the root certificate expires within 30 days", check="certificate"),
+    Rule(id="data", when="a task left its data behind, or a volume is split", check="data", wait=5.0, severe=True),
 )
 
 _SWARM = frozenset({Kind.NODE, Kind.SERVICE})
@@ -340,6 +341,8 @@ def _from_findings(
         read = first_read.get(container.node_id if container else "", now)
         preexisting = now - (max(first_read.values()) if finding.kind is Kind.NETWORK else read) < STARTUP_GRACE
         if (old := current.get((rule.id, finding.key.id))) is not None and not old.reason:
+            preexisting = True
+        if finding.check == "data" and (finding.since or now) < first_read[""]:  # the evidence may be read much later
             preexisting = True
         started = (finding.since or _oldest_failure(finding.key, snapshot, now)) if preexisting else now
         yield Alarm(

@@ -37,8 +37,8 @@ class Finding(Struct, frozen=True):
     """ID of the health check that found the problem, as used by ``dnet-tui check`` and by alarm rules.
 
     One of ``replicas``, ``updates``, ``nodes``, ``quorum``, ``certificate``, ``networks``, ``ports``, ``health``,
-    ``disk`` or ``load``. The ID ``doctor`` marks a problem found by the swarm-wide network diagnosis; ``dnet-tui
-    check`` and alarms ignore those.
+    ``disk``, ``load`` or ``data``. The ID ``doctor`` marks a problem found by the swarm-wide network diagnosis;
+    ``dnet-tui check`` and alarms ignore those.
     """
     key: Key
     name: str
@@ -88,18 +88,31 @@ def findings(snapshot: Snapshot, now: float) -> tuple[Finding, ...]:
     # Metrics change constantly, but ``_LOAD`` returns the same tuple object until the problems in them change.
     load_inputs = (s.load, s.containers, s.tasks, s.services, s.nodes, s.engine, s.killed)
     load_findings = _LOAD.get(s, load_inputs, lambda: tuple(_load_findings(s)))
+    data_inputs = (s.services, s.tasks, s.volumes, s.nodes, s.listed_on, s.network_mounts)
+    data = _DATA.get(s, data_inputs, lambda: tuple(_data_findings(s)))
 
     def worst_first() -> tuple[Finding, ...]:
-        quick = (*_port_findings(ports), *_container_findings(troubled, relations(s)))
+        quick = (*_port_findings(ports), *_container_findings(troubled, relations(s)), *data)
         return tuple(sorted((*slow, *quick, *load_findings, *map(_from_doctor, s.network_faults)), key=_urgency))
 
-    return _SORTED.get(s, (slow, ports, troubled, load_findings, s.network_faults), worst_first)
+    return _SORTED.get(s, (slow, ports, troubled, load_findings, data, s.network_faults), worst_first)
 
 
 def _from_doctor(fault: NetworkCheckFault) -> Finding:
     severity: Severity = "err" if fault.severe else "warn"
     state = "failing" if fault.severe else "degraded"
     return Finding("doctor", DOCTOR, fault.name, severity, state, fault.message, "", fault.since, ("doctor",))
+
+
+def _data_findings(s: Snapshot) -> Iterator[Finding]:
+    if not s.tasks:  # the first paint has none
+        return
+    from backends.state.data.problems import data_problems
+
+    for problem in data_problems(s):
+        key, name, state = problem.service.key, problem.service.name, problem.state
+        severity: Severity = "err" if problem.is_certain else "warn"
+        yield Finding("data", key, name, severity, state, problem.sentence(s), "", problem.since, ("why", "open"))
 
 
 def _load_findings(s: Snapshot) -> Iterator[Finding]:
@@ -335,4 +348,5 @@ def _container_problem(container: Container) -> tuple[str, ...]:
 _TROUBLE: Grouping[Container] = Grouping("containers", _container_problem, lambda c: (c.name, c.id))
 _SLOW: Memo[tuple[Finding, ...]] = Memo()
 _LOAD: Memo[tuple[Finding, ...]] = Memo(stable=True)
+_DATA: Memo[tuple[Finding, ...]] = Memo(stable=True)
 _SORTED: Memo[tuple[Finding, ...]] = Memo()

@@ -8,7 +8,7 @@ Severity = Literal["ok", "chg", "warn", "err", "off"]
 
 #: The states of each severity, worst severity first.
 _STATES: dict[Severity, tuple[str, ...]] = {
-    "err": ("failing", "failed", "stuck", "down", "refused"),
+    "err": ("failing", "failed", "stuck", "down", "refused", "displaced"),
     "warn": ("pending", "waiting", "filling", "stale", "degraded", "unknown"),
     "chg": ("starting", "updating", "connecting"),
     "ok": ("running", "healthy", "ready"),

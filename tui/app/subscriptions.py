@@ -84,9 +84,11 @@ class Subscriptions:
         workspace.cluster.watch(interest)
         if not self._reads_causes and not workspace.is_replay:
             from backends.cluster.causes import CauseReader
+            from backends.cluster.storage import watch_data
 
             self._reads_causes = True
             workspace.start_task(CauseReader(workspace.cluster, lambda: workspace.page.targets).run(), "diagnosis")
+            workspace.start_task(watch_data(workspace.cluster), "data")
         if workspace.on_screen:
             self.read_details()
 

@@ -13,6 +13,7 @@ from dataclasses import replace
 
 from backends.model import Kind, KnownCause, Snapshot
 from backends.model.api import Interest, Json
+from backends.state.data.problems import data_problems, with_data
 from backends.state.evaluation import services_health
 from backends.state.findings import Finding, findings
 from backends.util.wording import listing
@@ -38,6 +39,7 @@ CHECKS: dict[str, frozenset[Kind]] = {
     "health": _PER_NODE,
     "disk": _PER_NODE,
     "load": _PER_NODE,
+    "data": frozenset(),
 }
 #: Checks that also work on an engine without a swarm.
 _LOCAL = frozenset(name for name, kinds in CHECKS.items() if kinds == _PER_NODE)
@@ -100,18 +102,22 @@ async def run(connection: ConnectedCluster, args: CheckCommand) -> int:
     # Only tasks show why replicas are missing, whether one is crash-looping, and how many addresses are in use. For
     # large swarms, address usage is estimated.
     services = frozenset(id for id, h in services_health(initial, time.time()).items() if h.running < h.desired)
-    if _OF_SERVICES.intersection(names) or ("networks" in names and len(initial.services) <= MAX_SERVICES):
+    has_data = "data" in names and bool(with_data(initial))
+    kinds |= {Kind.VOLUME} if has_data else set()
+    if has_data or _OF_SERVICES.intersection(names) or ("networks" in names and len(initial.services) <= MAX_SERVICES):
         kinds |= {Kind.TASK}
     cluster.watch(Interest(kinds=kinds, services=services, load=needs_metrics, all_load=True))
     need = RequiredData(kinds, services=services)
     result = await settle(cluster, need, max(0.0, deadline - time.monotonic()))
-    if Kind.CONTAINER in kinds:
+    if Kind.CONTAINER in kinds or has_data:
         left = max(0.0, deadline - time.monotonic())
         limit = left if _ON_NODES.intersection(args.positionals) else min(left, node_timeout)
         result = await settle(cluster, replace(need, everywhere=True), limit)
         if starting_links(cluster) and (left := deadline - _LINK_RESERVE - time.monotonic()) > 0:
             result = await settle(cluster, replace(need, everywhere=True), left)
     skipped = result.skipped
+    if has_data and (nodes := {id for p in data_problems(cluster.snapshot) if not p.is_certain for id in p.nodes}):
+        await cluster.read_storage(nodes, connects=False, limit=min(node_timeout, deadline - time.monotonic()))
     if needs_metrics:
         left = max(0.0, deadline - time.monotonic())
         limit = left if _MEASURED.intersection(args.positionals) else min(left, node_timeout)

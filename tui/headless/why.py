@@ -12,6 +12,7 @@ from backends.diagnosis.why.run import CONNECT_LIMIT
 from backends.model import Key, Kind, Snapshot
 from backends.model.api import Interest, Json
 from backends.nodes.cluster_api import Cluster
+from backends.state.data.problems import with_data
 from backends.state.evaluation import services_health
 from backends.util.errors import BackendError, TimedOut
 from backends.util.wording import listing
@@ -54,11 +55,12 @@ async def run(connection: ConnectedCluster, args: WhyCommand) -> int:
         await _examine_exits(cluster, key.id, limit or CONNECT_LIMIT)
         snapshot = cluster.snapshot
     diagnosing = diagnosed(cluster, why_entries(snapshot, key, cluster.clock()), limit)
+    entries, found = await asyncio.gather(diagnosing, _with_nodes(cluster, key, kinds, limit))
+    known = {entry.key: entry for entry in entries if not entry.check}
     if key is None:
-        entries, found = await asyncio.gather(diagnosing, _with_containers(cluster, kinds, limit or CONNECT_LIMIT))
-        entries = worst_first([*(each for each in entries if not each.check), *(each for each in found if each.check)])
-    else:
-        entries = await diagnosing
+        entries = worst_first([*known.values(), *(each for each in found if each.check)])
+    elif any(each.check == "data" for each in (*entries, *found)):
+        entries = [each if each.check else known.get(each.key, each) for each in found]
     if args.json:
         for entry in entries:
             plain.record(_record(entry))
@@ -90,13 +92,21 @@ async def _examine_exits(cluster: Cluster, id: str, limit: float) -> None:
                 await asyncio.sleep(0.01)
 
 
-async def _with_containers(cluster: Cluster, kinds: frozenset[Kind], limit: float) -> list[WhyEntry]:
+async def _with_nodes(cluster: Cluster, key: Key | None, kinds: frozenset[Kind], limit: float | None) -> list[WhyEntry]:
+    """Returns the entries once the nodes have reported their containers and volumes, where those matter."""
+    reads = [_read_containers(cluster, kinds, limit or CONNECT_LIMIT)] if key is None else []
+    if any(key is None or key.id in (one.id, one.stack) for one in with_data(cluster.snapshot)):
+        reads.append(cluster.read_storage(cluster.snapshot.nodes, limit=limit or 3 * CONNECT_LIMIT))
+    await asyncio.gather(*reads)
+    return why_entries(cluster.snapshot, key, cluster.clock())
+
+
+async def _read_containers(cluster: Cluster, kinds: frozenset[Kind], limit: float) -> None:
     """Standalone containers use addresses and ports too, and may be unhealthy."""
     kinds |= {Kind.CONTAINER}
     cluster.watch(Interest(kinds))
     with contextlib.suppress(TimedOut):
         await settle(cluster, RequiredData(kinds, everywhere=True), limit)
-    return why_entries(cluster.snapshot, None, cluster.clock())
 
 
 def _resolve(snapshot: Snapshot, name: str) -> Key:

@@ -40,6 +40,7 @@ from backends.change.run.bound import (
     stale_target_message,
 )
 from backends.change.run.journal import ChangeStatus, Journal, cluster_ids, new_entry
+from backends.change.run.left_data import with_left_data
 from backends.change.run.moves import move_watches
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import OverwriteCheck
@@ -516,9 +517,10 @@ class Changer:
                 self._close(prepared, result)
         if result.status in (ChangeStatus.DONE, ChangeStatus.FAILING) and goals:
             await record_result(self.engine, outcome, succeeded=result.ok)
-        if (result := await with_causes(result, self.cluster)).causes:
-            self._close(prepared, result)
-        return result
+        final = await with_left_data(await with_causes(result, self.cluster), prepared, goals, self.cluster)
+        if final.message != result.message:
+            self._close(prepared, final)
+        return final
 
     async def apply(
         self,
@@ -540,6 +542,7 @@ class Changer:
             accepted(outcome, goals)
         rolls_back = prepared.plan.request.options.flag("rollback-on-failure") and not prepared.takes_over
         result = await self.follow(prepared, outcome, goals, on_progress, wait_forever=wait_forever and not rolls_back)
+        rolls_back = rolls_back and not result.only_left_data
         if rolls_back and result.status in (ChangeStatus.FAILING, ChangeStatus.REFUSED) and outcome.done:
             return await self._rolled_back(prepared, result, on_progress, accepted)
         return result

@@ -43,6 +43,8 @@ class ChangeResult:
     causes: Mapping[str, KnownCause] = field(default_factory=dict)
     """Why services failed, by name."""
     overwritten: bool = False
+    only_left_data: bool = False
+    """True if the one failure is that data was left behind, which a rollback would not bring back."""
 
     def with_caveats(self, *caveats: str) -> ChangeResult:
         new = [text for text in dict.fromkeys(caveats) if text and text not in self.caveats]

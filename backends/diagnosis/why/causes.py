@@ -316,6 +316,20 @@ class ServiceCause(StrEnum):
         "Reads the kernel's error and the options.",
         "Names what to correct, or sets `volume-nocopy`.",
     )
+    DATA_LEFT_BEHIND = ServiceCauseSpec(
+        "data-left-behind",
+        TaskStage.MOUNTS,
+        "A task runs with an empty or stale volume.",
+        "The replica used another node's copy before.",
+        "Pins the service to that node.",
+    )
+    VOLUME_SPLIT = ServiceCauseSpec(
+        "volume-split",
+        TaskStage.MOUNTS,
+        "Services do not see each other's files.",
+        "They use one local volume on different nodes.",
+        "Run them on one node.",
+    )
 
     # Networks
     HOST_PORT_IN_USE = ServiceCauseSpec(

@@ -10,10 +10,12 @@ from dataclasses import dataclass, replace
 from backends.diagnosis.fix import NO_FIX, Fix
 from backends.diagnosis.why.causes import ServiceCause
 from backends.diagnosis.why.diagnosis import Diagnosis
+from backends.diagnosis.why.left_data import diagnose_data
 from backends.diagnosis.why.nodes import diagnose_node
 from backends.diagnosis.why.run import CONNECT_LIMIT, diagnose_services
 from backends.model import Key, Kind, Service, Snapshot, Task
 from backends.nodes.cluster_api import Cluster
+from backends.state.data.problems import data_problems
 from backends.state.evaluation import services_health
 from backends.state.exits import CANCELLED, SCHEDULE_DELAY
 from backends.state.findings import findings
@@ -47,7 +49,7 @@ class WhyEntry:
     is_problem: bool
     error: str = ""
     check: str = ""
-    """``Finding.check``, for a problem that has no diagnosis."""
+    """``Finding.check``, for a problem that needs no further reads."""
     task: Task | None = None
     sentence: str = ""
     diagnosis: Diagnosis | None = None
@@ -76,7 +78,10 @@ class WhyEntry:
 def why_entries(snapshot: Snapshot, key: Key | None, now: float) -> list[WhyEntry]:
     """Returns the named service or node, and then whatever is not fine, worst first. Reads nothing."""
     if key is not None and key.kind is Kind.SERVICE:
-        return [_service(snapshot, key.id, now)] if key.id in snapshot.services else []
+        if key.id not in snapshot.services:
+            return []
+        entry, data = _service(snapshot, key.id, now), _data(snapshot, key, now)
+        return data if data and entry.is_fine else [entry, *data]
     own = [_node(snapshot, key.id)] if key is not None and key.id in snapshot.nodes else []
     services = (id for id, each in snapshot.services.items() if key is None or own or each.stack == key.id)
     entries = [entry for id in services if not (entry := _service(snapshot, id, now)).is_fine]
@@ -87,9 +92,22 @@ def why_entries(snapshot: Snapshot, key: Key | None, now: float) -> list[WhyEntr
     for f in findings(snapshot, now):
         if f.check == "nodes":
             entries += [_node(snapshot, f.key.id)] if key is None else []
-        elif f.check not in ("replicas", "updates") and key in (None, f.key):
+        elif f.check not in ("replicas", "updates", "data") and key in (None, f.key):
             entries.append(WhyEntry(f.key, f.name, f.state, f.message, True, f.error, f.check))
-    return own + worst_first(entries)
+    return own + worst_first(entries + _data(snapshot, key, now))
+
+
+def _data(snapshot: Snapshot, key: Key | None, now: float) -> list[WhyEntry]:
+    entries = []
+    for problem in data_problems(snapshot):
+        service = problem.service
+        if key is None or key.id in (service.id, service.stack, *problem.nodes):
+            diagnosis = diagnose_data(problem, snapshot, now)
+            entry = WhyEntry(
+                service.key, service.name, problem.state, diagnosis.explanation.sentence, True, check="data"
+            )
+            entries.append(entry.explained(diagnosis))
+    return entries
 
 
 def worst_first(entries: list[WhyEntry]) -> list[WhyEntry]:
@@ -160,7 +178,7 @@ async def diagnosed(
     by_key = {each.key: each for each in (*services, *nodes) if each is not None}
     result = [entry if entry.check else entry.explained(by_key.get(entry.key)) for entry in entries]
     in_stacks = {service.key for service in cluster.snapshot.services.values() if service.stack}
-    if places := [at for at, entry in enumerate(result) if entry.fix and entry.key in in_stacks]:
+    if places := [at for at, entry in enumerate(result) if entry.fix and entry.key in in_stacks and not entry.check]:
         from backends.diagnosis.why.compose import compose_lines
 
         start = asyncio.get_running_loop().time()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Collection, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractAsyncContextManager
 from typing import TYPE_CHECKING, NoReturn, TypeVar
@@ -226,6 +226,10 @@ class ReplayCluster:
 
     async def explain(self, service_ids: Iterable[str], *, connects: bool = True) -> Mapping[str, KnownCause]:
         return {id: known for id in service_ids if (known := known_cause(self.snapshot, id))}
+
+    async def read_storage(
+        self, nodes: Collection[str], services: Collection[str] = (), *, connects: bool = True, limit: float = 4.0
+    ) -> None: ...
 
     def set_diagnoses(self, diagnoses: Mapping[str, KnownCause]) -> None: ...
 

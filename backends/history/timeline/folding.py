@@ -30,6 +30,7 @@ from backends.history.timeline.incident import (
     Timeline,
 )
 from backends.history.timeline.leaders import leader_incidents
+from backends.history.timeline.left_data import data_incidents
 from backends.history.timeline.nodes import Episode, claim_failures, episode_incident, find_episodes
 from backends.history.timeline.past import TASK_HISTORY, TOLERANCE, Past, chronological, seconds_text
 from backends.history.timeline.problems import waiting_incidents, with_problems
@@ -82,6 +83,7 @@ def fold_timeline(sources: Sources) -> Timeline:
     incidents.sort(key=lambda incident: (incident.start, incident.id))
     downtimes = find_downtimes(past, episodes, updates)
     incidents = [*map(_presentable, with_problems(past, [*_with_downtimes(past, incidents, downtimes)], updates))]
+    incidents += (_presentable(each) for each in data_incidents(past) if _is_in_period(past, each))
     incidents.sort(key=lambda incident: (incident.start, incident.id))
     names = {failure.subject: failure.name for failure in failures if failure.subject.kind is Kind.CONTAINER}
     spans = ((max(start, past.since), min(end, past.until)) for start, end in sources.recorded.spans)

@@ -31,6 +31,7 @@ class IncidentKind(StrEnum):
     SERVICE_DOWN = "service-down"
     """A service had no running task, and the outage began before the timeline's period."""
     SERVICE_STUCK = "service-stuck"
+    DATA_LEFT_BEHIND = "data-left-behind"
     CONTAINER_FAILED = "container-failed"
     DEPLOY = "deploy"
     ROLLBACK = "rollback"

@@ -29,6 +29,7 @@ from backends.model import Container, ContainerDetail, Kind, LinkState, Network,
 from backends.model.api import Capability, Engine
 from backends.model.wire import decode
 from backends.nodes.probe.probes import PrivilegeMethod
+from backends.state.data.problems import with_data
 from backends.state.feed.past_events import buffered_events
 from backends.state.fresh_tasks import fetch_tasks
 from backends.state.known_causes import known_cause, troubled_services
@@ -101,7 +102,11 @@ async def read_timeline(
                 troubled = troubled_services(cluster.snapshot, sources.now)
                 await cluster.explain([id for id in troubled if not known_cause(cluster.snapshot, id)], connects=False)
                 sources = replace(sources, last_lines=await _last_lines(cluster, sources, troubled))
-            current = replace(sources.snapshot, clocks=cluster.snapshot.clocks, diagnoses=cluster.snapshot.diagnoses)
+                if node_logs and with_data(cluster.snapshot):
+                    responded = [id for id, node in reader.results.items() if isinstance(node, NodeSources)]
+                    await cluster.read_storage(responded, connects=False)
+            fresh = ("clocks", "diagnoses", "volumes", "listed_on", "network_mounts")
+            current = replace(sources.snapshot, **{name: getattr(cluster.snapshot, name) for name in fresh})
             sources = replace(sources, snapshot=current, nodes=dict(reader.results), pending=pending)
             yield await asyncio.to_thread(fold_timeline, sources)
             if not waiting:

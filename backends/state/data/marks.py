@@ -12,12 +12,18 @@ from collections.abc import Iterable
 
 from backends.model import Node, Snapshot
 from backends.model.wire import rfc3339
+from backends.state.grouping import Grouping
 
 MARK_PREFIX = "dnet-tui.data."
+_BY_LABEL: Grouping[Node] = Grouping("nodes", lambda node: node.labels, lambda node: node.id)
 
 
 def mark_label(name: str) -> str:
     return MARK_PREFIX + re.sub(r"[%=,\s]", lambda match: f"%{ord(match[0]):02X}", name)
+
+
+def marked_nodes(snapshot: Snapshot, name: str) -> tuple[Node, ...]:
+    return _BY_LABEL.of(snapshot, mark_label(name))
 
 
 def marked_at(node: Node | None, name: str) -> float:

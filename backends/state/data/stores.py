@@ -10,7 +10,7 @@ from backends.model import Key, Kind, MountSpec, Node, Service, Snapshot, Value,
 from backends.model.base import PINNED_LABEL
 from backends.model.storage import DISPOSABLE_LABEL, SHARED_LABEL, bound_path, is_shared, storage_labels
 from backends.state.constraints import matching_nodes
-from backends.state.data.marks import marked_at
+from backends.state.data.marks import marked_at, marked_nodes
 from backends.state.data.mounts import named_mounts, store_name
 from backends.state.data.uses import SERVICES, VOLUMES, DataUse, uses_of
 from backends.state.relations import relations
@@ -97,7 +97,7 @@ class DataStore(Value, frozen=True, kw_only=True):
     @property
     def split(self) -> dict[str, set[str]]:
         """The node IDs by service name, if a service runs apart from another one that writes to the volume."""
-        names = {service.id: service.name for service in self.services if _follows_data(service)}
+        names = {service.id: service.name for service in self.services if follows_data(service)}
         uses = [use for copy in self.copies for use in copy.uses if use.running and use.latest]
         uses = [use for use in uses if use.service_id in names]
         nodes: dict[str, set[str]] = {}
@@ -200,7 +200,7 @@ def _sharing(snapshot: Snapshot, name: str, settings: Sequence[MountSpec], nodes
 
 def _copies(snapshot: Snapshot, name: str, uses: Sequence[DataUse], users: Sequence[Service]) -> Iterator[DataCopy]:
     volumes = {volume.node_id: volume for volume in VOLUMES.of(snapshot, name)}
-    marked = {id: at for id, node in snapshot.nodes.items() if (at := marked_at(node, name))}
+    marked = {node.id: at for node in marked_nodes(snapshot, name) if (at := marked_at(node, name))}
     # A mark outlives its data, so one from before the services existed does not show that there is a copy.
     oldest = min((service.created or math.inf for service in users), default=math.inf)
     nodes = {*volumes, *(use.node_id for use in uses if use.started), *(id for id in marked if marked[id] > oldest)}
@@ -209,7 +209,8 @@ def _copies(snapshot: Snapshot, name: str, uses: Sequence[DataUse], users: Seque
         started = tuple(use for use in here if use.started)
         times = [use.start for use in started] + ([marked[id]] if id in marked else [])
         exists = volume is not None or any(use.running for use in started)
-        if not exists and not name.startswith("/") and _checked_at(snapshot, id, name) > max(times):
+        last_seen = max([marked.get(id, 0.0), *(use.end or use.start for use in started)])
+        if not exists and not name.startswith("/") and _checked_at(snapshot, id, name) > last_seen:
             continue
         if volume and (not here or (volume.created or 0.0) < here[0].start - _SLACK):
             times.append(volume.created or 0.0)
@@ -224,7 +225,8 @@ def _checked_at(snapshot: Snapshot, node_id: str, name: str) -> float:
     return max(removed, snapshot.listed_on.get((Kind.VOLUME, node_id), 0.0))
 
 
-def _follows_data(service: Service) -> bool:
+def follows_data(service: Service) -> bool:
+    """Returns whether the service has tasks that are expected to stay with their data."""
     return not (service.mode.is_global or service.is_job or service.is_one_off or service.replicas == 0)
 
 
@@ -233,7 +235,7 @@ def _strays(
 ) -> Iterator[Stray]:
     """Yields the replicas that left a copy behind. For each replica, its original copy comes first."""
     by_node = {copy.node_id: copy for copy in sorted(copies, key=lambda copy: (-copy.marked, copy.first))}
-    for service in filter(_follows_data, users):
+    for service in filter(follows_data, users):
         present = [use for use in uses if use.latest and use.writes and use.service_id == service.id]
         occupied = {use.node_id for use in present}
         vacant = [c for id, c in by_node.items() if id not in occupied and id in snapshot.nodes and c.first < math.inf]
@@ -254,19 +256,18 @@ def _own(copy: DataCopy, use: DataUse) -> list[DataUse]:
 def _has_left(snapshot: Snapshot, service: Service, use: DataUse, here: DataCopy, there: DataCopy) -> bool:
     """Returns whether the replica of ``use``, which is now ``here``, belongs with the copy ``there``."""
     before, node = _own(there, use), snapshot.nodes[use.node_id]
-    pin = service.labels.get(PINNED_LABEL, "")
-    if not before and service.replicas != 1 and (there.uses or abs(here.first - there.first) < _SLACK):
+    if not before and service.replicas != 1 and (there.uses or here.first < there.first + _SLACK):
         return False  # another replica's copy
     if there.marked > here.marked:
         return True
-    if pin in service.constraints and _only(node, [pin], snapshot):
-        return False
     if not before:
         # Only the age of the copies can tell. Other users explain a copy, and so does a replica that was removed.
         created = service.created or 0.0
         never_moved = here.first < created + _SLACK and there.first > created - _SLACK
         is_explained = there.in_use or never_moved or here.marked or (there.uses and not there.volume)
-        return not is_explained and there.first < here.first
+        # Whoever named this node in a constraint has probably copied the data here.
+        own = [text for text in service.constraints if text != service.labels.get(PINNED_LABEL)]
+        return not is_explained and there.first < here.first and not _only(node, own, snapshot)
     arrivals = [here.first] if service.replicas == 1 else [one.start for one in _own(here, use)]
     if not here.marked and min(arrivals, default=math.inf) > there.first:
         return True

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 
 from backends.model import RUNNING, Container, Key, MountSpec, Service, Snapshot, Task, Value, Volume
+from backends.model.relay import HELPER
 from backends.state.data.mounts import named_mounts, store_name
 from backends.state.grouping import Grouping
 from backends.state.relations import relations
@@ -82,7 +83,7 @@ def _has_started(task: Task, snapshot: Snapshot, follows_false_start: bool) -> b
 
 def _by_containers(snapshot: Snapshot, name: str) -> Iterator[DataUse]:
     for container in CONTAINERS.of(snapshot, name):
-        if container.task_id not in snapshot.tasks:
+        if container.task_id not in snapshot.tasks and HELPER not in container.labels:
             running = container.state in RUNNING
             yield DataUse(
                 key=container.key,

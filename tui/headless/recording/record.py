@@ -10,6 +10,7 @@ import contextlib
 from pathlib import Path
 
 from backends.cluster.causes import CauseReader
+from backends.cluster.storage import watch_data
 from backends.history.recording.limits import RecordingLimits
 from backends.history.recording.recorder import RECORDED, ClusterRecorder
 from backends.model import Kind, LinkState
@@ -55,7 +56,7 @@ async def run(connection: ConnectedCluster, _: RecordCommand) -> int:
     )
     tasks = [
         asyncio.create_task(work)
-        for work in (recorder.run(), _report_links(cluster, started), CauseReader(cluster).run())
+        for work in (recorder.run(), _report_links(cluster, started), CauseReader(cluster).run(), watch_data(cluster))
     ]
     try:
         await asyncio.gather(*tasks)

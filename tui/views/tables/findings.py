@@ -165,5 +165,5 @@ FINDINGS: TableSpec[FindingRow] = TableSpec(
     detail=_detail,
     empty=("No problems.", ""),
     empty_override=_empty_text,
-    needs=frozenset({Kind.NETWORK, Kind.CONTAINER}),
+    needs=frozenset({Kind.NETWORK, Kind.CONTAINER, Kind.VOLUME}),
 )

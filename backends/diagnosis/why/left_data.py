@@ -1,0 +1,73 @@
+"""Explains that a service runs without its data. The service itself may be healthy."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from backends.change.service.pinning import compose_line, constraint_for
+from backends.change.service.returning import accept_commands, return_commands
+from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
+from backends.diagnosis.why.causes import ServiceCause
+from backends.diagnosis.why.diagnosis import Diagnosis, Explanation, joined_advice
+from backends.model import Snapshot
+from backends.model.storage import DISPOSABLE_LABEL, SHARED_LABEL
+from backends.state.data.problems import DataProblem
+from backends.util.wording import duration, listing
+
+
+def diagnose_data(problem: DataProblem, snapshot: Snapshot, now: float) -> Diagnosis:
+    service, fix = problem.service, _fix(problem, snapshot)
+    cause = ServiceCause.DATA_LEFT_BEHIND if problem.strays else ServiceCause.VOLUME_SPLIT
+    advice, evidence = joined_advice(*_advice(problem, fix, snapshot)), tuple(_evidence(problem, snapshot, now))
+    is_confirmed = problem.is_certain or not problem.strays
+    explanation = Explanation(cause, problem.sentence(snapshot), evidence, fix, advice, is_confirmed)
+    unseen = {c.node_id for data in problem.stores for c in data.copies if not c.exists}
+    unchecked = [f"Whether the data still exists on {listing(sorted(map(snapshot.node_name, unseen)))}."] * bool(unseen)
+    unchecked += (f"Whether {data.name} is on shared storage." for data in problem.stores if data.sharing == "unknown")
+    return Diagnosis(
+        service.key,
+        service.name,
+        problem.state,
+        cause.spec.stage,
+        explanation,
+        unchecked=(*unchecked,),
+        version=service.version,
+    )
+
+
+def _fix(problem: DataProblem, snapshot: Snapshot) -> Fix:
+    if not (commands := return_commands(problem, snapshot)):
+        return NO_FIX
+    stray = problem.strays[0]
+    home = snapshot.nodes[stray.home]
+    warning = f"What was written on {snapshot.node_name(stray.use.node_id)} stays in the copy there."
+    if not stray.witnessed:
+        warning += f" Look at both copies first: the one on {home.name} is only known to be older."
+    if home.state != "ready":
+        warning += f" {home.name} is {home.state}, so the service stops until that node is back."
+    return Fix.chain(*map(Fix.quoted, (FixEffect.SWARM, FixEffect.REPLACE_TASKS), commands)).warned(warning)
+
+
+def _advice(problem: DataProblem, fix: Fix, snapshot: Snapshot) -> Iterator[str]:
+    if not problem.strays:
+        yield "Constrain these services to the node with the copy that you need, or use shared storage."
+    elif not fix:
+        yield "No constraint can bring each replica to its data. Use one pinned service per replica, or shared storage."
+    elif problem.service.stack:
+        pin = constraint_for(snapshot.nodes[problem.strays[0].home], snapshot)
+        yield f"docker stack deploy drops the pin, unless the file has {compose_line(pin)}."
+    if unknown := [data.name for data in problem.stores if data.sharing == "unknown"]:
+        yield f"The service label {SHARED_LABEL}={','.join(unknown)} says that the storage is shared."
+    else:
+        yield f"The service label {DISPOSABLE_LABEL}=true says that its data may be lost."
+    kept = "the new copy" if problem.strays else "separate copies"
+    yield f"To keep {kept}: {'; '.join(accept_commands(problem, snapshot))}"
+
+
+def _evidence(problem: DataProblem, snapshot: Snapshot, now: float) -> Iterator[str]:
+    for data in problem.stores:
+        for copy in data.copies:
+            text = f"{data.name} on {snapshot.node_name(copy.node_id)}: {data.state_of(copy)}"
+            if use := copy.last_use:
+                text += f" by {use.name}" if use.end is None else f", used by {use.name} {duration(now - use.end)} ago"
+            yield text
