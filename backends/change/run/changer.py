@@ -334,6 +334,7 @@ class Changer:
                 engine_of=partial(unprompted_engine, self.cluster),
                 other_tasks=self._with_other_tasks,
                 preflight=preflight,
+                alongside=alongside,
             )
         except BadCommand as refused:
             return refused.errors
@@ -344,7 +345,7 @@ class Changer:
         prepared = self._prepared(result, snapshot)
         # An object may have been recreated between resolving its name and reading its spec.
         ids, kinds = {*prepared.bound.values()}, {kind for kind, _ in named_objects(request)}
-        other = next((t for t in prepared.compiled.targets if t.kind in kinds and t.id not in ids), None)
+        other = next((t for t in prepared.compiled.own_targets if t.kind in kinds and t.id not in ids), None)
         return prepared if other is None else (FlagError(removed_message(other.name, recreated=True)),)
 
     async def prepare_merged(self, compiled: Compiled) -> Prepared:
@@ -377,7 +378,7 @@ class Changer:
             node=snapshot.node_id if verb.is_node_local(planned.request, snapshot) else "",
             objects=tuple(f"{kind}/{id}" for (kind, _), id in bound.items()),
         )
-        return Prepared(planned, snapshot, entry, bound)
+        return Prepared(planned, snapshot, entry, bound, planned.pinned and self._prepared(planned.pinned, snapshot))
 
     def operation(self, title: str, parts: Sequence[Prepared], restores: Sequence[Request] = ()) -> Operation:
         """Creates an ``Operation``, which saves the progress of a sequence of docker commands to a file.
