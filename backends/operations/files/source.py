@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from backends.model import Container, Key, Kind
 from backends.model.api import EngineSession, Json
-from backends.model.relay import NAME_PREFIX
+from backends.model.relay import HELPER, NAME_PREFIX
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.probe import helper
 from backends.nodes.volumes.container import isolation
@@ -41,7 +41,7 @@ class FileSource:
                 own_name = f"{NAME_PREFIX}files-{secrets.token_hex(4)}"
                 # ``cat`` exits when the connection ends, and the engine then removes the container.
                 self._helper = await helper.run(engine, ("cat",), host, name=own_name, kill=False)
-            return Container(id=self._helper[0], name=name, node_id=node_id, state="running")
+            return Container(id=self._helper[0], name=name, node_id=node_id, labels={HELPER: "1"})
 
     async def folder(self, path: str) -> Folder:
         found = await list_folder(self._cluster, await self.container(), self.root + path)

@@ -93,7 +93,7 @@ def volume_detail(volume: Volume, ctx: RenderContext, cells: int, *, full: bool 
     facts["elsewhere"] = copies_line(data, ctx.snapshot, besides=volume.node_id)
     facts["used by"] = line(listing(user_names(volume.key, ctx.snapshot), max_items=5) or NONE)
     facts["path"] = line(volume.mountpoint)
-    compact = tuple(one_row(label, value, cells=cells) for label, value in facts.items() if value)
+    compact = tuple(one_row(label, value, cells=cells) for label, value in facts.items() if line_width(value))
     sheet.fact("driver", volume.driver, f", {volume.scope} scope" if volume.scope else "")
     if copy.volume is not None:
         unknown = ("unknown; docker system df -v shows it", "muted")
