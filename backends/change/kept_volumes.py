@@ -18,7 +18,7 @@ from backends.model.spec import Spec, as_object, nested
 from backends.util.redaction import NO_SECRETS, SecretValues, secrets_of
 from backends.util.wording import listing
 
-_REMEDY = "To apply the settings, use a new volume name, or remove the volume with its data."
+_REMEDY = "The settings apply only to a new volume, which starts empty: first save the data with dnet-tui backup."
 
 
 @dataclass(frozen=True, slots=True)

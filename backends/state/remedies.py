@@ -15,6 +15,8 @@ from msgspec.structs import replace
 
 from backends.model import Node, Resources, Service, Snapshot
 from backends.state.constraints import Constraint, attributes, parse_constraint, platform_fits, satisfies
+from backends.state.data.advice import data_nodes, move_advice
+from backends.state.data.stores import local_data
 from backends.state.placement import (
     NodeVerdict,
     Placement,
@@ -100,6 +102,10 @@ class _RemedyFinder:
         self.unmet = {one for one in self.written if not any(satisfies(node, one) for node in self.nodes)}
         self.tasks = self.index.tasks_of(self.service.id)
         self.placed = sum(map(is_replica, self.tasks))
+        homes = data_nodes(self.service, snapshot) if self.service.replicas == 1 else set()
+        self.homes = [one for one in self.nodes if {one.id, self.former.get(one.id, one).id} & homes]
+        self.shares_data = any("{{" not in mount.source for mount in local_data(self.service, snapshot))
+        """True if replicas on one node would write to the same files."""
 
     def _failed(self, verdict: NodeVerdict) -> list[str]:
         node, wanted = verdict.node, self.service.resources
@@ -112,7 +118,7 @@ class _RemedyFinder:
         if not all(self.failed[node.id] for node in self.nodes):
             return ()
         unlike: dict[tuple[str, ...], Node] = {}
-        for node in sorted(self.nodes, key=self._distance):
+        for node in sorted(self.homes or self.nodes, key=self._distance):
             unlike.setdefault(tuple(self.failed[node.id]), node)
         distinct: dict[str, Remedy] = {}
         for rank, (failed, node) in enumerate(islice(unlike.items(), _MAX_NODES)):
@@ -149,6 +155,9 @@ class _RemedyFinder:
 
         remedy = replace(parts[0], problem=merged("problem", "; "), text=merged("text", " and "))
         remedy = replace(remedy, warning=merged("warning", " "), advice=merged("advice", " "))
+        if self.homes:
+            warning, advice = remedy.warning.replace(ELSEWHERE, ""), f"{remedy.advice} {move_advice(self.service)}"
+            remedy = replace(remedy, warning=warning.strip(), advice=advice.strip())
         if not all(part.flags or part.node_flags for part in parts):
             return replace(remedy, needs_pin=any(part.needs_pin for part in parts))
         if flags := [flag for part in parts for flag in part.node_flags]:
@@ -185,7 +194,8 @@ class _RemedyFinder:
             problem += f" on {plural(usable, 'node')}"
             flags = ("--replicas-max-per-node", str(max(limit + 1, -(-replicas // usable))))
             warning = "Replicas on one node fail together, and share its local volumes."
-            yield Remedy(node, "per node", problem, "allow more replicas per node", flags, warning=warning)
+            if not self.shares_data:
+                yield Remedy(node, "per node", problem, "allow more replicas per node", flags, warning=warning)
             yield from self._fewer(node, "per node", problem)
         elif test != "volumes":
             yield (remedy := self._size(node, test) if test in ("cpu", "memory") else self._generic(node, test))
@@ -294,7 +304,7 @@ class _RemedyFinder:
             return
         problem = f"host-mode port {holder.port} allows one replica per node, and no eligible node is left"
         yield from self._fewer(node, "port", problem)
-        if self.service.endpoint_mode == "vip":
+        if self.service.endpoint_mode == "vip" and not self.shares_data:
             warning = "The program then no longer sees the addresses of its clients."
             yield Remedy(node, "port", problem, "publish through the routing mesh", tuple(flags), warning=warning)
 

@@ -31,6 +31,7 @@ from backends.util.wording import listing, size
 _Located = tuple[Diagnostic, tuple[str | int, ...]]
 #: Placement checks that a node may fail now but pass later.
 _TEMPORARY = ("up", "availability", "plugins")
+_EMPTY = "; if another node has its data, use dnet-tui move instead"
 
 
 @dataclass(frozen=True, slots=True)
@@ -196,7 +197,12 @@ def _mounts(planned: _PlannedService, results: Mapping[tuple[str, str], bool | N
         fix = f"create it there (for a directory: {command_line('mkdir -p', source)})"
         if len(lacking) == len(planned.candidates):
             message = f"the bind source {source} does not exist on any node that may run it ({listing(lacking)})"
-            yield error(message, suggestion=f"{fix}, or use a volume or a config"), ("volumes", index)
+            yield error(message, suggestion=f"{fix}, or use a volume or a config{_EMPTY}"), ("volumes", index)
         else:
             message = f"the bind source {source} does not exist on {listing(lacking)}, where its tasks would fail"
-            yield warning(message, suggestion=f"{fix}, or add a placement constraint"), ("volumes", index)
+            has_data = not (planned.mounts[index].get("ReadOnly") or planned.service.mode.is_global)
+            keep = "add a placement constraint for the node that has its data"
+            yield (
+                warning(message, suggestion=keep if has_data else f"{fix}, or add a placement constraint"),
+                ("volumes", index),
+            )

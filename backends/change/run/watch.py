@@ -22,6 +22,7 @@ from backends.model import Key, Kind, LinkState, Node, Service, Snapshot
 from backends.model.api import Interest
 from backends.model.spec import as_object
 from backends.nodes.cluster_api import Cluster
+from backends.state.data.advice import advised
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.relations import relations
 from backends.util.quoting import command_line
@@ -209,7 +210,7 @@ class ChangeWatcher:
         if status.progress.ended:
             full = self._since.get("full", now) if status.progress is ConvergenceState.CONVERGED else now
             if isinstance(self.target, Watch) and not self.target.written:
-                status = replace(status, hint=_retry_hint(self.target.name, status.progress))
+                status = replace(status, hint=_retry_hint(self.target, status.progress, snapshot))
             self._ended = status = replace(status, duration=full - self._started, wait=None)
         return status
 
@@ -304,14 +305,16 @@ class ChangeWatcher:
         return replace(status, progress=ConvergenceState.LOST, message=message)
 
 
-def _retry_hint(name: str, progress: ConvergenceState) -> str:
+def _retry_hint(target: Watch, progress: ConvergenceState, snapshot: Snapshot) -> str:
     """Returns a hint on how to retry or roll back a failing service. Repeating the command would skip it again."""
+    name, service = target.name, snapshot.services.get(target.service_id)
     retry = (
         "The service needed no change, so it was not updated. "
-        f"To retry, run {command_line('docker service update --force', name)}"
+        f"To retry, run {advised(command_line('docker service update --force', name), service, snapshot)}"
     )
     if progress is ConvergenceState.PAUSED:
-        return f"{retry}; to roll back, run {command_line('docker service rollback', name)}."
+        rollback = advised(command_line("docker service rollback", name), service, snapshot)
+        return f"{retry}; to roll back, run {rollback}."
     return f"{retry}." if progress is ConvergenceState.FAILED else ""
 
 

@@ -13,6 +13,7 @@ from typing import Any
 
 from backends.change.cli.image_reference import name_and_tag, registry_of
 from backends.change.diagnostic import Diagnostic, error, format_diagnostic, warning
+from backends.change.names import find_service
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.node_queries import not_checked, query_nodes
 from backends.change.service.check import checked_service
@@ -24,6 +25,7 @@ from backends.model import Node, Snapshot, Task
 from backends.model.service import IMAGE_LABEL
 from backends.model.spec import Spec, as_object, image_of, nested, replicas
 from backends.model.wire import rfc3339
+from backends.state.data.advice import advised
 from backends.state.placement import placement
 from backends.util.errors import BackendError
 from backends.util.quoting import command_line
@@ -148,7 +150,9 @@ async def check_images(
         if stale := sorted({node for node, is_same in matches if is_same is False}):
             outdated.append(use.name)
             message = f"{use.image} has changed on {listing(stale)}, but the tasks there still run the old image"
-            restart = command_line("docker service update --force", use.name)
+            restart = advised(
+                command_line("docker service update --force", use.name), find_service(snapshot, use.name), snapshot
+            )
             problems.append((use.name, warning(message, suggestion=f"to start the new build, run {restart}")))
         problems += [(use.name, each) for each in (*_pull(use, answers, compiled, restores), *_builds(use, answers))]
         if use.failure is not None:

@@ -316,7 +316,7 @@ async def record_writes(
             recorder.ignored.append(f"network {name}")
             recorder.warnings.append(
                 f"The existing network {name} keeps its settings: it has {', '.join(differences)}. To apply the file, "
-                "it must be recreated: give it a new name, or remove the stack and deploy again."
+                "it must be recreated: give it a new name, or remove the stack and deploy again with --pin-data."
             )
     recorded = state if state is not None and state.revisions else None
     last = recorded.last_deploy() if recorded else load_deploy(env.state, await swarm_id(recorder), request.name)
@@ -446,7 +446,8 @@ def _update_error(request: StackDeploy, kind: str, body: Spec, rejection: str, l
     message = f"{name} would become {mode}, but Swarm cannot change the mode of a service"
     if is_job(body) and not request.is_docker:
         message += " (a service becomes a job if another depends on it with service_completed_successfully)"
-    return replace(located, message=message, suggestion=f"first run {command_line('docker service rm', name)}")
+    then = ", then deploy with --pin-data" if nested(body, "TaskTemplate", "ContainerSpec", "Mounts") else ""
+    return replace(located, message=message, suggestion=f"first run {command_line('docker service rm', name)}{then}")
 
 
 async def _is_running(recorder: Recorder, id: str) -> bool:

@@ -34,6 +34,7 @@ from backends.change.verb import CheckContext, Verb
 from backends.change.volume.cluster import CLUSTER, cluster_spec
 from backends.model import Kind, Snapshot, Volume
 from backends.model.spec import Spec, assign, mapping
+from backends.state.data.stores import store
 from backends.state.relations import relations
 from backends.util.wording import listing, plural
 
@@ -130,7 +131,7 @@ def _check_remove(request: VolumeRemove, snapshot: Snapshot, context: CheckConte
         if running or stopped:
             message = f"{name} is used by {running or f'{stopped} (stopped)'}."
             yield error(message, "VOLUME", "remove the containers first")
-        services = [service.name for service in relations(snapshot).users(volume.key).services]
+        services = [service.name for service in store(snapshot, name).services]
         if services:
             users = f"{listing(services)} {'mounts' if len(services) == 1 else 'mount'}"
             yield warning(f"{users} {name}: the next task on this node gets an empty volume.", "VOLUME")
@@ -186,6 +187,7 @@ def _unused(request: VolumePrune, snapshot: Snapshot) -> list[Volume]:
         if volume.node_id in ("", snapshot.node_id)
         and (named or _ANONYMOUS in volume.labels)
         and not relations(snapshot).users(volume.key)
+        and not store(snapshot, volume.name).services
     )
     return sorted(filter(matcher(request, snapshot), unused), key=lambda volume: volume.name)
 

@@ -9,6 +9,7 @@ from enum import IntEnum
 from backends.diagnosis.dns.expected import ExpectedAddresses, NameEntry
 from backends.diagnosis.faults.causes import CauseGroup, FaultCause
 from backends.diagnosis.faults.fault import FaultLocation, NetworkFault, see
+from backends.diagnosis.faults.keeping_data import fault_keeping_data
 from backends.diagnosis.faults.view import NetworkState
 from backends.diagnosis.trace import network
 from backends.diagnosis.trace.ends import TraceEnd, TraceEndpoint, end_of
@@ -97,7 +98,7 @@ class Comparer:
         )
         if fault is None and expected is not None and (fault := self._balancer_fault(entry, expected)) is not None:
             state = NameState.WRONG
-        return NameComparison(entry, state, results, fault, expected)
+        return NameComparison(entry, state, results, fault and fault_keeping_data(fault, self.view.snapshot), expected)
 
     def _balancer_fault(self, entry: NameEntry, addresses: ExpectedAddresses) -> NetworkFault | None:
         """Returns a known load balancer problem that keeps the container from reaching a service's virtual IP."""

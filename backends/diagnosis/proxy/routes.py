@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 
 from backends.diagnosis.faults.fault import NetworkFault, distinct
+from backends.diagnosis.faults.keeping_data import fault_keeping_data
 from backends.diagnosis.proxy.caddy import caddy_routes
 from backends.diagnosis.proxy.model import (
     TRAEFIK,
@@ -34,7 +36,12 @@ def routes_of(snapshot: Snapshot, proxies: Sequence[ReverseProxy], listeners: Li
             routes += with_ranking(list(traefik.routes()), list(traefik.tcp_catch_alls()))
         else:
             routes += caddy_routes(snapshot, proxy, workloads, listeners)
-    return routes
+    return [_keeping_data(route, snapshot) if route.problems else route for route in routes]
+
+
+def _keeping_data(route: ProxyRoute, snapshot: Snapshot) -> ProxyRoute:
+    problems = (replace(one, fault=fault_keeping_data(one.fault, snapshot)) for one in route.problems)
+    return replace(route, problems=tuple(problems))
 
 
 def intended(routes: Sequence[ProxyRoute]) -> list[ProxyRoute]:

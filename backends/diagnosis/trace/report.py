@@ -5,12 +5,14 @@ Also lists each step of the path with its test results.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any
 
 from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
+from backends.diagnosis.faults.keeping_data import fault_keeping_data
 from backends.diagnosis.fix import NO_FIX
+from backends.model import Snapshot
 from backends.nodes.probe.probes import NodeAccess
 from backends.util.redaction import redacted_text
 
@@ -112,6 +114,13 @@ class TraceReport:
     """Problems that were found on the path, but do not stop this connection."""
     losses: tuple[str, ...] = ()
     """Signs of packet loss, as clauses for the message of a trace that succeeds."""
+
+    def keeping_data(self, snapshot: Snapshot) -> TraceReport:
+        """Returns a copy whose fixes leave no data behind."""
+        paths = (replace(one, fault=one.fault and fault_keeping_data(one.fault, snapshot)) for one in self.paths)
+        return replace(
+            self, paths=tuple(paths), remarks=tuple(fault_keeping_data(one, snapshot) for one in self.remarks)
+        )
 
     @property
     def first(self) -> TracedPath:

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.faults.fault import NetworkFault, see
+from backends.diagnosis.faults.keeping_data import keeping_data
 from backends.diagnosis.faults.moving import unused_name
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect
 from backends.diagnosis.trace import attachments
@@ -119,7 +120,7 @@ def _with_repair(pair: Pair, service: Service, fault: NetworkFault) -> NetworkFa
         fault = replace(fault, evidence=(placement.summary, *fault.evidence))
     if not options:
         return fault
-    others = (one.as_alternative for one in options[1:3])
+    others = (fix.as_alternative for one in options[1:3] if (fix := keeping_data(one, pair.snapshot)))
     return replace(fault, fix=options[0], evidence=(*fault.evidence, *others))
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from backends.diagnosis.faults.keeping_data import keeping_data
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect, FixTarget
 from backends.diagnosis.why.case import Case, Unanswered, internal_error
 from backends.diagnosis.why.causes import ServiceCause, TaskStage
@@ -12,6 +13,7 @@ from backends.diagnosis.why.explain import explain
 from backends.diagnosis.why.last_change import LastChange, as_attempted, last_change, own_update, repeated
 from backends.diagnosis.why.stages.program.log import error_line, excerpt
 from backends.diagnosis.why.stages.program.settings import empty_variables
+from backends.state.data.advice import advised
 from backends.state.secrets import service_secrets
 from backends.state.service_health import Problem
 from backends.util.redaction import HIDDEN, SecretValues, redacted_text, secrets_of
@@ -73,11 +75,15 @@ def _diagnose(case: Case) -> Diagnosis:
             and stage is not TaskStage.IMAGE
             and explanation.cause is not ServiceCause.DATA_VERSION
         ):
-            advice = f"Or return to the previous image: {change.rollback}"
+            advice = f"Or return to the previous image: {advised(str(change.rollback), case.service, case.snapshot)}"
             explanation = replace(explanation, advice=joined_advice(explanation.advice, advice))
     if case.service.stack and (fix := explanation.fix).adds_group:
         warning = f"{fix.warning} A stack file cannot express --group-add, so the next deploy undoes this fix."
         explanation = replace(explanation, fix=fix.warned(warning.strip()))
+    fix, retry = (keeping_data(one, case.snapshot) for one in (explanation.fix, retry))
+    if explanation.fix and not fix:
+        explanation = replace(explanation, advice=joined_advice(explanation.advice, fix.warning))
+    explanation = replace(explanation, fix=fix)
     unchecked, inaccessible = _unchecked(case)
     return Diagnosis(
         case.service.key,

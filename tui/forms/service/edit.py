@@ -265,7 +265,7 @@ def _availability_note(after: Service, tasks: int) -> str:
     config = after.update_config
     at_once = (config.parallelism if config is not None else 1) or tasks
     if config is not None and config.order == "start-first":
-        return "start first: all tasks keep serving"
+        return "start first: two tasks write to its data" if after.local_data else "start first: all tasks keep serving"
     left = max(0, tasks - at_once)
     if not left:
         return "stop first: downtime during the replacement" if tasks <= 1 else "stop first: brief downtime"

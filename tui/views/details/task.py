@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from backends.model import Snapshot, Task
 from backends.model.task import BEFORE_RUNNING
+from backends.state.data.advice import advised
 from backends.state.placement import why_pending
 from backends.state.relations import relations
 from backends.state.service_health import TASK_HISTORY
@@ -140,7 +141,11 @@ def _error(sheet: Sheet, task: Task, changed: bool) -> None:
         sheet.text(others)
         service = sheet.ctx.snapshot.services.get(task.service_id)
         if service is not None and service.rollback_may_help:
-            sheet.text(("to undo  ", "muted"), command_line("docker service rollback", service.name), hang=2)
+            sheet.text(
+                ("to undo  ", "muted"),
+                advised(command_line("docker service rollback", service.name), service, sheet.ctx.snapshot),
+                hang=2,
+            )
     if task.state != "pending":
         sheet.section("Status", note(task, sheet.ctx))
 

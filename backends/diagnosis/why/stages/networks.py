@@ -123,7 +123,7 @@ def _chain(case: Case, _: re.Match[str]) -> Explanation:
 @on_error(r"non-overlapping IPv4 address pool|fully subnetted|no available IPv4 addresses on .*pools: (\S+)")
 def _local_addresses(case: Case, match: re.Match[str]) -> Explanation:
     if match[1]:
-        advice = f"Drain {case.node} and recreate {match[1]} there with a larger --subnet or --ip-range."
+        advice = f"Stop the users of {match[1]} on {case.node}, and recreate it with a larger --subnet or --ip-range."
         return certain(Cause.NODE_NETWORK_FULL, f"{match[1]} on {case.node} has no free address", advice=advice)
     advice = f"Remove unused networks on {case.node}, or create docker_gwbridge there with a free --subnet."
     return certain(Cause.NODE_NETWORK_FULL, f"{case.node} has no free subnet for a bridge network", advice=advice)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
+from backends.diagnosis.faults.keeping_data import keeping_data
 from backends.diagnosis.trace.repairs import remedy_fix
 from backends.diagnosis.why.case import Case, CauseRule
 from backends.diagnosis.why.causes import ServiceCause as Cause
@@ -48,10 +49,11 @@ def _unschedulable(case: Case) -> Explanation | None:
     if best.obstacle in ("down", "inactive"):  # say why the nodes that do work will not do
         busy = (one for one in others if one.node.takes_tasks and matches(case.service, one.node))
         problem += next((f", and {one.problem}" for one in busy), "")
+    alternatives = (keeping_data(remedy_fix(one), case.snapshot) for one in others[:2] if one.node is best.node)
     verdicts = () if best.obstacle == "misspelt" else where.nodes[:6]
     evidence = (
         *(f"{one.node.name}: {', '.join(one.reasons)}" for one in verdicts if one.reasons),
-        *(remedy_fix(one).as_alternative for one in others[:2] if one.command and one.node is best.node),
+        *(fix.as_alternative for fix in alternatives if fix),
     )
     if best.obstacle == "down":
         return _outage(case, best.node, problem, evidence)

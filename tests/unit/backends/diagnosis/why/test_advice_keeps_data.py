@@ -1,0 +1,110 @@
+"""No fix may start a task without its data, or beside another writer."""
+
+import pytest
+from msgspec.structs import replace
+
+from backends.change.line import parse_line
+from backends.diagnosis.faults.keeping_data import keeping_data
+from backends.diagnosis.fix import Fix, FixEffect
+from backends.diagnosis.trace.repairs import remedy_fix
+from backends.diagnosis.why.conclude import diagnose
+from backends.model import MountSpec
+from backends.model.service import RolloutConfig
+from backends.state.constraints import matching_nodes
+from backends.state.data.advice import advised
+from backends.state.placement import placement
+from backends.state.remedies import remedies
+from tests.unit.backends.diagnosis.why.cases import NODES, case_of
+
+VOLUME = MountSpec(type="volume", source="data", target="/data")
+RUNNING = {"state": "running", "desired_state": "running", "error": ""}
+
+
+def with_data(mount=VOLUME, task=(), **fields):
+    """The data is on ``w1``."""
+    return case_of(mounts=(mount,), task={"mounts": (mount,), **dict(task)}, **fields)
+
+
+def checked(case, command):
+    return keeping_data(Fix.quoted(FixEffect.REPLACE_TASKS, f"docker service {command}"), case.snapshot)
+
+
+def nodes_after(case, fix):
+    """Returns the nodes that may run the service once ``fix`` is applied."""
+    constraints, nodes = {*case.service.constraints}, {node.name: node for node in case.snapshot.nodes.values()}
+    for request in (parse_line(step.command) for step in fix.steps):
+        values = request.options.values
+        constraints = constraints - {*values("constraint-rm")} | {*values("constraint-add")}
+        if request.name in nodes:
+            nodes[request.name] = replace(nodes[request.name], labels=dict(t.split("=") for t in values("label-add")))
+    return [node.name for node in matching_nodes(nodes.values(), [*constraints])]
+
+
+@pytest.mark.parametrize("mount", [VOLUME, MountSpec(type="bind", source="/srv/db", target="/data")])
+@pytest.mark.parametrize("flags", ["--force", "--network-add back", "--env-add 'A=b c'", "--limit-memory 1G"])
+def test_a_restart_stays_with_the_data(mount, flags):
+    # GIVEN a service that starts new tasks first, on any node
+    case = with_data(mount, RUNNING, running=1, update_config=RolloutConfig(order="start-first"))
+    # WHEN a fix replaces its task
+    fix = checked(case, f"update {flags} app")
+    # THEN the new one starts on the same node, after the old one has stopped
+    assert nodes_after(case, fix) == ["w1"]
+    assert parse_line(str(fix)).options.text("update-order") == "stop-first"
+    assert keeping_data(fix, case.snapshot) == fix
+
+
+@pytest.mark.parametrize("availability", ["active", "drain"])
+@pytest.mark.parametrize(
+    "constraint", ["node.labels.db==yes", "node.role==wroker", "node.role==master", "engine.labels.a==b"]
+)
+def test_every_remedy_leads_to_the_data(constraint, availability):
+    # GIVEN a service that no node accepts
+    nodes = {"n1": replace(NODES["n1"], availability=availability)}
+    case = with_data(constraints=(constraint,), snapshot={"nodes": nodes})
+    # WHEN each remedy is applied, THEN only the node with the data can run it
+    found = remedies(placement(case.service, case.snapshot), case.snapshot)
+    assert {tuple(nodes_after(case, keeping_data(remedy_fix(one), case.snapshot))) for one in found} == {("w1",)}
+
+
+def test_replicas_are_not_doubled_up_on_a_volume():
+    case = with_data(task=RUNNING, replicas=2, max_per_node=1, constraints=("node.hostname==w1",))
+    commands = [one.command for one in remedies(placement(case.service, case.snapshot), case.snapshot) if one.command]
+    assert commands == ["docker service update --replicas 1 app"]
+
+
+def test_why_applies_the_check():
+    case = with_data(replicas=0, desired=0, task={"state": "shutdown", "error": "", "exit_code": 0})
+    assert nodes_after(case, diagnose(case).explanation.fix) == ["w1"]
+
+
+def test_a_move_is_left_to_the_move_command():
+    fix = checked(with_data(), "update --constraint-add node.role==manager app")
+    assert not fix
+    assert "dnet-tui move app NODE" in fix.warning
+
+
+@pytest.mark.parametrize("command", ["rollback app", "scale app=1"])
+def test_commands_without_constraints_ask_for_a_pin(command):
+    case = with_data()
+    assert "--pin-data" in checked(case, command).warning
+    assert parse_line(advised(f"docker service {command}", case.service, case.snapshot)).pin_data
+
+
+def test_an_engine_restart_names_the_services_at_risk():
+    fix = Fix.of(FixEffect.STOP_ENGINE, "systemctl restart docker").on("w1")
+    assert "pin app to w1" in keeping_data(fix, with_data(task=RUNNING).snapshot).warning
+
+
+@pytest.mark.parametrize(
+    "fields",
+    [
+        {"mount": replace(VOLUME, read_only=True)},
+        {"mount": replace(VOLUME, filesystem="nfs")},
+        {"mount": MountSpec(type="bind", source="/var/run/docker.sock", target="/s")},
+        {"labels": {"dnet-tui.disposable": "true"}},
+        {"constraints": ("node.role==worker",)},
+    ],
+)
+def test_no_false_alarms(fields):
+    fix = checked(with_data(**fields), "update --force app")
+    assert (str(fix), fix.warning) == ("docker service update --force app", "")
