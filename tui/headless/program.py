@@ -109,10 +109,12 @@ async def _with_signal_handlers(work: Coroutine[None, None, int], caught: list[i
                 task.cancel()
             elif not finishing:
                 finishing.append(loop.create_task(shutdown.finish_changes()))
-                finishing[0].add_done_callback(lambda _: task.cancel())
                 doing = f"sending the remaining steps before exiting (up to {shutdown.LIMIT:g} s)"
                 if any(change.undoes for change in shutdown.running):
                     doing = "starting the services again before exiting"
+                    task.cancel()  # a procedure delays this until it has ended
+                else:
+                    finishing[0].add_done_callback(lambda _: task.cancel())
                 with contextlib.suppress(OSError):
                     plain.print_message(f"{titles[0]}: {doing}")
 

@@ -321,6 +321,7 @@ class Changer:
             snapshot = verb_of(another).after(another, snapshot)
         try:
             if isinstance(verb := verb_of(request), ProcedureVerb):
+                self.require_writable()  # even its plan starts helper containers
                 inspector = self.inspector(snapshot)
                 drafted = await verb.draft(request, inspector, self.cluster, env)
                 return self._prepared(

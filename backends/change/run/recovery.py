@@ -426,12 +426,18 @@ async def prepare_recovery(changer: Changer, recovery: Recovery) -> RecoveryPlan
     return RecoveryPlan(parts, replace(whole, plan=plan), changer, tuple(zip(commands, planned, strict=True)))
 
 
+class _ResumePlan(Plan):
+    @property
+    def redacted_command(self) -> str:
+        return self.command  # that of ``recover``, not the interrupted one
+
+
 def _procedure_plan(changer: Changer, recovery: Recovery) -> RecoveryPlan:
     (request,), snapshot = recovery.parts, changer.cluster.snapshot
     updates = ApiCall("POST", "/services/ID/update", effects=recovery.effects)
     compiled = Compiled(request, (updates,), procedure=recovery.procedure)
     command = f"dnet-tui recover {recovery.name} {recovery.unfinished.record.id}"
-    plan = Plan.of(recovery.summary, request=recovery, command=command, compiled=compiled)
+    plan = _ResumePlan.of(recovery.summary, request=recovery, command=command, compiled=compiled)
     entry = replace(new_entry(request, changer.context, changer.now(), snapshot), line=command, told=plan.lines)
     whole = Prepared(plan, snapshot, replace(entry, noun=target_noun(request), name=listing(request.subjects)))
     return RecoveryPlan(((changer, whole),), whole, changer, ())

@@ -154,12 +154,16 @@ def placed(tasks: Iterable[Task]) -> list[Task]:
     return sorted((t for t in tasks if t.node_id and t.is_desired and not t.is_over), key=lambda task: task.slot)
 
 
+def refuse_if_held(service: Service) -> None:
+    if (title := holder({"Labels": service.labels})) and service.is_stopped:
+        hint = "wait for it, or run dnet-tui recover where it was interrupted"
+        raise refuse(f"{service.name} is stopped for another operation ({title})", "", hint)
+
+
 def _service_user(service: Service, spec: Spec | None, snapshot: Snapshot, data_nodes: Sequence[str]) -> ServiceUser:
     if spec is None:
         raise refuse(f"{service.name} has just been removed", "", "run the command again")
-    if holder(spec) and service.is_stopped:
-        hint = "wait for it, or run dnet-tui recover where it was interrupted"
-        raise refuse(f"{service.name} is stopped for another operation ({holder(spec)})", "", hint)
+    refuse_if_held(service)
     tasks = placed(relations(snapshot).tasks_of(service.id))
     count = 0 if stopped(spec) is spec else replicas(spec)
     homes = (tuple(task.node_id for task in tasks) or tuple(data_nodes)) if count else ()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from backends.change.cli.flag_error import refuse
-from backends.change.transfer.users import placed
+from backends.change.transfer.users import placed, refuse_if_held
 from backends.model import Service, Snapshot
 from backends.state.constraints import matching_nodes
 from backends.state.data.stores import DataStore, stores_of
@@ -37,6 +37,7 @@ def nodes_of(service: Service, snapshot: Snapshot) -> set[str]:
 
 
 def _check_movable(service: Service, snapshot: Snapshot) -> None:
+    refuse_if_held(service)
     if service.is_job or service.mode.is_global:
         raise refuse(
             f"{service.name} is a {'job' if service.is_job else 'global service'}, which cannot move", "SERVICE"
