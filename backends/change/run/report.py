@@ -105,7 +105,9 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
             ConvergenceState.OVERWRITTEN,
         )
         no_rollback = is_replaced or not any(map(_restarts, compiled.targets))
-        hint = bad.hint or ("" if no_rollback or outcome.revision else "To undo it, run docker service rollback.")
+        has_data = compiled.request.pin_data or any(effect.wants_pin for effect in compiled.effects)
+        undo = f"To undo it, run {'dnet-tui do --pin-data -- ' * has_data}docker service rollback."
+        hint = bad.hint or ("" if no_rollback or outcome.revision else undo)
         is_move = target_noun(compiled.request) == "node" and outcome.failed_services
         message = f"{name} {done_text(compiled)}, but {bad.message}" if is_move else bad.message
         hint, overwritten = _with_rollback_hint(hint, compiled, outcome), bad.progress is ConvergenceState.OVERWRITTEN

@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from backends.model import Key, Mode, Service, Snapshot, Task
 from backends.model.base import STOPPED_CONSTRAINT
 from backends.state.constraints import matching_nodes
+from backends.state.data.advice import advised
 from backends.state.evaluation import listed_tasks, services_health
 from backends.state.grouping import Memo
 from backends.state.known_causes import service_cause
@@ -252,7 +253,11 @@ def _update(sheet: Sheet, service: Service) -> None:
     if update_policy:
         sheet.note(update_policy, hang=2)
     if changed:
-        sheet.text(("to undo  ", "muted"), command_line("docker service rollback", service.name), hang=2)
+        sheet.text(
+            ("to undo  ", "muted"),
+            advised(command_line("docker service rollback", service.name), service, sheet.ctx.snapshot),
+            hang=2,
+        )
 
 
 def _errors(sheet: Sheet, service: Service) -> None:
