@@ -154,10 +154,8 @@ class PredictedEffect:
     """For a task replaced by an update or rollback, the ``UpdateConfig`` or ``RollbackConfig`` that applies."""
     advisory: bool = False
     """True for a hazard to data that is often intended, and so is only a warning."""
-    destinations: int = 0
-    """The number of nodes on which a task can start without its data."""
-    old_copies: tuple[str, ...] = ()
-    """Those of them that have another copy."""
+    on_copy: bool = False
+    """True if a task that leaves its data can start on another copy."""
 
     @property
     def service(self) -> str:

@@ -175,7 +175,7 @@ def _moves(plan: Plan, snapshot: Snapshot, full: bool) -> Iterator[Row]:
         if moved.leaves_data and not moved.stop_only:
             note, risk = "data stays behind", RiskLevel.LOSES
         elif moved.stranded:
-            note, risk = "stays pending", RiskLevel.LOSES
+            note, risk = "cannot start" if moved.rejected else "stays pending", RiskLevel.LOSES
         elif moved.other_tasks:
             note, risk = f"{moved.other_tasks} of {moved.other_tasks + len(moved.tasks)} stay up", RiskLevel.NONE
         else:

@@ -23,21 +23,12 @@ def data_warnings(effects: Sequence[PredictedEffect], stop_first: str) -> Iterat
 
 def _topic(effect: PredictedEffect) -> Hashable:
     if effect.action is Action.ABANDON and effect.node:
-        return (effect.node, effect.old_copies, _outcome(effect)) if effect.certain else None
+        return (effect.node, effect.note) if effect.certain else None
     return effect.name if effect.action is Action.REJECT else effect.note
 
 
 def _listed(names: Iterable[str], limit: int = 3) -> str:
     return listing(sorted(set(names)), limit)
-
-
-def _outcome(effect: PredictedEffect) -> str:
-    if not effect.old_copies:
-        return "without it" if effect.destinations else ""
-    copy = "an older copy" if effect.kind == "volume" else "other files at that path"
-    return (
-        f"{'without it, or ' * (effect.destinations > len(effect.old_copies))}on {copy} on {_listed(effect.old_copies)}"
-    )
 
 
 def _sentence(group: Sequence[PredictedEffect], stop_first: str) -> str:
@@ -49,11 +40,10 @@ def _sentence(group: Sequence[PredictedEffect], stop_first: str) -> str:
             lost = first.note or f"tasks run without the data that was in {_listed(effect.path for effect in group)}"
             return f"{who} no longer mount{s} {data}: {lost}.{' No data is copied.' * bool(first.note)}"
         case Action.ABANDON if first.certain:
-            outcome = _outcome(first)
-            return f"The data in {data} stays on {nodes}{outcome and f': {who} start{s} {outcome}'}."
+            return f"The data in {data} stays on {nodes}{first.note and f': {who} start{s} {first.note}'}."
         case Action.ABANDON:
-            copies = _listed(node for effect in group for node in effect.old_copies)
-            where = f" (on {nodes}){copies and f', or on another copy ({copies})'}" if nodes else f": {first.note}"
+            stale = ", or on a stale copy" * any(effect.on_copy for effect in group)
+            where = f" (on {nodes}){stale}" if nodes else f": {first.note}"
             return f"{who} may start on another node, without the data in {data}{where}."
         case Action.REJECT:
             return f"{who} cannot start on {nodes}: {data} does not exist there."
@@ -63,4 +53,4 @@ def _sentence(group: Sequence[PredictedEffect], stop_first: str) -> str:
         case Action.SPLIT:
             users, verb = f"Replicas of {who}" if s else who, "run" if first.certain else "may run"
             return f"{users} share {data}, but {verb} on different nodes, each with its own copy."
-    return f"Nothing keeps {who} on one node: what is written to {data} stays behind if a task moves."
+    return f"Nothing keeps {who} from changing nodes: what is written to {data} would stay behind."

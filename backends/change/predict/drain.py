@@ -61,6 +61,8 @@ class DisplacedTasks:
     """
     out_of_attempts: bool = False
     """True if the task history suggests that Swarm will not replace one of the tasks."""
+    rejected: bool = False
+    """True if all other eligible nodes lack the source of a bind mount."""
 
     @property
     def leaves_data(self) -> bool:
@@ -88,7 +90,7 @@ class DisplacedTasks:
         return f"~ {duration(max(1.0, self.start_time))}" if self.start_time is not None else "startup time"
 
     def pending(self) -> Iterator[str]:
-        if self.stranded:
+        if self.stranded and not self.rejected:
             reason = self.pending_reason + (self.outage and f"; {self.outage}")
             yield f"{plural(len(self.tasks), 'task')} of {self.service.name} would stay pending: {reason}."
 
@@ -154,7 +156,7 @@ class Drain:
 
     def losses(self) -> Iterator[str]:
         """Sums up the tasks that stay pending, however many services they concern."""
-        if stranded := [moved for moved in self.moved if moved.stranded]:
+        if stranded := [moved for moved in self.moved if moved.stranded and not moved.rejected]:
             reason = "no other node can run them" if stranded[1:] else stranded[0].pending_reason
             yield f"{listing([moved.service.name for moved in stranded], 2)} would stay pending: {reason}."
         if self.linked:
@@ -285,15 +287,13 @@ def _displaced_tasks(
         return DisplacedTasks(service, tuple(tasks), (), True, ports=ports)
     eligible = placement(service, without)
     destinations = tuple(node.name for node in sorted(eligible.fitting, key=lambda node: (load[node.id], node.name)))
-    lacking = {effect.node: effect.name for effect in rejections if effect.owner == service.name}
+    lacking = {effect.node for effect in rejections if effect.owner == service.name}
     destinations = tuple(name for name in destinations if name not in lacking)
     live = [t for t in index.tasks_of(service.id) if t.is_up]
     rest = sum(1 for task in live if task.node_id not in ids)
     starts = [t.since - t.created for t in live if t.since is not None and t.created is not None]
     start = min((s for s in starts if 0 <= s <= _MAX_START_TIME), default=None)
-    pending_reason = "" if destinations else eligible.summary
-    if eligible.fitting and not destinations:
-        pending_reason = f"no other eligible node has {listing(sorted({*lacking.values()}))}"
+    pending_reason = "" if eligible.fitting else eligible.summary
     outage = "" if rest else _describe_outage(start, bool(destinations))
     return DisplacedTasks(
         service,
@@ -309,6 +309,7 @@ def _displaced_tasks(
         eligible.unknown,
         _is_failing(index.tasks_of(service.id), live, index.snapshot.taken),
         not all(would_restart(service, task, index.tasks_of(service.id), index.snapshot.taken) for task in tasks),
+        bool(eligible.fitting) and not destinations,
     )
 
 

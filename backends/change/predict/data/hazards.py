@@ -56,6 +56,12 @@ class Hazards:
         old = self._before.services.get(service.id)
         return old is not None and self._data.name in dict(named_mounts(old))
 
+    def _is_loose(self, service: Service) -> bool:
+        """Returns whether the constraints allow another node than the one on which the service last ran."""
+        old = self._before.services.get(service.id, service)
+        was, now = (matching_nodes(self._before.nodes.values(), each.constraints) for each in (old, service))
+        return len(now) > 1 or (len(was) == 1 and was != now)
+
     def _missed(self, starts: Sequence[Start], effect: PredictedEffect) -> Iterator[PredictedEffect]:
         service, current = starts[0].service, self._current
         stays = any(use.service_id == service.id for use in self._staying)
@@ -71,7 +77,7 @@ class Hazards:
                 yield from self._away(replica, {last.node_id}, start.nodes, certain=start.certain)
             elif stays or any(other.origin in current and other is not start for other in starts):
                 continue  # an added replica has no data of its own: see ``_split``
-            elif len(start.nodes) > 1 and start.nodes <= current:
+            elif len(current) > 1 and start.nodes <= current and self._is_loose(service):
                 note = f"{listing(self._names(current))} each have a copy"
                 yield replace(effect, certain=False, advisory=not had_mount, note=note)
             elif had_mount or self._data.kind == "volume":
@@ -86,16 +92,15 @@ class Hazards:
         data, others = self._data, set(nodes) - homes
         usable = {id for id in others if self._paths.get((id, data.name)) is not False}
         leaves = homes.isdisjoint(nodes)
-        copies = self._names(id for id in usable if data.copy_on(id) or self._paths.get((id, data.name)))
+        copies = {id for id in usable if data.copy_on(id) or self._paths.get((id, data.name))}
         # Without history, a node that cannot be read may have the newer copy.
         is_known = self._uses or any(copy.marked for copy in data.copies) or others.isdisjoint(data.unknown)
-        effect = replace(
-            effect,
-            certain=certain and leaves and bool(is_known),
-            old_copies=tuple(copies),
-            destinations=len(usable),
-            note=f"another copy is on {listing(copies)}" if copies else "",
-        )
+        outcomes = ["without it"] * (usable > copies)
+        if copies:
+            is_older = copies.isdisjoint(self._current) and all(map(data.copy_on, copies))
+            outcomes.append(f"on {'an older' if is_older else 'a different'} copy on {listing(self._names(copies), 3)}")
+        certain = certain and leaves and bool(is_known)
+        effect = replace(effect, certain=certain, on_copy=bool(copies), note=", or ".join(outcomes))
         if usable or leaves:
             yield from (replace(effect, node=name) for name in self._names(homes))
 
@@ -105,7 +110,7 @@ class Hazards:
             return
         nodes = {id for start in starts for id in start.nodes}
         unknown = {id for id in data.unknown if self._paths.get((id, data.name)) is not False}
-        if unknown and len(nodes) > 1 and self._had_mount(service):
+        if unknown and self._had_mount(service) and self._is_loose(service):
             yield replace(effect, note="no task shows which node has it")
             return
         if _can_roam(service, self._before):
@@ -145,6 +150,15 @@ class Hazards:
         nodes = listing(self._names({use.node_id for use in others}))
         return replace(effect, note=f"{listing(names, 3)} {'are' if names[1:] else 'is'} running on {nodes}")
 
+    def _of_readers(self, starts: Sequence[tuple[Start, MountSpec]]) -> Iterator[PredictedEffect]:
+        """A reader needs what a job, or a service that is stopped, has written."""
+        data = self._data
+        writers = [s for s in data.services if any(n == data.name and not m.read_only for n, m in named_mounts(s))]
+        for start, mount in starts:
+            if writers and not any(service.mode.is_global for service in (start.service, *writers)):
+                effect = PredictedEffect(Action.ABANDON, data.kind, data.name, "", "", start.service.name, mount.target)
+                yield from self._away(replace(effect, advisory=True), self._current, start.nodes, certain=start.certain)
+
     def _split(self, starts: Sequence[tuple[Start, MountSpec]]) -> Iterator[PredictedEffect]:
         data, services = self._data, self._before.services
         users = [(start.service, start.nodes, not mount.read_only, start.slot) for start, mount in starts]
@@ -158,12 +172,8 @@ class Hazards:
         writes, anywhere = {writes for _, _, writes, _ in users}, frozenset[str]().union(*places)
         if names.isdisjoint(start.service.name for start, _ in starts):
             return
-        if True not in writes:  # a reader needs what a job, or a service that is stopped, has written
-            past = {use.node_id for use in self._uses if use.writes and use.service_id in services}
-            is_global = any(service.mode.is_global for service in data.services)
-            for start, mount in starts if past & self._current and not is_global else ():
-                effect = PredictedEffect(Action.ABANDON, data.kind, data.name, "", "", start.service.name, mount.target)
-                yield from self._away(replace(effect, advisory=True), self._current, start.nodes, certain=start.certain)
+        if True not in writes:
+            yield from self._of_readers(starts)
             return
         is_per_node = data.kind == "bind" and all(writes) and all(len(nodes) == 1 for nodes in places)
         is_new = len(names) > 1 or not anywhere <= self._current

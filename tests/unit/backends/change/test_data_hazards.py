@@ -29,7 +29,7 @@ GLOBAL, START_FIRST = {"Mode": {"Global": {}}}, {"UpdateConfig": {"Order": "star
 MAY_MISS = "db may start on another node, without the data in data"
 MISSES = "The data in data stays on w1: db starts without it."
 STALE = "The data in data stays on w1: db starts on an older copy on w2."
-FLOATS = "Nothing keeps db on one node"
+FLOATS = "Nothing keeps db from changing nodes"
 
 
 def spec(mount=DATA, *, name="db", on="", replicas=1, image="a", **more):
@@ -124,7 +124,7 @@ def node_update(node, availability="drain"):
             spec(),
             (
                 STOPS,
-                f"{MAY_MISS} (on w1), or on another copy (mgr and w2).",
+                f"{MAY_MISS} (on w1), or on a stale copy.",
                 "db may add a second",
                 "db and other share",
             ),
@@ -225,6 +225,14 @@ def test_start_from_zero(swarm, expected):
     swarm.running(spec(replicas=0)).check(spec(), *expected)
 
 
+def test_start_from_zero_on_another_node_that_cannot_be_read():
+    Swarm("", "w1 w2").running(spec(on="w1", replicas=0)).check(spec(on="w2"), STOPS, MAY_MISS)
+
+
+def test_reader_of_a_stopped_writer():
+    Swarm().running(spec(name="job", replicas=0)).check(spec(READER, on="w2"), NONE, MISSES)
+
+
 @pytest.mark.parametrize("nodes", [("w1",), ()])
 def test_return_to_the_source_of_a_move(nodes):
     # GIVEN a running or stopped service that was moved from w2 to w1
@@ -243,7 +251,7 @@ def test_pending_replica_starts_away_from_its_data():
     swarm.snapshot = replace(swarm.snapshot, nodes=nodes, tasks=tasks)
     # WHEN a node returns THEN it matters which
     swarm.check(node_update("w1", "active"), NONE)
-    swarm.check(node_update("w2", "active"), LOSES, "The data in /srv/db stays on w1: db starts on other files")
+    swarm.check(node_update("w2", "active"), LOSES, "The data in /srv/db stays on w1: db starts on a different copy")
 
 
 @pytest.mark.parametrize(("on", "texts"), [("w1", ()), ("w2", ("cron and db share data, but run on different",))])
