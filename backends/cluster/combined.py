@@ -129,11 +129,17 @@ class EngineCluster:
         return {one.key.id: one.known for one in await diagnose_services(self, service_ids, connects=connects)}
 
     async def read_storage(
-        self, nodes: Collection[str], services: Collection[str] = (), *, connects: bool = True, limit: float = 4.0
+        self,
+        nodes: Collection[str],
+        services: Collection[str] = (),
+        *,
+        paths: Collection[str] = (),
+        connects: bool = True,
+        limit: float = 4.0,
     ) -> None:
         from backends.cluster.storage import read_storage
 
-        await read_storage(self, self._store, nodes, services, connects, limit)
+        await read_storage(self, self._store, nodes, services, paths, connects, limit)
 
     def set_diagnoses(self, diagnoses: Mapping[str, KnownCause]) -> None:
         s = self.snapshot

@@ -26,7 +26,13 @@ _MOUNT_TABLE = 'for path; do readlink -f "$path" || echo; done; cat /proc/mounts
 
 
 async def read_storage(
-    cluster: Cluster, store: Store, nodes: Collection[str], services: Collection[str], connects: bool, limit: float
+    cluster: Cluster,
+    store: Store,
+    nodes: Collection[str],
+    services: Collection[str],
+    planned: Collection[str],
+    connects: bool,
+    limit: float,
 ) -> None:
     """Implements ``Cluster.read_storage``."""
 
@@ -43,7 +49,7 @@ async def read_storage(
         with contextlib.suppress(BackendError):
             engine, at = await unprompted_engine(cluster, id), now(id)
             store.apply([Listing(Kind.VOLUME, tuple(await engine.list(Kind.VOLUME)), at, id)])
-            if cluster.nodes is None or not (paths := _paths(cluster.snapshot)):
+            if cluster.nodes is None or not (paths := _paths(cluster.snapshot, planned)):
                 return
             done = await cluster.nodes.run(id, quoting.join(("sh", "-c", _MOUNT_TABLE, "sh", *paths)), limit=limit)
             points, known = network_mounts(done.stdout.decode(errors="replace"), paths), store.snapshot.network_mounts
@@ -66,9 +72,9 @@ def _connected(snapshot: Snapshot) -> set[str]:
     return {snapshot.node_id, *(id for id, link in snapshot.links.items() if link.state is LinkState.LIVE)}
 
 
-def _paths(snapshot: Snapshot) -> list[str]:
+def _paths(snapshot: Snapshot, planned: Collection[str]) -> list[str]:
     paths = {*SERVICES.sizes(snapshot), *(bound_path(volume.options) for volume in snapshot.volumes.values())}
-    paths.update(mount.device for service in with_data(snapshot) for mount in service.mounts)
+    paths.update(planned, (mount.device for service in with_data(snapshot) for mount in service.mounts))
     return sorted(path for path in paths if path.startswith("/") and path.isprintable())
 
 

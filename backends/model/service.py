@@ -7,7 +7,6 @@ from collections.abc import Mapping
 from enum import StrEnum
 
 from backends.model.base import STACK_LABEL, STOPPED_CONSTRAINT, STOPPED_LABEL, Key, Kind, Value
-from backends.model.storage import is_shared
 
 #: Label on a temporary copy of a service, which dnet-tui creates to run a one-off command, and on the copy's container.
 #: Its value is the name of the original service.
@@ -230,11 +229,6 @@ class Service(Value, frozen=True, kw_only=True):
     @property
     def is_pinned(self) -> bool:
         return is_pinned(self.image, self.labels)
-
-    @property
-    def local_data(self) -> list[MountSpec]:
-        """The mounts whose data stays behind when a task moves to another node."""
-        return [one for one in self.mounts if one.holds_data and not is_shared(one.driver, one.filesystem)]
 
     @property
     def is_stopped(self) -> bool:

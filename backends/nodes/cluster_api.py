@@ -210,11 +210,18 @@ class Cluster(Protocol):
         """
 
     async def read_storage(
-        self, nodes: Collection[str], services: Collection[str] = (), *, connects: bool = True, limit: float = 4.0
+        self,
+        nodes: Collection[str],
+        services: Collection[str] = (),
+        *,
+        paths: Collection[str] = (),
+        connects: bool = True,
+        limit: float = 4.0,
     ) -> None:
         """Adds the volumes and network mounts of ``nodes``, and the tasks of ``services``, to the snapshot.
 
         What cannot be read within ``limit`` seconds stays unknown. Without ``connects``, it logs in to no node.
+        ``paths`` are host paths that no service mounts yet.
         """
 
     def set_diagnoses(self, diagnoses: Mapping[str, KnownCause]) -> None:

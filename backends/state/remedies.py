@@ -67,10 +67,10 @@ def remedies(where: Placement, snapshot: Snapshot, node_id: str = "") -> tuple[R
     return _RemedyFinder(where, snapshot, node_id).remedies()
 
 
-def data_pins(service: Service) -> list[str]:
+def data_pins(service: Service, snapshot: Snapshot) -> list[str]:
     """Returns the constraints that name a node, if the service has local data."""
     pins = [one for one in service.constraints if re.match(r"(?i)\s*node\.(id|hostname|name|ip)\s*==", one)]
-    return pins if service.local_data else []
+    return pins if pins and local_data(service, snapshot) else []
 
 
 def successor(node: Node, snapshot: Snapshot) -> Node | None:
@@ -94,7 +94,7 @@ class _RemedyFinder:
         # ``--constraint-rm`` needs a constraint exactly as it was written.
         self.written = {one: text for text in self.service.constraints if (one := parse_constraint(text))}
         self.constraints = {one.text: one for one in self.written}
-        self.pins = {one for one, text in self.written.items() if text in data_pins(self.service)}
+        self.pins = {one for one, text in self.written.items() if text in data_pins(self.service, snapshot)}
         heirs = [(one, successor(one.node, snapshot)) for one in where.nodes]
         self.former = {heir.id: one.node for one, heir in heirs if heir}
         self.failed = {one.node.id: self._failed(one) for one, heir in heirs if not heir}
@@ -238,7 +238,7 @@ class _RemedyFinder:
             yield Remedy(node, "label", problem, "add the label to a node", (), label, warning)
         if wanted in self.pins:
             yield Remedy(node, "constraint", problem, "pin it to the node that has its data", needs_pin=True)
-        elif self.pins or not (is_label and self.service.local_data):
+        elif self.pins or not (is_label and local_data(self.service, self.snapshot)):
             yield Remedy(node, "constraint", problem, "remove the constraint", remove, warning=ELSEWHERE)
 
     def _shortage(self, node: Node, total: int, amount: Callable[[Resources], int], show: Callable[[int], str]) -> str:

@@ -110,7 +110,7 @@ STATES: Final[Mapping[str, tuple[str, str]]] = {
     **_all("creating removing rollback_started rolling-back update health", "changing", "chg"),
     **_all("pending waiting filling stale degraded unhealthy orphaned full locked addresses skipped", "look", "warn"),
     **_all(
-        "failing stuck failed down refused rejected dead error oom unreachable denied invalid disconnected",
+        "failing stuck failed down refused rejected dead error oom unreachable denied invalid disconnected displaced",
         "fail",
         "err",
     ),

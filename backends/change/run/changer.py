@@ -40,7 +40,7 @@ from backends.change.run.bound import (
     stale_target_message,
 )
 from backends.change.run.journal import ChangeStatus, Journal, cluster_ids, new_entry
-from backends.change.run.left_data import with_left_data
+from backends.change.run.left_data import new_network_mounts, with_left_data
 from backends.change.run.moves import move_watches
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import OverwriteCheck
@@ -327,16 +327,19 @@ class Changer:
                 return self._prepared(
                     preview(drafted.request, inspector.snapshot, drafted, env=env), inspector.snapshot
                 )
-            result = await plan(
+            planned = partial(
+                plan,
                 request,
-                snapshot,
-                self.engine,
+                lookup=self.engine,
                 env=env,
                 engine_of=partial(unprompted_engine, self.cluster),
                 other_tasks=self._with_other_tasks,
                 preflight=preflight,
                 alongside=alongside,
             )
+            result = await planned(snapshot)
+            if isinstance(result, Plan) and (mounts := await new_network_mounts(result, snapshot, self.cluster)):
+                result = await planned(snapshot := replace(snapshot, network_mounts=mounts))
         except BadCommand as refused:
             return refused.errors
         except NotFound as error:

@@ -12,11 +12,12 @@ import math
 
 from msgspec.structs import replace
 
-from backends.change.service.one_off import expanded, local_mounts
+from backends.change.service.one_off import local_mounts
 from backends.change.steps import inspect
 from backends.model import LinkState, Mode, Node, Service, Snapshot
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.unprompted import unprompted_engine
+from backends.state.data.mounts import expanded
 from backends.state.data.stores import stores_of
 from backends.state.placement import placement
 from backends.state.relations import relations
@@ -46,7 +47,7 @@ async def choose_node(cluster: Cluster, snapshot: Snapshot, service: Service, wa
         link = snapshot.links.get(node_id)
         return 0 if node_id == snapshot.node_id else 1 if link is not None and link.state is LinkState.LIVE else 2
 
-    by_id, local = {node.id: node for node in nodes}, local_mounts(service)
+    by_id, local = {node.id: node for node in nodes}, local_mounts(service, snapshot)
     # After a move or a restore, the newest task or the nearest volume may belong to an old copy.
     chosen = (data for _, data in stores_of(service, snapshot) if data.at_risk and any(c.marked for c in data.copies))
     if len(homes := {id for data in chosen for id in data.current}) == 1 and homes <= by_id.keys():

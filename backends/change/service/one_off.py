@@ -25,7 +25,8 @@ from backends.model import MountSpec, Node, Service, Snapshot
 from backends.model.api import ExecRequest
 from backends.model.service import ONE_OFF_LABEL
 from backends.model.spec import Spec
-from backends.model.storage import is_shared
+from backends.state.data.mounts import expanded
+from backends.state.data.stores import stores_of
 from backends.state.relations import relations
 from backends.util import quoting
 from backends.util.redaction import redacted_arguments, secrets_of
@@ -42,9 +43,6 @@ _KEPT = (
     *("limit-cpu", "limit-memory", "limit-pids", "memory-swap", "memory-swappiness", "generic-resource"),
     *("credential-spec", "isolation"),
 )
-#: Templates that name the service, such as ``{{.Service.Name}}`` or ``{{index .Service.Labels "tier"}}``.
-_SERVICE_TEMPLATE = re.compile(r'\{\{\s*(?:\.Service\.(Name|ID)|index\s+\.Service\.Labels\s+"([^"]*)")\s*\}\}')
-_SLOT_TEMPLATE = re.compile(r"\{\{\s*\.Task\.Slot\s*\}\}")
 #: Templates that ``expanded`` does not replace, and whose value in the copy differs from that in the service's tasks.
 _OWN_TEMPLATE = re.compile(r"\{\{[^}]*\.(?:Service\b|Task\.(?:Name|ID))")
 #: Docker's limit for the name of a service.
@@ -54,21 +52,6 @@ _MAX_NAME = 63
 def copy_name(service: Service, token: str) -> str:
     suffix = f"-copy-{token}"
     return service.name[: _MAX_NAME - len(suffix)] + suffix
-
-
-def expanded(text: str, service: Service) -> str:
-    """Replaces Swarm templates in ``text``, such as ``{{.Service.Name}}``, with their values for ``service``.
-
-    ``{{.Task.Slot}}`` becomes 1.
-
-    A temporary copy of a service needs this, because Swarm would otherwise fill in the copy's own name. The copy would
-    then get a new, empty volume for ``{{.Service.Name}}-data`` instead of the original's volume.
-    """
-
-    def value(match: re.Match[str]) -> str:
-        return {"Name": service.name, "ID": service.id}[match[1]] if match[1] else service.labels.get(match[2], "")
-
-    return _SLOT_TEMPLATE.sub("1", _SERVICE_TEMPLATE.sub(value, text))
 
 
 def _is_own_volume(mount: MountSpec, service: Service) -> bool:
@@ -88,16 +71,10 @@ def shared_mounts(service: Service) -> list[MountSpec]:
     return [mount for mount in service.mounts if mount.source and not _is_own_volume(mount, service)]
 
 
-def local_mounts(service: Service) -> list[MountSpec]:
-    """Returns a service's bind mounts and local volumes, which hold different data on each node.
-
-    Only the mounts that a temporary copy of the service would share are included (see ``shared_mounts``).
-    """
-    return [
-        mount
-        for mount in shared_mounts(service)
-        if mount.type == "bind" or (mount.type == "volume" and not is_shared(mount.driver, mount.filesystem))
-    ]
+def local_mounts(service: Service, snapshot: Snapshot) -> list[MountSpec]:
+    """Returns those ``shared_mounts`` that may show something else on each node, including read-only ones."""
+    same = [mount for mount, data in stores_of(service, snapshot) if data.sharing == "shared"]
+    return [mount for mount in shared_mounts(service) if mount not in same]
 
 
 def copy_request(
@@ -113,6 +90,7 @@ def copy_request(
     networks = (CREATE["network"].type.parse(text) for text in original.values("network"))
     # Traefik can be set to route to every service, and it also reads the labels of the image.
     labels = (f"{ONE_OFF_LABEL}={service.name}", "traefik.enable=false")
+    # Swarm would fill in templates with the name of the copy, which would then get new, empty volumes.
     values |= {
         "name": (name,),
         "env": tuple(expanded(text, service) for text in values["env"]),
@@ -217,7 +195,7 @@ def _cautions(
         running = sum(t.state == "running" and t.node_id == node.id for t in relations(snapshot).tasks_of(service.id))
         users = f", in use by {plural(running, 'running task')} on {node.name}" if running else ""
         yield f"The copy can change the real data of {service.name} in {sources(writable)}{users}."
-    if (local := local_mounts(service)) and len(snapshot.nodes) > 1:
+    if (local := local_mounts(service, snapshot)) and len(snapshot.nodes) > 1:
         if has_data:
             yield f"Each node has its own {sources(local)}: the copy sees the data on {node.name}."
         else:

@@ -14,6 +14,7 @@ from backends.diagnosis.why import process
 from backends.diagnosis.why.case import Case
 from backends.model import MountSpec, Node, Snapshot
 from backends.model.spec import Spec
+from backends.state.data.stores import local_data
 from backends.state.placement import placement
 from backends.util import quoting
 from backends.util.redaction.patterns import redacted_arguments, redacted_value
@@ -95,7 +96,7 @@ def on_file(case: Case, mount: MountSpec, path: str, effect: FixEffect, *action:
 
 def _strands_data(case: Case, present: str) -> bool:
     """``present`` is a source that the new node has."""
-    return any(one.source != present for one in case.service.local_data)
+    return any(one.source != present for one in local_data(case.service, case.snapshot))
 
 
 def pin_to(case: Case, nodes: Sequence[Node], present: str = "") -> Fix:

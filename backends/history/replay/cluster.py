@@ -228,7 +228,13 @@ class ReplayCluster:
         return {id: known for id in service_ids if (known := known_cause(self.snapshot, id))}
 
     async def read_storage(
-        self, nodes: Collection[str], services: Collection[str] = (), *, connects: bool = True, limit: float = 4.0
+        self,
+        nodes: Collection[str],
+        services: Collection[str] = (),
+        *,
+        paths: Collection[str] = (),
+        connects: bool = True,
+        limit: float = 4.0,
     ) -> None: ...
 
     def set_diagnoses(self, diagnoses: Mapping[str, KnownCause]) -> None: ...

@@ -23,6 +23,7 @@ from backends.change.steps import query, segment
 from backends.model import Key, Service, Snapshot
 from backends.model.spec import Spec, as_object, nested
 from backends.nodes.cluster_api import Cluster
+from backends.state.data.mounts import named_mounts
 from backends.util.errors import BackendError, BadResponse
 from backends.util.wording import listing, plural
 from tui.forms.lines import alert, and_more, heading, pair, quiet, restarts, wrapped
@@ -265,7 +266,8 @@ def _availability_note(after: Service, tasks: int) -> str:
     config = after.update_config
     at_once = (config.parallelism if config is not None else 1) or tasks
     if config is not None and config.order == "start-first":
-        return "start first: two tasks write to its data" if after.local_data else "start first: all tasks keep serving"
+        writes = any(not mount.read_only for _, mount in named_mounts(after))
+        return "start first: two tasks write to its data" if writes else "start first: all tasks keep serving"
     left = max(0, tasks - at_once)
     if not left:
         return "stop first: downtime during the replacement" if tasks <= 1 else "stop first: brief downtime"

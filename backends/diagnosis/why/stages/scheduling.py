@@ -14,6 +14,7 @@ from backends.diagnosis.why.nodes import NodeContact, explain_outage
 from backends.diagnosis.why.queries import GossipPortQuery, InspectQuery
 from backends.diagnosis.why.rules import other_nodes
 from backends.model import Kind, Node
+from backends.state.data.stores import local_data
 from backends.state.placement import matches, placement
 from backends.state.relations import relations
 from backends.state.remedies import Obstacle, data_pins, remedies
@@ -68,12 +69,12 @@ def _unschedulable(case: Case) -> Explanation | None:
 
 def _repinned(case: Case, result: Explanation) -> Explanation:
     """Names a node only if it alone has the volumes or, where none is seen to have them, has run the service."""
-    mounts, nodes = case.service.local_data, other_nodes(case)
+    mounts, nodes = local_data(case.service, case.snapshot), other_nodes(case)
     volumes = [one.source for one in mounts if one.type == "volume"]
     holders = [one for one in nodes if [name for name in volumes if case.ask(InspectQuery(one.id, Kind.VOLUME, name))]]
     used = {one.node_id for one in relations(case.snapshot).tasks_of(case.service.id) if one.container_id}
     holders = holders or [one for one in nodes if used == {one.id}]
-    pins, data = data_pins(case.service), mounts[0].source
+    pins, data = data_pins(case.service, case.snapshot), mounts[0].source
     flags = (*(word for pin in pins for word in ("--constraint-rm", pin)), "--constraint-add")
     key = "node.hostname=="
     while any(key + one.hostname in pins for one in case.snapshot.nodes.values()):

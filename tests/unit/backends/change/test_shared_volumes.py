@@ -2,9 +2,9 @@
 
 import pytest
 
-from backends.change.predict.tasks import _is_local
 from backends.change.service.one_off import local_mounts
 from backends.model import MountSpec, Service, Snapshot
+from backends.state.data.stores import local_data
 
 
 @pytest.mark.parametrize(
@@ -18,5 +18,6 @@ from backends.model import MountSpec, Service, Snapshot
 )
 def test_only_a_volume_on_a_nodes_own_disk_is_local(driver: str, filesystem: str, is_local: bool) -> None:
     mount = MountSpec(source="data", target="/data", driver=driver, filesystem=filesystem)
-    assert _is_local(mount, (), Snapshot()) is is_local
-    assert bool(local_mounts(Service(id="s", name="db", mounts=(mount,)))) is is_local
+    service = Service(id="s", name="db", mounts=(mount,))
+    assert bool(local_data(service, Snapshot())) is is_local
+    assert bool(local_mounts(service, Snapshot())) is is_local

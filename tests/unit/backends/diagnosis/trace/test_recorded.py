@@ -25,6 +25,8 @@ _RECORDED = [(family, name) for family in store.FAMILIES for name in store.load(
 _WITHOUT_RECORDING = "test_helper_containers_detect_each_firewall_and_find_nothing"
 #: They give only advice, and need a hung engine.
 _WITHOUT_COMMAND = {ServiceCause.ALLOCATOR_STUCK, ServiceCause.TASK_HANGS}
+#: They read nothing but the snapshot. ``test_left_data_lab.py`` runs their commands.
+_OF_DATA = {ServiceCause.DATA_LEFT_BEHIND, ServiceCause.VOLUME_SPLIT}
 #: Only the diagnoses of services are recorded.
 _OF_NODES = {f"test_fix_repairs_the_service[{id}]": fault for id, fault in FAULTS.items() if fault.name in (W, "")}
 
@@ -66,7 +68,7 @@ def test_every_cause_is_replayed() -> None:
 def test_every_cause_with_a_fix_is_tested() -> None:
     tests = store.load("test_why_walk").values()
     recorded = {one.outcome["cause"] for test in tests for one in store.decoded(test)}
-    tested = recorded | {fault.cause for fault in _OF_NODES.values()}
+    tested = recorded | _OF_DATA | {fault.cause for fault in _OF_NODES.values()}
     assert set(ServiceCause) - tested == _WITHOUT_COMMAND
 
 
