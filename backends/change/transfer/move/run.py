@@ -25,6 +25,8 @@ from backends.util.wording import listing, size
 async def forward(run: Run[MoveState]) -> str:
     if run.state.phase in (MovePhase.COPYING, MovePhase.RETURNING):
         await _copy(run)
+    elif run.state.phase == MovePhase.SWITCHING and not run.state.committed:
+        await _require_untouched(run)
     if run.state.phase == MovePhase.SWITCHING:
         await _switch(run)
     state = run.state
@@ -71,14 +73,17 @@ async def _copy(run: Run[MoveState]) -> None:
     run.save(phase=MovePhase.SWITCHING)
 
 
-async def _switch(run: Run[MoveState]) -> None:
-    """Pins all services before any of them starts, so that they never run on different copies."""
-    state = run.state
-    for user in state.movers if run.resumed and not state.committed else ():
+async def _require_untouched(run: Run[MoveState]) -> None:
+    for user in run.state.movers:
         spec, previous = map((await run.service(user.id)).get, ("Spec", "PreviousSpec"))
         if any(each and stopped(each) is not each for each in (spec, previous if holder(previous) else None)):
             run.try_save(phase=MovePhase.RETURNING, started=True)
             raise BackendError(f"{user.name} has been started since its data was copied.")
+
+
+async def _switch(run: Run[MoveState]) -> None:
+    """Pins all services before any of them starts, so that they never run on different copies."""
+    state = run.state
     for user in state.arrived.services:
         await hold(run, user, state.moved)
     await mark_current(run, state.destination, [store.name for store in state.stores])
