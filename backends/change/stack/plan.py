@@ -83,7 +83,7 @@ def summary(
     verbs = "stops or restarts" if stops == 1 else "stop or restart"
     otherwise = "Tasks may stop or restart." if may_stop(compiled.effects) else "No running task is affected."
     if stack.takes_over:
-        otherwise = f"Takes over the Compose project {request.name}, which is down until the services run."
+        otherwise = "The stack replaces the Compose project and uses its volumes. It is down in between."
     scaled_to_0 = [e.name for e in compiled.effects if e.scaled_to_zero]
     outage = f" No tasks of {listing(scaled_to_0)} remain." if scaled_to_0 else ""
     tally = f"Services: {totals}." if totals else "No service changes."

@@ -16,7 +16,6 @@ from backends.model import Service, Snapshot
 from backends.state.constraints import matching_nodes
 from backends.state.data.advice import can_leave_data, data_nodes, move_advice
 from backends.state.data.stores import local_data
-from backends.state.relations import relations
 from backends.util import quoting
 from backends.util.wording import listing
 
@@ -72,11 +71,11 @@ def _placement(words: list[str], service: Service, snapshot: Snapshot) -> tuple[
     )
     homes = [snapshot.nodes[id] for id in data_nodes(service, snapshot)]
     allowed = matching_nodes(homes, after.constraints)
-    where = f"{service.name} has local data{' on ' * bool(homes)}{listing(sorted(node.name for node in homes))}"
+    names = listing(sorted(node.name for node in homes))
+    where = f"{service.name} has local data on {names}" if homes else f"{service.name} may have local data"
     if homes and (added or removed) and not allowed:
         return None, f"{where}. {move_advice(service)}"
-    is_unused = not homes and service.desired and relations(snapshot).tasks_of(service.id)
-    if is_unused or not can_leave_data(after, snapshot):
+    if not can_leave_data(after, snapshot):
         return (), ""
     if len(homes) == 1 and allowed and words[2] == "update" and (service.replicas or 0) <= 1:
         waits = "" if homes[0].takes_tasks else ", so its task waits for that node"

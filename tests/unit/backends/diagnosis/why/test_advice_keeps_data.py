@@ -14,7 +14,7 @@ from backends.state.constraints import matching_nodes
 from backends.state.data.advice import advised
 from backends.state.placement import placement
 from backends.state.remedies import remedies
-from tests.unit.backends.diagnosis.why.cases import NODES, case_of
+from tests.unit.backends.diagnosis.why.cases import NODES, NOW, case_of
 
 VOLUME = MountSpec(type="volume", source="data", target="/data")
 RUNNING = {"state": "running", "desired_state": "running", "error": ""}
@@ -22,7 +22,7 @@ RUNNING = {"state": "running", "desired_state": "running", "error": ""}
 
 def with_data(mount=VOLUME, task=(), **fields):
     """The data is on ``w1``."""
-    return case_of(mounts=(mount,), task={"mounts": (mount,), **dict(task)}, **fields)
+    return case_of(mounts=(mount,), task={"mounts": (mount,), "created": NOW - 9000, **dict(task)}, **fields)
 
 
 def checked(case, command):
@@ -88,6 +88,10 @@ def test_commands_without_constraints_ask_for_a_pin(command):
     case = with_data()
     assert "--pin-data" in checked(case, command).warning
     assert parse_line(advised(f"docker service {command}", case.service, case.snapshot)).pin_data
+
+
+def test_a_crash_loop_hides_where_the_data_is():
+    assert "--pin-data" in checked(with_data(task={"created": NOW - 3}), "update --force app").warning
 
 
 def test_an_engine_restart_names_the_services_at_risk():
