@@ -90,6 +90,7 @@ SHOTS: tuple[Shot, ...] = (
     Shot("names-160x48", "services", ("slash", *"shop_web", "enter", "colon", *"names", "enter")),
     Shot("doctor-160x48", "services", ("colon", *"doctor", "enter")),
     Shot("stacks-160x48", "stacks", select("^shop$")),
+    Shot("volumes-160x48", "volumes", select("state=left")),
     Shot("revisions-80x24", "stacks", (*select("^shop$"), "ctrl+l"), SMALL),
     Shot("topology-160x48", "topology"),
     Shot("events-80x24", "events", size=SMALL),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from backends.model import Key, Kind
+from backends.model.relay import HELPER
 from backends.state.relations import relations
 from tui.actions.copy_line import CopyLine, parse_copy
 from tui.actions.exec_targets import EXEC_KINDS, exec_targets
@@ -39,7 +40,7 @@ def _locate(context: ActionContext, key: Key) -> Location | str:
     users = sorted(relations(context.snapshot).users(key).containers, key=lambda c: c.state != "running")
     for container in users:
         for mount in container.mounts:
-            if mount.name == name:
+            if mount.name == name and HELPER not in container.labels:
                 return Location("files", (container.key,), argument=mount.destination)
     if context.ui.readonly:
         return "browsing it needs a temporary container, and this session is read-only"

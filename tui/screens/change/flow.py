@@ -540,7 +540,7 @@ class ChangeFlow:
                 waiting.cancel()
 
     async def _transfer(self, batch: Batch, on_waiting: AcceptedCallback) -> ChangeResult:
-        ((changer, prepared),), dialog = batch.parts, TransferDialog(self._ui, batch.whole.plan.title)
+        ((changer, prepared),), dialog = batch.parts, TransferDialog(self._ui, batch.whole)
         self._transfers.append(dialog)
         self._ui.open_dialog(dialog)
         try:

@@ -5,23 +5,29 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from backends.change.run import shutdown
+from backends.change.run.bound import Prepared
 from backends.change.run.progress import TransferProgress
 from backends.change.run.report import ChangeResult
+from backends.change.service.pinning import compose_line
+from backends.change.transfer.move.state import MoveState
 from tui.screens.change.waiting import WaitingUi
 from tui.screens.dialog import SCROLL, Button, Dialog
 from tui.text.fit import wrapped
 from tui.text.span import BLANK, Line, line
-from tui.text.symbols import gauge
+from tui.text.symbols import gauge, state
 from tui.views.render import RenderContext
 
 
 class TransferDialog(Dialog):
     """Closing it does not cancel the transfer."""
 
-    docked, status, is_read = False, "running", False
+    docked = is_read = False
 
-    def __init__(self, ui: WaitingUi, title: str) -> None:
-        self._ui, self._title, self._step = ui, title, "starting"
+    def __init__(self, ui: WaitingUi, prepared: Prepared) -> None:
+        self._ui, self._title, self._step = ui, prepared.plan.title, "starting"
+        self._status = state("updating", "running")
+        procedure = prepared.compiled.procedure
+        self._compose = compose_line(procedure.pin) if isinstance(procedure, MoveState) else ""
         self._running: shutdown.RunningChange | None = None
         self.result: ChangeResult | None = None
 
@@ -35,12 +41,14 @@ class TransferDialog(Dialog):
 
     def show_result(self, result: ChangeResult) -> None:
         self.result, self.at = result, 0
-        self.status, self.border_color = ("done", "ok") if result.ok else ("not completed", "err")
+        word, self.border_color = ("done", "ok") if result.ok else ("not completed", "err")
+        self._status = state("ready" if result.ok else "failed", word)
+        self._compose = self._compose if result.text.endswith(self._compose) else ""
         self._ui.hint("")
         if self._ui.dialog.content is self:
             self._ui.dialog.redraw()
         else:
-            self._ui.show_message(f"{self._title}: {self.status}; :transfer shows the result.", bad=not result.ok)
+            self._ui.show_message(f"{self._title}: {word}; :transfer shows the result.", bad=not result.ok)
 
     def title(self) -> str:
         return self._title
@@ -48,10 +56,12 @@ class TransferDialog(Dialog):
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         if self.result is not None:
             warnings = (row for text in self.result.outcome.warnings for row in wrapped(text, cells, "warn"))
-            return [BLANK, *(row for text in self.result.text.splitlines() for row in wrapped(text, cells)), *warnings]
+            text = wrapped(self.result.text.removesuffix(self._compose), cells)
+            return [self._status, *text, *wrapped(self._compose, cells, "strong bold"), *warnings]
         if not isinstance(step := self._step, TransferProgress):
-            return [BLANK, *wrapped(step, cells), BLANK, BLANK]
-        return [BLANK, *wrapped(step.label, cells), gauge(step.done, step.total, cells, "chg"), line(step.figures)]
+            return [self._status, *wrapped(step, cells), BLANK, BLANK]
+        bar = gauge(step.done, step.total, cells, "chg")
+        return [self._status, *wrapped(step.label, cells), bar, line(step.figures)]
 
     def buttons(self) -> Sequence[Button]:
         if self.result is not None:
@@ -59,11 +69,11 @@ class TransferDialog(Dialog):
         return (Button("Continue in the background", "cancel"), Button("Cancel and undo", "undo", "^x"))
 
     def keys(self) -> Sequence[tuple[str, str]]:
-        return (("c", "copy"), SCROLL) if self.result else ()
+        return (("c", "copy the Compose line" if self._compose else "copy"), SCROLL) if self.result else ()
 
     def press(self, key: str, character: str | None) -> bool:
         if key == "c" and self.result is not None:
-            self._ui.copy(self.result.text, "the result")
+            self._ui.copy(self._compose or self.result.text, "the line" if self._compose else "the result")
         elif key == "ctrl+x":
             self.on_button("undo")
         return key in ("c", "ctrl+x")
@@ -76,5 +86,4 @@ class TransferDialog(Dialog):
                 self._ui.hint("still running; :transfer shows or cancels it")
         elif self._running is not None and self.result is None:
             self._running.cancel.set()
-            self.status = "cancelling"
-            self._ui.hint("cancelling; if the data was already replaced, it finishes instead")
+            self._status = state("updating", "cancelling; if it is too late to undo, it finishes instead")
