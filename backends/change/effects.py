@@ -153,7 +153,7 @@ class PredictedEffect:
     rollout: RolloutConfig | None = None
     """For a task replaced by an update or rollback, the ``UpdateConfig`` or ``RollbackConfig`` that applies."""
     advisory: bool = False
-    """True for a hazard to data that is often intended, and so is only a warning."""
+    """True for a hazard to data that is often intended. The UI asks first, but a script is only warned."""
     on_copy: bool = False
     """True if a task that leaves its data can start on another copy."""
 
@@ -220,7 +220,7 @@ _LOSING = frozenset(
 _ADDING = frozenset(
     {
         *(Action.CREATE, Action.START, Action.RENEW, Action.UNPAUSE, Action.CONNECT),
-        *(Action.PULL, Action.TAG, Action.UNTAG, Action.JOIN, Action.FLOAT, Action.SPLIT),
+        *(Action.PULL, Action.TAG, Action.UNTAG, Action.JOIN, Action.FLOAT),
     }
 )
 

@@ -114,7 +114,10 @@ class _Predictor:
         effects = [effect for step in steps for effect in step]
         if not any(effect.kind in ("service", "task") for effect in effects):
             return
-        after = replace(self._snapshot, services={each.id: each for each in self._services.values()})
+        gone = {e.id for e in effects if (e.action, e.kind) == (Action.REMOVE, "node")}
+        gone |= {self._snapshot.node_id for e in effects if e.action is Action.LEAVE}
+        nodes = {id: changed(n, availability="drain") if id in gone else n for id, n in self._snapshot.nodes.items()}
+        after = replace(self._snapshot, nodes=nodes, services={each.id: each for each in self._services.values()})
         by_service = {e.owner or e.name: step for step in steps[::-1] for e in step if e.kind in ("service", "task")}
         for hazard in await gather.of_services(effects, after, self._inspector):
             (by_service.get(hazard.service) or next(filter(None, steps[::-1]))).append(hazard)

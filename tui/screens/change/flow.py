@@ -402,6 +402,7 @@ class ChangeFlow:
             whole.plan.verdict is not ConfirmationLevel.DO
             or change.confirm
             or whole.pinned is not None
+            or any(effect.advisory for effect in whole.plan.effects)
             or change.dialog is not None
             or bool(whole.plan.services)
             or isinstance(batch, AtomicBatch)

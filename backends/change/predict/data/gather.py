@@ -64,7 +64,7 @@ async def of_container(name: str, body: Spec, inspector: Inspector) -> list[Pred
         effect
         for source, mount in named.items()
         if (data := store(inspector.snapshot, source)).at_risk
-        for effect in Hazards(data, inspector.snapshot, (), {}).of_container(name or "the container", image, mount)
+        for effect in Hazards(data, inspector.snapshot, (), {}).of_container(name or image, image, mount)
     ]
 
 

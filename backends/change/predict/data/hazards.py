@@ -179,9 +179,8 @@ class Hazards:
         is_new = len(names) > 1 or not anywhere <= self._current
         if len({(user[0].name, user[3]) for user in users}) > 1 and len(anywhere) > 1 and is_new and not is_per_node:
             certain = not frozenset.intersection(*places)
-            yield from (
-                PredictedEffect(Action.SPLIT, data.kind, data.name, owner=n, certain=certain) for n in sorted(names)
-            )
+            effect = PredictedEffect(Action.SPLIT, data.kind, data.name, certain=certain, advisory=True)
+            yield from (replace(effect, owner=name) for name in sorted(names))
 
 
 def _repository(image: str) -> str:

@@ -205,6 +205,10 @@ def test_drain(swarm, mount, expected):
     swarm.running(spec(mount), "w1").check(node_update("w1"), *expected)
 
 
+def test_removal_of_the_node_with_the_data():
+    Swarm().running(spec(), "w1").check(ApiCall("DELETE", "/nodes/w1?force=1"), LOSES, MISSES)
+
+
 def test_drain_does_not_promise_to_start_a_pinned_task():
     db = changed(world().services["s-db"], constraints=("node.hostname==w1",))
     plan = planned("node update --availability drain w1", world(services=by_id(db)))
