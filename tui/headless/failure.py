@@ -19,6 +19,7 @@ def report_failure(command: str, args: list[str], text: str, code: int) -> int:
     """
     from tui.headless.commands import COMMANDS
     from tui.headless.commands.changes import DockerCommand
+    from tui.headless.commands.data import BackupCommand
     from tui.headless.commands.spec import Subcommand
 
     declared = COMMANDS.get(command, Subcommand)
@@ -35,9 +36,9 @@ def report_failure(command: str, args: list[str], text: str, code: int) -> int:
         if issubclass(declared, DockerCommand)
         else args
     )
-    record_error(
-        text.removeprefix("dnet-tui: "), as_json=declared.errors_as_json and "--json" in own and "--plan" not in own
-    )
+    as_json = declared.errors_as_json and "--json" in own and "--plan" not in own
+    with contextlib.redirect_stdout(sys.stderr if declared is BackupCommand and "-" in own else sys.stdout):
+        record_error(text.removeprefix("dnet-tui: "), as_json=as_json)
     return declared.error_code if code == 1 else code
 
 

@@ -34,6 +34,7 @@ from backends.util import folders
 from backends.util.errors import TimedOut
 from backends.util.redaction import redacted
 from tui.headless import plain
+from tui.headless.commands.data import ArchiveCommand
 from tui.headless.commands.spec import PlannedCommand, WithConfirmation, WithNode, WithPin
 from tui.headless.failure import record_error
 from tui.headless.service_changes import service_rows
@@ -91,7 +92,7 @@ async def prepare(
     If the command is invalid, prints the errors and returns ``None``.
     """
     await _wait_for_connection(connection, args.timeout)
-    environment = _environment(connection)
+    environment = replace(_environment(connection), has_pipe=isinstance(args, ArchiveCommand))
     request = _parse(args, environment)
     if request is None:
         return None

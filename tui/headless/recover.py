@@ -69,14 +69,14 @@ async def run(connection: ConnectedCluster, args: RecoverCommand) -> int:
             return do.FAILED
         plain.print_message(f"{chosen[0].record.title}: recovery record discarded; applied steps were not undone.")
         return 0
-    planned = await _planned(changer, chosen[0], undo=action == "undo")
+    planned = await plan_recovery(changer, chosen[0], undo=action == "undo")
     if isinstance(planned, str):
         plain.print_message(planned)
         return do.FAILED
     return await do.confirm_and_send(planned, args, connection.production)
 
 
-async def _planned(changer: Changer, change: Unfinished, *, undo: bool) -> RecoveryPlan | str:
+async def plan_recovery(changer: Changer, change: Unfinished, *, undo: bool) -> RecoveryPlan | str:
     request = change.request(undo=undo)
     if isinstance(request, str):
         return request
@@ -105,7 +105,7 @@ async def _show(changer: Changer, change: Unfinished, as_json: bool) -> None:
         "steps": [{"step": step.what, "state": step.state.value} for step in record.steps],
     }
     for action, undo in (("finish", False), ("undo", True)):
-        planned = await _planned(changer, change, undo=undo)
+        planned = await plan_recovery(changer, change, undo=undo)
         problem = planned if isinstance(planned, str) else ""
         commands, impossible = change.commands(undo=undo)
         fields[action] = {"commands": [c.line for c in commands], "impossible": [*impossible], "problem": problem}

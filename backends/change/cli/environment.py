@@ -53,6 +53,8 @@ class CommandEnvironment:
     """Base directory for relative paths such as ``source=./data``; empty for the process's working directory."""
     read_input: Callable[[], bytes] = bytes
     """Reads standard input, for ``secret create NAME -`` and ``swarm unlock``."""
+    has_pipe: bool = False
+    """Whether ``-`` may stand for a backup on standard input or output."""
     credentials: Credentials = _stored_credentials
     """Looks up registry credentials. May block on a credential store, so it is called in a thread."""
     proxies: Callable[[], Mapping[str, str]] = _proxies

@@ -60,6 +60,12 @@ def declared_by(specs: Iterable[Spec]) -> dict[str, str]:
     }
 
 
+def network_body(network: Spec) -> Spec:
+    """Returns the request body that would create an inspected network again."""
+    options = {key: text for key, text in as_object(network.get("Options")).items() if key != _VXLAN_IDS}
+    return {key: network[key] for key in _NETWORK_FIELDS if network.get(key)} | {"Options": options}
+
+
 def _data(
     state: StackState,
     action: str,
@@ -71,8 +77,7 @@ def _data(
     restores: int = 0,
 ) -> bytes:
     networks = {
-        network["Name"]: {key: network[key] for key in _NETWORK_FIELDS if network.get(key)}
-        | {"Options": {key: text for key, text in as_object(network.get("Options")).items() if key != _VXLAN_IDS}}
+        network["Name"]: network_body(network)
         for network in state.networks
         if nested(network, "Labels", STACK_LABEL) == state.name
     }

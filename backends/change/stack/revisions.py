@@ -293,14 +293,18 @@ async def read_revisions(engine: Lookup, stack: str) -> tuple[Revision, ...]:
 
 
 async def read_stack(
-    engine: Lookup, stack: str, revisions: tuple[Revision, ...] | None = None, networks: Sequence[Spec] | None = None
+    engine: Lookup,
+    stack: str,
+    revisions: tuple[Revision, ...] | None = None,
+    networks: Sequence[Spec] | None = None,
+    services: Sequence[Spec] | None = None,
 ) -> StackState:
     """Fetches a stack's services, its saved revisions and all networks from the engine. Raises ``BackendError``.
 
-    Pass ``revisions`` or ``networks`` to avoid fetching them again.
+    Pass ``revisions``, ``networks`` or ``services`` to avoid fetching them again.
     """
     revisions = await read_revisions(engine, stack) if revisions is None else revisions
-    services = await list_objects(engine, "services", f"{STACK_LABEL}={stack}")
+    services = await list_objects(engine, "services", f"{STACK_LABEL}={stack}") if services is None else services
     networks = await list_objects(engine, "networks") if networks is None else [*networks]
     # A predefined network, such as host, has a second ID in the swarm. Specs use that one, but no list shows it.
     used = {each["Target"] for item in services for each in nested(item, "Spec", "TaskTemplate", "Networks") or ()}

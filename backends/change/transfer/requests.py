@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
-from typing import ClassVar
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, ClassVar
 
 from backends.change.cli import value_types as types
 from backends.change.cli.flags import Flag, FlagTable, Section, Source
 from backends.change.deploy.requests import StackStart
 from backends.change.request import Request, SingleTargetRequest
+
+if TYPE_CHECKING:
+    from backends.change.transfer.archive.manifest import Manifest
+    from backends.change.transfer.archive.tar import ArchiveReader
 
 _WAIT = replace(StackStart.flags["wait-timeout"], help="How long services may take to become healthy; 0 is unlimited")
 
@@ -36,17 +40,51 @@ class Backup(SingleTargetRequest):
     syntax = "dnet-tui backup STACK|SERVICE|VOLUME FILE"
     noun = "backup"
     flags = FlagTable(
-        (Flag("live", types.BOOL, "Do not stop writers; a database may be corrupt", Section.BASIC), _WAIT)
+        (
+            Flag("live", types.BOOL, "Do not stop writers; a database may be corrupt", Section.BASIC),
+            Flag(
+                "from", types.STRING, "Node whose copy to read, if several have one", Section.BASIC, source=Source.NODE
+            ),
+            Flag(
+                "type",
+                types.STRING,
+                "What an ambiguous name means",
+                Section.BASIC,
+                choices=("stack", "service", "volume"),
+            ),
+            _WAIT,
+        )
     )
     argument_fields: ClassVar[tuple[str, ...]] = ("name", "file")
     file: str
+    manifest: Manifest | None = field(default=None, compare=False, repr=False)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Restore(Request):
     syntax = "dnet-tui restore FILE"
     noun = "backup"
-    flags = FlagTable((_WAIT,))
+    flags = FlagTable(
+        (
+            Flag(
+                "node",
+                replace(types.STRING, name="old=new"),
+                "Restore the data of OLD to NEW; OLD= leaves it out",
+                Section.BASIC,
+                repeatable=True,
+            ),
+            Flag("allow-paths", types.BOOL, "Write to host paths and storage that no service has", Section.BASIC),
+            Flag("with-registry-auth", types.BOOL, "Give new services your registry login", Section.SENDING),
+            Flag("skip-checks", types.BOOL, "Do not check free space and images", Section.SENDING),
+            _WAIT,
+        )
+    )
     argument_fields: ClassVar[tuple[str, ...]] = ("file",)
-    subject = "file"
     file: str
+    manifest: Manifest | None = field(default=None, compare=False, repr=False)
+    pipe: ArchiveReader | None = field(default=None, compare=False, repr=False)
+    """Standard input, from which the plan has read the manifest."""
+
+    @property
+    def subjects(self) -> tuple[str, ...]:
+        return (self.manifest.name if self.manifest else self.file,)

@@ -24,3 +24,32 @@ class MoveCommand(DataCommand):
         "Stops the services that share its volumes and writable bind mounts, copies and verifies the data, and starts "
         "them pinned to NODE. The source is kept. A failure returns to it, and exits with 1."
     )
+
+
+class ArchiveCommand(DataCommand):
+    @property
+    def has_pipe(self) -> bool:
+        return self.positionals[-1] == "-"
+
+
+class BackupCommand(ArchiveCommand):
+    name = "backup"
+    summary = "back up a stack, service or volume to a tar file"
+    usage = ("STACK|SERVICE|VOLUME FILE",)
+    runner = "backup"
+    notes = (
+        "Stops the writers, saves their volumes and writable bind mounts, and starts them again. Includes specs with "
+        "their environment variables, configs and networks, but no secret's value. FILE is replaced only by a complete "
+        "backup. With -, stdout has only the archive."
+    )
+
+
+class RestoreCommand(ArchiveCommand):
+    name = "restore"
+    summary = "restore a backup into this swarm or a new one"
+    usage = ("FILE",)
+    runner = "backup:restore"
+    notes = (
+        "Copies and verifies everything before it stops a service or replaces data. Services get their saved specs, "
+        "and are pinned to their data. --plan reads only the manifest. FILE may be - for stdin."
+    )

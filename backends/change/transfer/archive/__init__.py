@@ -1,0 +1,1 @@
+"""The file format of backups, which docs/dev/formats.md describes."""

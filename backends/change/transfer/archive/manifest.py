@@ -1,0 +1,99 @@
+"""The first member of a backup, which describes everything in it."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from typing import Annotated, Any, Literal
+
+from msgspec import Meta, Struct
+
+from backends.model import MountSpec
+from backends.nodes.volumes.measurement import Measurement
+from backends.state.data.mounts import store_name
+from backends.util.wording import listing, plural, size
+
+FORMAT = 1
+
+
+class SavedNode(Struct, frozen=True):
+    hostname: str
+    role: str = ""
+
+
+class Part(Struct, frozen=True, kw_only=True):
+    """One node's copy of a volume or of a bind mount's source."""
+
+    path: Annotated[str, Meta(pattern=r"\A(volumes|binds)/[A-Za-z0-9_][A-Za-z0-9_.@-]*\Z")]
+    """Its place in the archive."""
+    kind: Literal["volume", "bind"]
+    name: str
+    node: str
+    """A key of ``Manifest.nodes``."""
+    shared: bool = False
+    users: tuple[str, ...] = ()
+    """The services that mount it."""
+    size: Annotated[int, Meta(ge=0)] = 0
+    entries: Annotated[int, Meta(ge=0)] = 0
+    is_file: bool = False
+    remap: str = ""
+    driver: str = "local"
+    options: dict[str, str] = {}
+    labels: dict[str, str] = {}
+
+    def __post_init__(self) -> None:
+        is_path = self.name == posixpath.normpath(f"/{self.name.lstrip('/')}")
+        is_valid = is_path if self.kind == "bind" else re.match(r"\w", self.name)
+        if not is_valid or not store_name(MountSpec(type=self.kind, source=self.name)):
+            raise ValueError(f"{self.name} is neither a volume nor a path for data")
+
+    @property
+    def measurement(self) -> Measurement:
+        return Measurement(exists=True, bytes=self.size, entries=self.entries, is_file=self.is_file, remap=self.remap)
+
+    @property
+    def definition(self) -> dict[str, Any]:
+        return {"Driver": self.driver, "DriverOpts": self.options, "Labels": self.labels}
+
+    @property
+    def is_external(self) -> bool:
+        """Whether the volume's files may lie outside Docker's directory."""
+        return bool(self.options) or self.driver != "local"
+
+
+class Manifest(Struct, frozen=True, kw_only=True):
+    format: int = FORMAT
+    kind: Literal["stack", "service", "volume"]
+    name: str
+    created: str = ""
+    user: str = ""
+    live: bool = False
+    omitted: tuple[str, ...] = ()
+    """The mounts that it lacks, each with the reason."""
+    nodes: dict[str, SavedNode] = {}
+    parts: tuple[Part, ...] = ()
+    services: dict[str, dict[str, Any]] = {}
+    """Specs by name, with network names in place of IDs."""
+    networks: dict[str, dict[str, Any]] = {}
+    configs: dict[str, dict[str, Any]] = {}
+    secrets: dict[str, dict[str, str]] = {}
+    """The labels of each secret."""
+    depends_on: dict[str, dict[str, str]] = {}
+    declared: dict[str, str] = {}
+
+    def __post_init__(self) -> None:
+        if any(part.node not in self.nodes for part in self.parts):
+            raise ValueError("it does not list the node of each part")
+        for name, spec in self.services.items():
+            if spec.get("Name") != name or not isinstance(spec.get("TaskTemplate"), dict):
+                raise ValueError(f"{name} has no service spec")
+
+    @property
+    def contents(self) -> str:
+        data = f"{size(sum(part.size for part in self.parts))} of data" if self.parts else "no data"
+        return data + f" and {plural(len(self.services), 'service')}" * bool(self.services)
+
+    @property
+    def cautions(self) -> tuple[str, ...]:
+        live = ("A live backup: its writers are not stopped, so a database in it may be corrupt.",) * self.live
+        return live + (f"Not in the backup: {listing(self.omitted, 12)}.",) * bool(self.omitted)

@@ -1,0 +1,175 @@
+"""Writes and reads a backup in one pass: a tar archive of the manifest and its parts, each followed by a checksum."""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import tarfile
+from collections.abc import AsyncIterator, Callable
+from concurrent.futures import Future
+from functools import partial
+from typing import BinaryIO, TypeVar
+
+import msgspec
+
+from backends.change.transfer.archive.manifest import FORMAT, Manifest
+from backends.change.transfer.archive.members import BLOCK, CHECKSUMS, BadMember, MemberScanner, member_size, padded
+from backends.engine.threads import THREAD_POOL
+from backends.util.errors import BackendError
+
+MANIFEST = "dnet-tui-backup.json"
+MAGIC = f"{MANIFEST}\0".encode()
+_END = bytes(2 * BLOCK)
+_CHUNK, _MAX_MANIFEST = 1 << 20, 64 << 20
+_COMPRESSORS = {b"\x1f\x8b": "gzip", b"\x28\xb5": "zstd", b"\xfd7": "xz", b"BZ": "bzip2"}
+_T = TypeVar("_T")
+
+
+class BadArchive(BackendError):
+    """A file that must not be restored."""
+
+
+async def blocking(work: Callable[[], _T], failure: str) -> _T:
+    """Runs file I/O on a daemon thread, so that a stalled pipe cannot block the exit. Raises ``BackendError``."""
+    result: Future[_T] = Future()
+    result.set_running_or_notify_cancel()
+
+    def run() -> None:
+        try:
+            result.set_result(work())
+        except (OSError, ValueError) as error:
+            result.set_exception(BackendError(f"{failure}: {getattr(error, 'strerror', None) or error}."))
+
+    THREAD_POOL.run(run)
+    return await asyncio.wrap_future(result)
+
+
+def _member(name: str, content: bytes) -> bytes:
+    info = tarfile.TarInfo(name)
+    info.size, info.mode, info.mtime = len(content), 0o600, 1  # GNU tar warns about a time of 0
+    return info.tobuf(tarfile.USTAR_FORMAT) + content.ljust(padded(len(content)), b"\0")
+
+
+class _Archive:
+    def __init__(self, file: BinaryIO, name: str) -> None:
+        self.file, self.name, self.offset = file, name, 0
+        self._hash, self._buffer = hashlib.sha256(), b""
+
+    def _count(self, data: bytes) -> bytes:
+        self._hash.update(data)
+        self.offset += len(data)
+        return data
+
+    def _checksum(self) -> bytes:
+        """Returns the member that holds the SHA-256 of all bytes so far."""
+        return _member(f"{CHECKSUMS}{self.offset}", f"{self._hash.hexdigest()}  -\n".encode())
+
+
+class ArchiveWriter(_Archive):
+    """All methods raise ``BackendError``."""
+
+    async def begin(self, manifest: Manifest) -> None:
+        content = msgspec.json.format(msgspec.json.encode(manifest)) + b"\n"
+        if len(content) > _MAX_MANIFEST:
+            raise BackendError(f"The specs and configs exceed {_MAX_MANIFEST >> 20} MiB.", hint="Back up each service.")
+        await self._write(_member(MANIFEST, content))
+        await self._write(self._checksum())
+
+    async def add(self, path: str, chunks: AsyncIterator[bytes]) -> None:
+        """Appends the members of a complete tar stream, which must all lie in ``path``."""
+        scanner, rest = MemberScanner(path), b""
+        async for chunk in chunks:
+            rest += chunk
+            try:
+                count = scanner.scan(rest)
+            except ValueError as error:
+                raise BackendError(f"{path} cannot be backed up: {error}.") from error
+            await self._write(rest[:count])
+            rest = rest[count:]
+        if not scanner.ended or not scanner.count or any(rest):
+            raise BackendError(f"The node sent only part of {path}.")
+        await self._write(self._checksum())
+
+    async def end(self) -> None:
+        """Marks the backup as complete. No reader accepts it before."""
+        await self._write(_END)
+
+    async def _write(self, data: bytes) -> None:
+        def write() -> None:
+            left = memoryview(self._count(data))
+            while left:
+                left = left[self.file.write(left) :]
+
+        await blocking(write, f"Cannot write to {self.name}")
+
+
+class ArchiveReader(_Archive):
+    """All methods raise ``BadArchive`` and ``BackendError``."""
+
+    async def begin(self) -> Manifest:
+        while len(self._buffer) < BLOCK and await self._fill():
+            pass
+        if not self._buffer:
+            raise BadArchive(f"{self.name} is empty.")
+        if tool := _COMPRESSORS.get(self._buffer[:2]):
+            raise BadArchive(f"{self.name} is compressed.", hint=f"Use {tool} -dc FILE | dnet-tui restore --yes -")
+        if not MAGIC.startswith(self._buffer[: len(MAGIC)]):
+            raise BadArchive(f"{self.name} is not a dnet-tui backup: it does not start with {MANIFEST}.")
+        try:
+            if (size := member_size(await self._take(BLOCK))) > _MAX_MANIFEST:
+                raise ValueError("too large")
+            content = (await self._take(padded(size)))[:size]
+            await self._verify("the manifest")
+            fields = msgspec.json.decode(content)
+            if fields["format"] > FORMAT:
+                raise BadArchive(f"{self.name} has the newer format {fields['format']}.", hint="Upgrade dnet-tui.")
+            return msgspec.convert(fields, Manifest)
+        except (ValueError, TypeError, KeyError, RecursionError, msgspec.MsgspecError) as error:
+            raise self._damaged(f"the manifest is invalid ({error})") from error
+
+    async def part(self, path: str) -> AsyncIterator[bytes]:
+        """Yields the next part as a tar stream, which gets its end only if the checksum matches."""
+        scanner = MemberScanner(path)
+        while not scanner.ended:
+            try:
+                count = scanner.scan(self._buffer)
+            except BadMember as error:
+                raise BadArchive(f"{self.name} is damaged or unsafe: {error}.") from error
+            except ValueError as error:
+                raise self._damaged(f"{path} has an invalid tar header") from error
+            if count:
+                yield await self._take(count)
+            if not scanner.ended:
+                await self._require(len(self._buffer) + 1)
+        await self._verify(path)
+        yield _END
+
+    async def end(self) -> None:
+        await self._require(len(_END))
+        while self._buffer or await self._fill():
+            if any(await self._take(len(self._buffer))):
+                raise self._damaged("other data follows its last checksum")
+
+    def _damaged(self, cause: str) -> BadArchive:
+        return BadArchive(f"{self.name} is damaged: {cause}.", hint="Use another copy of the backup.")
+
+    async def _verify(self, what: str) -> None:
+        expected = self._checksum()
+        if await self._take(len(expected)) != expected:
+            raise self._damaged(f"the checksum of {what} does not match")
+
+    async def _fill(self) -> bool:
+        data = await blocking(partial(self.file.read, _CHUNK), f"Cannot read {self.name}")
+        self._buffer += data
+        return bool(data)
+
+    async def _require(self, count: int) -> None:
+        while len(self._buffer) < count:
+            if not await self._fill():
+                message = f"{self.name} is incomplete: it ends after {self.offset + len(self._buffer):,} bytes."
+                raise BadArchive(message, hint="The backup failed, or this copy of it was cut off.")
+
+    async def _take(self, count: int) -> bytes:
+        await self._require(count)
+        data, self._buffer = self._buffer[:count], self._buffer[count:]
+        return self._count(data)

@@ -1,0 +1,1 @@
+"""``dnet-tui backup`` and ``dnet-tui restore``."""

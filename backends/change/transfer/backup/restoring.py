@@ -1,0 +1,220 @@
+"""Runs ``dnet-tui restore``.
+
+Before any data is replaced, every part is staged and verified on its node, and every service has its final spec, but is
+stopped. Until then the restore can be undone. Afterwards it can be finished without the backup, which may be a pipe.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+from functools import partial
+
+from backends.change.effects import Action, PredictedEffect
+from backends.change.run.outcome import id_of
+from backends.change.run.procedure import ProcedureState, Remaining, Run
+from backends.change.stack import history
+from backends.change.stack.revisions import RevisionStatus, list_objects
+from backends.change.stack.stopping import stopped
+from backends.change.steps import ApiCall, segment
+from backends.change.transfer.archive.files import reading
+from backends.change.transfer.archive.manifest import Manifest
+from backends.change.transfer.archive.tar import ArchiveReader
+from backends.change.transfer.backup.starting import start_in_order
+from backends.change.transfer.downtime import check_stopped, hold, stop, wait_for_exit
+from backends.change.transfer.holding import held, holder
+from backends.change.transfer.marking import mark_current
+from backends.change.transfer.requests import Restore
+from backends.change.transfer.users import Place, ServiceUser, Users, restart_effects
+from backends.model import Snapshot
+from backends.model.spec import Spec, as_object, nested
+from backends.nodes.volumes.data import NodeData
+from backends.util.errors import BackendError
+from backends.util.wording import listing
+
+
+@dataclass(frozen=True, slots=True)
+class RestoreTarget:
+    path: str
+    """Of the part in the archive."""
+    place: Place
+    existed: bool
+    replaces: bool
+    shared: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RestoreState(ProcedureState):
+    name: str
+    targets: tuple[RestoreTarget, ...]
+    users: Users
+    """As they were or, once ``committed``, as they will be."""
+    restored: tuple[ServiceUser, ...]
+    """The services that get their spec from the backup, without IDs."""
+    depends_on: dict[str, dict[str, str]]
+    created: tuple[tuple[str, str], ...] = ()
+    """The collection and name of each swarm object that may have been created."""
+
+
+def marked_names(targets: Iterable[RestoreTarget], snapshot: Snapshot) -> dict[str, list[str]]:
+    """Returns the stores that get their one current copy, by node ID."""
+    places = [target.place for target in targets if not target.shared and target.place.node in snapshot.nodes]
+    places = [place for place in places if sum(other.name == place.name for other in places) == 1]
+    return {place.node: [other.name for other in places if other.node == place.node] for place in places}
+
+
+async def forward(run: Run[RestoreState]) -> str:
+    if not run.state.committed:
+        await _prepare(run)
+    elif any(await _phases(run)):  # someone may have started a service since the interruption
+        for user in run.state.users.services:
+            await hold(run, user)
+        await wait_for_exit(run, run.state.users)
+    for target in run.state.targets:
+        run.progress(f"putting {target.place.name} in place")
+        await (await _data(run, target)).commit(_transfer(run, target))
+    for node, names in marked_names(run.state.targets, run.cluster.snapshot).items():
+        await mark_current(run, node, names)
+    await start_in_order(run, run.state.users, run.state.depends_on, "The data is restored.")
+    await _record_revision(run)
+    return f"{run.state.name} restored"
+
+
+async def _prepare(run: Run[RestoreState]) -> None:
+    request, users = run.request, run.state.users
+    assert isinstance(request, Restore)
+    assert request.manifest is not None
+    with contextlib.nullcontext(request.pipe) if request.pipe else reading(request.file) as archive:
+        if not request.pipe and await archive.begin() != request.manifest:
+            raise BackendError(f"{request.file} has changed since this was planned.")
+        await _stage(run, archive, request.manifest)
+    new_ids = await _create(run)
+    await stop(run, users)
+    if await _phases(run) - {"verified"}:
+        raise BackendError("A user of the data has removed the new copy.", hint="Stop it, then restore again.")
+    await check_stopped(run, users)
+    specs = {each.name: as_object(each.after) for each in run.compiled.with_ids(new_ids).targets}
+    services, ids = {user.name: user for user in users.services}, await _ids(run, "services")
+    for user in run.state.restored:
+        if user.name in services:
+            await run.update_service(services[user.name].id, partial(_parked, run, specs.get(user.name)))
+        services[user.name] = replace(services.get(user.name, user), homes=user.homes, replicas=user.replicas)
+        services[user.name] = replace(services[user.name], id=ids[user.name], was_up=user.was_up)
+    users = replace(users, services=tuple(services.values()))
+    run.save(phase="replacing the data and starting its users", committed=True, users=users)
+
+
+async def _data(run: Run[RestoreState], target: RestoreTarget, like: Spec | None = None) -> NodeData:
+    node = target.place.node
+    return NodeData(await run.cluster.engine_at(node), target.place.name, run.cluster.snapshot.node_name(node), like)
+
+
+def _transfer(run: Run[RestoreState], target: RestoreTarget) -> str:
+    return f"{run.id} {target.path}"
+
+
+async def _phases(run: Run[RestoreState]) -> set[str]:
+    return {await (await _data(run, target)).phase(_transfer(run, target)) for target in run.state.targets}
+
+
+async def _stage(run: Run[RestoreState], archive: ArchiveReader, manifest: Manifest) -> None:
+    targets = {target.path: target for target in run.state.targets}
+    for part in manifest.parts:
+        if (target := targets.get(part.path)) is None:
+            async for _ in archive.part(part.path):
+                pass
+            continue
+        data = await _data(run, target, part.definition)
+        label = f"copying {data.source} to {data.node}"
+        chunks = run.metered(archive.part(part.path), label, part.measurement.stream_bytes)
+        await data.stage(_transfer(run, target), chunks, prefix=part.path, replace=target.replaces)
+        for text in data.warnings:
+            run.warn(f"{data.source}: {text}")
+    await archive.end()
+    for target in targets.values():
+        run.progress(f"verifying {target.place.name}")
+        await (await _data(run, target)).verify(_transfer(run, target))
+
+
+def _holder(run: Run[RestoreState]) -> str:
+    """Tells the specs that come from the backup from those that were only stopped."""
+    return f"{run.operation.record.title}, {run.id}"
+
+
+def _parked(run: Run[RestoreState], restored: Spec | None, spec: Spec) -> Spec:
+    homes = next(user.homes for user in run.state.restored if user.name == spec["Name"])
+    return stopped(held(restored or spec, _holder(run), homes, run.prepared.snapshot.nodes))
+
+
+async def _ids(run: Run[RestoreState], collection: str) -> dict[str, str]:
+    listed = await list_objects(run.cluster.engine, collection) if run.prepared.snapshot.is_manager else ()
+    return {each.get("Spec", each)["Name"]: each.get("ID") or each["Id"] for each in listed}
+
+
+async def _create(run: Run[RestoreState]) -> dict[str, str]:
+    """Creates the missing networks, configs and stopped services. Returns their IDs by placeholder."""
+    calls = [
+        replace(call, body=_parked(run, None, as_object(call.body))) if call.parsed.collection == "services" else call
+        for call in run.compiled.writes
+        if call.parsed.action == "create" and call.body
+    ]
+    created = tuple((call.parsed.collection, str(nested(call.body, "Name"))) for call in calls)
+    existing = {collection: await _ids(run, collection) for collection in dict(created)}
+    if taken := [name for collection, name in created if name in existing[collection]]:
+        raise BackendError(f"Someone has created {listing(taken)} since this was planned.")
+    run.save(phase="preparing the services", created=created)
+    responses = (await run.send(*calls)).responses
+    return {
+        call.id_placeholder: id_of(each) for call, each in zip(calls, responses, strict=True) if call.id_placeholder
+    }
+
+
+async def _record_revision(run: Run[RestoreState]) -> None:
+    if (change := run.compiled.stack) is None:
+        return
+    try:
+        await history.record_baseline(engine := run.cluster.engine, change, after_crash=False)
+        id = await history.record(engine, change, run.prepared.plan.redacted_command, None)
+        await history.set_status(engine, id, RevisionStatus.DEPLOYED)
+        await run.send(*(call for call in run.compiled.housekeeping if call.method == "DELETE"))
+    except BackendError as error:
+        run.warn(f"The revisions of {change.name} were not updated: {error}")
+
+
+async def back(run: Run[RestoreState]) -> str:
+    """Frees the disks before the services start, but starts them even if a node cannot be reached."""
+    problems = []
+    for target in run.state.targets:
+        try:
+            await (await _data(run, target)).abort(_transfer(run, target), remove=not target.existed)
+        except BackendError as error:
+            problems.append(str(error))
+    for user in run.state.users.services:
+        if holder((service := await run.service(user.id)).get("Spec")) == _holder(run):
+            await run.update_service(user.id, partial(_previous_spec, service))
+    await start_in_order(run, run.state.users, run.state.depends_on, "No data was replaced.")
+    for collection, name in reversed(run.state.created):
+        id = (await _ids(run, collection)).get(name)
+        if id and (collection != "services" or holder((await run.service(id)).get("Spec")) == _holder(run)):
+            await run.send(ApiCall("DELETE", f"/{collection}/{segment(id)}", missing_ok=True))
+    if problems:
+        raise BackendError(f"No data was replaced. {problems[0]}")
+    return "No data was replaced."
+
+
+def _previous_spec(service: Spec, _: Spec) -> Spec:
+    return as_object(service["PreviousSpec"])
+
+
+def remaining(state: RestoreState, undo: bool) -> Remaining | str:
+    effects = restart_effects(state.users)
+    starts = (f"Starts {listing(state.users.names, 8)}, if stopped.",) if state.users.names else ()
+    if undo:
+        removed = listing(["the partial copies", *(f"{kind[:-1]} {name}" for kind, name in state.created)], 8)
+        return Remaining((f"Removes {removed}. No data has been replaced.", *starts), effects)
+    if not state.committed:
+        return "No data has been replaced yet. Run dnet-tui recover undo, then restore again."
+    places = [target.place for target in state.targets if target.replaces]
+    effects += tuple(PredictedEffect(Action.REMOVE, place.kind, place.name, certain=False) for place in places)
+    return Remaining(("Puts the remaining verified copies in place of the present data.", *starts), effects)

@@ -1,0 +1,178 @@
+"""Plans and runs ``dnet-tui backup``: stop the writers, write the archive, start them again."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from msgspec import structs
+
+from backends.change.cli.environment import CommandEnvironment
+from backends.change.cli.flag_error import refuse
+from backends.change.plan_summary import PlanSummary
+from backends.change.predict.inspector import Inspector
+from backends.change.run.procedure import ProcedureState, Remaining, Run
+from backends.change.service.check import checked_service
+from backends.change.stack.history import operator
+from backends.change.steps import Compiled
+from backends.change.transfer.archive.files import PIPE, check_output, remove_partial, resolved, writing
+from backends.change.transfer.archive.manifest import Manifest, Part, SavedNode
+from backends.change.transfer.backup import selection
+from backends.change.transfer.backup.objects import with_objects
+from backends.change.transfer.backup.starting import start_in_order
+from backends.change.transfer.downtime import check_stopped, stop
+from backends.change.transfer.requests import Backup
+from backends.change.transfer.users import Place, Users, helper_step, planned_steps, restart_effects
+from backends.model import Service, Snapshot
+from backends.nodes.cluster_api import Cluster
+from backends.nodes.volumes.data import NodeData
+from backends.nodes.volumes.measurement import estimate_seconds
+from backends.state.data.stores import store
+from backends.util.wording import duration, listing, plural, size
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BackupState(ProcedureState):
+    file: str
+    users: Users
+    depends_on: dict[str, dict[str, str]]
+
+
+async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: CommandEnvironment) -> Compiled:
+    check_output(file := resolved(request.file, env))
+    kind, members = await selection.subject_of(request, inspector, cluster)
+    manifest = Manifest(kind=kind, name=request.name, user=operator(), live=request.options.flag("live"))
+    if ids := {service.name: service.id for service in members}:
+        manifest = await with_objects(manifest, ids, inspector.engine)
+    services = [checked_service(spec, ids[name]).service for name, spec in manifest.services.items()]
+    await selection.read_tasks(inspector, cluster)
+    manifest = await _with_parts(manifest, services, request.options.text("from"), inspector, cluster)
+    check_output(file, sum(part.measurement.stream_bytes for part in manifest.parts))
+    users = Users(places=tuple(Place(part.node, part.kind, part.name) for part in manifest.parts))
+    if not manifest.live:
+        users = await selection.users_of(users.places, inspector, cluster, writers_only=True)
+    stops, starts = await planned_steps(request, users, inspector)
+    state = BackupState(
+        phase="writing the backup",
+        locks=users.locks,
+        nodes=tuple({user.node for user in users.containers}),
+        file=file,
+        users=users,
+        depends_on=manifest.depends_on,
+    )
+    return Compiled(replace(request, file=file, manifest=manifest), (*stops, helper_step(), *starts), procedure=state)
+
+
+async def _with_parts(
+    manifest: Manifest, services: Sequence[Service], source: str, inspector: Inspector, cluster: Cluster
+) -> Manifest:
+    snapshot, parts = inspector.snapshot, list[Part]()
+    chosen = selection.node_named(snapshot, source, "from") if source else None
+    stores = selection.saved_stores(services, snapshot)
+    stores = stores if services else {manifest.name: [*store(snapshot, manifest.name).services]}
+    omitted = [*selection.omissions(services, stores, snapshot)]
+    for name, users in stores.items():
+        nodes = await selection.source_nodes(name, users, chosen, inspector, cluster)
+        omitted += [] if nodes else [f"{name} (does not exist)"]
+        for node in nodes:
+            _add(parts, await _part(name, node, users, inspector.snapshot, cluster, is_only=len(nodes) == 1))
+    if (source or not services) and not any(chosen in (None, part.node) for part in parts):
+        raise refuse(f"{manifest.name} has no data on {source or 'any node'}", "", "dnet-tui volumes lists the copies")
+    saved = {part.node: SavedNode(snapshot.node_name(part.node)) for part in parts}
+    saved |= {id: SavedNode(node.hostname, node.role) for id, node in snapshot.nodes.items()}
+    return structs.replace(manifest, parts=tuple(parts), nodes=saved, omitted=tuple(dict.fromkeys(omitted)))
+
+
+async def _part(
+    name: str, node: str, users: Sequence[Service], snapshot: Snapshot, cluster: Cluster, *, is_only: bool
+) -> Part:
+    data, known = NodeData(await cluster.engine_at(node), name, snapshot.node_name(node)), store(snapshot, name)
+    if not (found := await data.measure()).exists:
+        raise refuse(f"{name} was last used on {data.node}, but is gone", "from", "choose a copy with --from NODE")
+    definition, label = await data.definition(), name.lstrip("/") + ("" if is_only else f"@{data.node}")
+    return Part(
+        path=f"{known.kind}s/" + re.sub(r"^\W|[^\w.@-]", "_", label, flags=re.ASCII)[:240],
+        kind="bind" if known.kind == "bind" else "volume",
+        name=name,
+        node=node,
+        shared=known.sharing == "shared",
+        users=tuple(sorted({user.name for user in users})),
+        size=found.bytes,
+        entries=found.entries,
+        is_file=found.is_file,
+        remap=found.remap,
+        driver=definition.get("Driver", "local"),
+        options=definition.get("DriverOpts", {}),
+        labels=definition.get("Labels", {}),
+    )
+
+
+def _add(parts: list[Part], new: Part) -> None:
+    """Adds a part under an unused path, unless it lies inside an earlier one."""
+    for index, part in enumerate(parts):
+        if (part.kind, part.node) == ("bind", new.node) and new.name.startswith(f"{part.name}/"):
+            parts[index] = structs.replace(part, users=tuple(sorted({*part.users, *new.users})))
+            return
+    while any(part.path == new.path for part in parts):
+        new = structs.replace(new, path=f"{new.path}_")
+    parts.append(new)
+
+
+def plan(request: Backup, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
+    title, manifest = f"Back up {request.name}", request.manifest
+    if compiled is None or manifest is None:
+        return PlanSummary(title, ())
+    main = [f"Writes the {manifest.kind} {manifest.name} to {_name(request.file)}: {manifest.contents}."]
+    if names := compiled.procedure.users.names:
+        seconds = sum(estimate_seconds(part.measurement, verified=False) for part in manifest.parts)
+        main.append(f"Stops {listing(names, 8)} for about {duration(seconds)}, plus the time to stop and start.")
+    facts = [(str(p.kind), f"{p.name} on {snapshot.node_name(p.node)}, {size(p.size)}") for p in manifest.parts]
+    if manifest.services:
+        counts = f"{plural(len(manifest.networks), 'network')}, {plural(len(manifest.configs), 'config')}"
+        facts.append(("includes", f"{counts} and all environment variables, unencrypted"))
+    if manifest.secrets:
+        facts.append(("secrets", f"{listing([*manifest.secrets], 8)}: not included; a restore needs their values"))
+    return PlanSummary(title, tuple(main), action="Back up", cautions=manifest.cautions, facts=tuple(facts))
+
+
+def _name(file: str) -> str:
+    return "standard output" if file == PIPE else file
+
+
+async def forward(run: Run[BackupState]) -> str:
+    if run.resumed:
+        return f"{await back(run)} Run the backup again."
+    assert isinstance(run.request, Backup)
+    assert run.request.manifest is not None
+    manifest, users = run.request.manifest, run.state.users
+    async with writing(run.state.file, run.id) as archive:
+        await archive.begin(structs.replace(manifest, created=time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())))
+        if not manifest.live:
+            await stop(run, users)
+        for part in manifest.parts:
+            data = NodeData(await run.cluster.engine_at(part.node), part.name, manifest.nodes[part.node].hostname)
+            label = f"reading {part.name} on {data.node}"
+            async with contextlib.aclosing(data.read(prefix=part.path, live=manifest.live)) as chunks:
+                await archive.add(part.path, run.metered(chunks, label, part.measurement.stream_bytes))
+            for text in data.warnings:
+                run.warn(f"{part.name}: {text}")
+        if not manifest.live:
+            await check_stopped(run, users)
+    run.state = replace(run.state, committed=True)  # not saved: the backup may have filled the disk
+    done = f"{manifest.name} backed up to {archive.name} ({size(archive.offset)})"
+    await start_in_order(run, users, run.state.depends_on, f"{done}.")
+    return done
+
+
+async def back(run: Run[BackupState]) -> str:
+    remove_partial(run.state.file, run.id)
+    await start_in_order(run, users := run.state.users, run.state.depends_on)
+    return f"No longer stopped: {listing(users.names)}." if users.names else "Nothing was stopped."
+
+
+def remaining(state: BackupState, undo: bool) -> Remaining:
+    starts = f"Starts {listing(state.users.names, 8)} again. " * bool(state.users.names)
+    return Remaining((f"{starts}Removes any partial file; a backup cannot be resumed.",), restart_effects(state.users))

@@ -1,0 +1,157 @@
+"""Decides what a backup holds: what its name means, and which node's copy of each store counts."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from typing import Literal
+
+from backends.change.cli.flag_error import did_you_mean, refuse
+from backends.change.names import find_node
+from backends.change.predict.inspector import Inspector
+from backends.change.run.procedure import reach
+from backends.change.transfer.requests import Backup
+from backends.change.transfer.users import Place, Users, find_users
+from backends.model import Kind, Service, Snapshot
+from backends.nodes.cluster_api import Cluster
+from backends.nodes.volumes.data import NodeData
+from backends.state.constraints import matching_nodes
+from backends.state.data.mounts import store_name
+from backends.state.data.stores import DataStore, store, stores_of
+from backends.state.fold.fold import fold
+from backends.state.fold.inputs import Listing
+from backends.state.fresh_tasks import with_fresh_tasks
+from backends.state.placement import matches
+from backends.util.wording import listing
+
+Subject = Literal["stack", "service", "volume"]
+
+
+def node_named(snapshot: Snapshot, name: str, flag: str) -> str:
+    if node := find_node(snapshot, name):
+        return node.id
+    if not snapshot.nodes and name in (snapshot.node_id, snapshot.node_name(snapshot.node_id)):
+        return snapshot.node_id
+    raise refuse(f"node {name} not found", flag, did_you_mean(name, (each.name for each in snapshot.nodes.values())))
+
+
+async def read_nodes(inspector: Inspector, cluster: Cluster, node_ids: Iterable[str]) -> None:
+    """Lists the nodes' volumes and containers into ``inspector``. Raises ``BackendError``."""
+    for id, engine in (await reach(cluster, node_ids)).items():
+        for kind in (Kind.VOLUME, Kind.CONTAINER):
+            listed = Listing(kind, tuple(await engine.list(kind)), time.time(), id, None, False)
+            inspector.snapshot = fold(inspector.snapshot, [listed]).snapshot
+
+
+async def read_tasks(inspector: Inspector, cluster: Cluster) -> None:
+    if ids := [service.id for service in inspector.snapshot.services.values() if service.mounts]:
+        inspector.snapshot = await with_fresh_tasks(cluster.engine, inspector.snapshot, ids)
+
+
+async def subject_of(request: Backup, inspector: Inspector, cluster: Cluster) -> tuple[Subject, list[Service]]:
+    """Returns what the name means, and its services. A service or stack outranks a volume that it includes."""
+    name, wanted, services = request.name, request.options.text("type"), inspector.snapshot.services.values()
+    found: dict[Subject, list[Service]] = {
+        "stack": [each for each in services if each.stack == name != "" and not each.is_one_off],
+        "service": [each for each in services if each.name == name],
+    }
+    found = {kind: members for kind, members in found.items() if members and wanted in ("", kind)}
+    volumes, unread = {m.source for each in services for m in each.mounts if m.type == "volume"} - {""}, set[str]()
+    if not found and name not in volumes:
+        ids = [*inspector.snapshot.nodes] or [inspector.snapshot.node_id]
+        errors = await asyncio.gather(*(read_nodes(inspector, cluster, [id]) for id in ids), return_exceptions=True)
+        unread = {id for id, error in zip(ids, errors, strict=True) if error}
+    volumes |= {volume.name for volume in inspector.snapshot.volumes.values()}
+    is_included = any(m.source == name for members in found.values() for each in members for m in each.mounts)
+    if (name in volumes or (wanted and unread)) and wanted in ("", "volume") and not is_included:
+        found["volume"] = []
+    if len(found) > 1:
+        raise refuse(f"{name} is a {' and a '.join(found)}", "type", f"add --type {' or --type '.join(found)}")
+    if not found:
+        hint = did_you_mean(name, {*volumes, *(text for s in services for text in (s.name, s.stack))} - {"", name})
+        doubt = f" ({listing(sorted(map(inspector.snapshot.node_name, unread)))} cannot be asked)" * bool(unread)
+        raise refuse(f"There is no {wanted or 'stack, service or volume'} {name}{doubt}", "", hint)
+    return next(iter(found.items()))
+
+
+def saved_stores(services: Iterable[Service], snapshot: Snapshot) -> dict[str, list[Service]]:
+    """Returns the names of the stores to back up, each with those of ``services`` that mount it."""
+    mounts = [(service, *pair) for service in services for pair in stores_of(service, snapshot)]
+    names = {d.name for _, m, d in mounts if not d.disposable and (m.type == "volume" or not m.read_only)}
+    names -= {data.name for _, mount, data in mounts if mount.type == "cluster"}
+    return {name: [service for service, _, data in mounts if data.name == name] for name in sorted(names)}
+
+
+def omissions(services: Iterable[Service], saved: Collection[str], snapshot: Snapshot) -> Iterator[str]:
+    for service in services:
+        stores = dict(stores_of(service, snapshot))
+        for mount in service.mounts:
+            if (data := stores.get(mount)) is None:
+                if mount.type == "volume" or "{{" in mount.source:
+                    yield f"{mount.target} of {service.name} (no fixed name)"
+            elif data.name not in saved:
+                yield f"{data.name} ({'disposable' if data.disposable else 'read-only' if mount.read_only else 'CSI'})"
+
+
+def _is_spread(service: Service) -> bool:
+    return not service.is_job and service.replicas not in (0, 1)
+
+
+def _known_nodes(data: DataStore, users: Sequence[Service], snapshot: Snapshot) -> list[str]:
+    """Returns the nodes whose copies are current according to tasks, containers and marks."""
+    ids, spread = {each.id for each in users}, {each.id: each for each in users if _is_spread(each)}
+    uses = [use for copy in data.copies for use in copy.uses]
+    nodes = {use.node_id for use in uses if use.running and use.service_id in ids}
+    for use in uses:  # a replica may be between two tasks, or on a node that is down
+        if use.latest and use.service_id in spread and matches(spread[use.service_id], snapshot.nodes[use.node_id]):
+            nodes.add(use.node_id)
+    return sorted(nodes or (c.node_id for c in data.copies if c.node_id in data.current and (c.uses or c.marked)))
+
+
+async def source_nodes(
+    name: str, users: Sequence[Service], chosen: str | None, inspector: Inspector, cluster: Cluster
+) -> list[str]:
+    """Returns the nodes to read a store from. ``chosen`` wins if it has a copy. Raises if there is any doubt."""
+
+    async def having(ids: Iterable[str]) -> list[str]:
+        engines, name_of = await reach(cluster, ids), inspector.snapshot.node_name
+        return [id for id, at in engines.items() if (await NodeData(at, name, name_of(id)).measure()).exists]
+
+    if chosen is not None and await having([chosen]):
+        return [chosen]
+    snapshot = inspector.snapshot
+    data = store(snapshot, name)
+    if not (users and any(copy.in_use for copy in data.copies)):
+        fitting = {node.id for each in users for node in matching_nodes(snapshot.nodes.values(), each.constraints)}
+        searched = sorted(fitting or snapshot.nodes or [snapshot.node_id])
+    else:
+        searched = []
+    await read_nodes(inspector, cluster, searched or _known_nodes(data, users, snapshot))
+    data = store(snapshot := inspector.snapshot, name)
+    for stray in (each for each in data.strays if each.witnessed):
+        home, here = snapshot.node_name(stray.home), snapshot.node_name(stray.use.node_id)
+        message = f"{stray.use.name} left {name} behind on {home}, and has another copy on {here}"
+        raise refuse(message, "from", "choose the copy with --from NODE, or see dnet-tui check")
+    nodes = _known_nodes(data, users, snapshot)
+    if not nodes or (searched and any(map(_is_spread, users))):
+        nodes = await having(searched)
+        per_node = any(_is_spread(each) and name in map(store_name, each.mounts) for each in users)
+        if nodes[1:] and data.sharing != "shared" and not per_node:
+            message = f"{listing([*map(snapshot.node_name, nodes)])} have a copy of {name}, and none is in use"
+            raise refuse(message, "from", "choose one with --from NODE")
+    return nodes[:1] if data.sharing == "shared" else nodes
+
+
+async def users_of(
+    places: Iterable[Place], inspector: Inspector, cluster: Cluster, *also: Service, writers_only: bool = False
+) -> Users:
+    """Like ``find_users``, but includes the other nodes of shared storage, and services that are between two tasks."""
+    snapshot, everywhere, services = inspector.snapshot, set(places), [*also]
+    for place in sorted(everywhere):
+        data = store(snapshot, place.name)
+        for use in (use for copy in data.copies for use in copy.uses if use.writes or not writers_only):
+            if (use.running or use.latest) and (use.node_id == place.node or data.sharing == "shared"):
+                services += [each for each in data.services if each.id == use.service_id]
+                everywhere |= {Place(use.node_id, place.kind, place.name)} if use.running else set()
+    return await find_users(inspector, cluster, services, everywhere, writers_only=writers_only)

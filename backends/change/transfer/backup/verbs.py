@@ -1,0 +1,35 @@
+"""Defines ``dnet-tui backup`` and ``dnet-tui restore``."""
+
+from __future__ import annotations
+
+from backends.change.cli.flags import Source
+from backends.change.run.procedure import ProcedureVerb
+from backends.change.transfer.backup import restore_plan, restoring, saving
+from backends.change.transfer.requests import Backup, Restore
+from backends.model import Kind
+
+_NEEDS = frozenset({Kind.SERVICE, Kind.TASK})
+
+BACKUP = ProcedureVerb(
+    request=Backup,
+    plan=saving.plan,
+    sources=(Source.STACK, Source.FILE),
+    needs=_NEEDS,
+    state=saving.BackupState,
+    draft=saving.draft,
+    forward=saving.forward,
+    back=saving.back,
+    remaining=saving.remaining,
+)
+RESTORE = ProcedureVerb(
+    request=Restore,
+    plan=restore_plan.plan,
+    sources=(Source.FILE,),
+    needs=_NEEDS,
+    undo=restore_plan.undo,
+    state=restoring.RestoreState,
+    draft=restore_plan.draft,
+    forward=restoring.forward,
+    back=restoring.back,
+    remaining=restoring.remaining,
+)

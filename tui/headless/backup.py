@@ -1,0 +1,48 @@
+"""``dnet-tui backup`` and ``dnet-tui restore``: what they need beyond other changes to run in a pipe and from cron."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import sys
+
+from backends.change.line import parse_line
+from backends.change.run.changer import Changer
+from backends.change.run.recovery import find_unfinished
+from backends.change.run.unfinished import abandoned, folder_of
+from backends.change.transfer.requests import Backup
+from backends.model import Kind
+from tui.config.options import UsageError
+from tui.headless import do, plain, recover, stack
+from tui.headless.commands.data import BackupCommand, RestoreCommand
+from tui.headless.settle import ConnectedCluster, RequiredData, settle
+
+
+async def run(connection: ConnectedCluster, args: BackupCommand) -> int:
+    if args.plan:
+        return await stack.run(connection, args)
+    if args.has_pipe and os.isatty(1):
+        raise UsageError("a backup cannot be written to a terminal; name a file, or use a pipe")
+    with contextlib.redirect_stdout(sys.stderr):
+        await _end_interrupted_backups(connection, args)
+    with contextlib.redirect_stdout(sys.stderr if args.has_pipe else sys.stdout):
+        return await stack.run(connection, args)
+
+
+async def restore(connection: ConnectedCluster, args: RestoreCommand) -> int:
+    if args.has_pipe and os.isatty(0):
+        raise UsageError("a backup cannot be read from a terminal; name a file, or use a pipe")
+    return await stack.run(connection, args)
+
+
+async def _end_interrupted_backups(connection: ConnectedCluster, args: BackupCommand) -> None:
+    """Starts the services that a killed backup left stopped. Under cron, nobody is there to run ``recover``."""
+    changer = Changer(connection.cluster, do.journal_of(connection, args), connection.context, connection.readonly)
+    if not abandoned(folder_of(changer.journal))[0]:
+        return
+    await settle(connection.cluster, RequiredData(frozenset({Kind.NODE, Kind.SERVICE})), args.timeout)
+    for change in (await find_unfinished(changer))[0]:
+        if isinstance(parse_line(change.record.steps[0].line), Backup):
+            plain.print_message(f"{change.record.title} was interrupted earlier; cleaning up first.")
+            if not isinstance(planned := await recover.plan_recovery(changer, change, undo=True), str):
+                await do.confirm_and_send(planned, args, connection.production)
