@@ -70,7 +70,7 @@ def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goa
     ]
     # An update is retried with a newer version if its object's version changed since the plan.
     versions = {step.parsed.name: int(step.parsed.params.get("version", 0)) for step in outcome.done}
-    for planned in compiled.targets:
+    for planned in compiled.own_targets:
         target = replace(planned, version=versions.get(planned.id, planned.version))
         if target.kind == "node":
             goals.append(_node(target))

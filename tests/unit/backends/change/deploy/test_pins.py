@@ -16,11 +16,11 @@ PIN = "dnet-tui deploy --pin-data"
 
 async def running(shop, name, *volumes, node="worker-1", flags=""):
     """Starts a service on ``node``, without a lasting constraint."""
-    mounts = " ".join(f"--mount src={volume},dst=/{volume}" for volume in volumes)
+    mounts = " ".join(f"--mount src=v{volume},dst=/{volume}" for volume in volumes)
     await shop.send(f"docker service create --name {name} {mounts} {flags} --constraint node.hostname=={node} nginx")
     id = shop.world.find("service", name)["ID"]
     async with asyncio.timeout(60):
-        while not any(task["Status"]["State"] == "running" for task in shop.world.tasks_of(id)):  # noqa: ASYNC110
+        while not any(task["Status"]["State"] == "running" for task in shop.world.tasks_of(id)):
             await asyncio.sleep(0.02)
     del shop.harness.spec(name)["TaskTemplate"]["Placement"]["Constraints"]
     shop.world.changed("service", shop.world.find("service", name))
@@ -87,7 +87,7 @@ async def test_both_kinds_of_service_rollback_keep_the_pin(shop):
 @pytest.mark.parametrize(
     ("flags", "reason"),
     [
-        ("--mount-add src=y,dst=/y", "the data is on several nodes, worker-1 and worker-2"),
+        ("--mount-add src=vy,dst=/y", "the data is on several nodes, worker-1 and worker-2"),
         ("--constraint-add node.role==manager", "the data is on worker-1, but a requires node.role==manager"),
         ("--replicas 2 --replicas-max-per-node 1", "the 2 replicas of a cannot share a node"),
     ],
@@ -110,7 +110,7 @@ async def test_a_pin_that_joins_two_writers_is_not_preselected(shop):
 @needs_compose
 async def test_a_new_stack_gets_a_node_that_fits_all_users_of_a_volume(shop):
     placed = {"deploy": {"placement": {"constraints": ["node.hostname==worker-2"]}}}
-    shop.write({"a": {"volumes": ["x:/x:ro"]}, "b": {"volumes": ["x:/x"], **placed}, "c": {}}, volumes={"x": {}})
+    shop.write({"a": {"volumes": ["vx:/x:ro"]}, "b": {"volumes": ["vx:/x"], **placed}, "c": {}}, volumes={"vx": {}})
     plan = await shop.send(PIN)
     assert pins(shop, "s_a", "s_b", "s_c") == ["worker-2", "", ""]
     assert "constraints: [node.hostname==worker-2]" in dict(plan.facts)["pin"]
@@ -122,14 +122,14 @@ async def test_a_new_stack_gets_a_node_that_fits_all_users_of_a_volume(shop):
 async def test_neither_the_file_nor_a_revision_returns_a_moved_service(shop):
     # GIVEN a service that was moved from the node in its file
     placed = {"deploy": {"placement": {"constraints": ["node.hostname == worker-1"]}}}
-    shop.write({"a": {"volumes": ["x:/x"], **placed}}, volumes={"x": {}})
+    shop.write({"a": {"volumes": ["vx:/x"], **placed}}, volumes={"vx": {}})
     await shop.send()
     snapshot, service = (await shop.plan()).snapshot, shop.world.find("service", "s_a")
     node = next(node for node in snapshot.nodes.values() if node.name == "worker-2")
     service["Spec"] = pinned(service["Spec"], node, snapshot)
     shop.world.changed("service", service)
     assert (await shop.state()).drift == ()
-    shop.write({"a": {"volumes": ["x:/x"], "user": "1", **placed}}, volumes={"x": {}})
+    shop.write({"a": {"volumes": ["vx:/x"], "user": "1", **placed}}, volumes={"vx": {}})
     for line in ("dnet-tui deploy", "dnet-tui rollback s 1"):
         # WHEN it is changed THEN it stays, and the plan says so
         assert "s_a stays pinned" in " ".join((await shop.send(line)).all_warnings)
