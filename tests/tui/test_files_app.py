@@ -185,12 +185,12 @@ async def test_a_readonly_session_shows_files_and_writes_none() -> None:
 async def test_volume_is_browsed_through_a_container_that_mounts_it() -> None:
     async with stage("containers") as s:
         await s.line("volumes edge_certificates")
-        await s.see("used by 1 service")
+        await s.see("by edge_traefik")
         await s.pilot.press("f")
         await s.see("Containers › edge_traefik")
         await s.see("is volume edge_certificates")
-        # WHEN no container mounts the volume THEN a workaround is suggested
+        # WHEN no container mounts the volume THEN a helper is requested, which the demo cannot run
         await s.line("volumes cache")
         await s.see("registry-cache")
         await s.pilot.press("f")
-        await s.see("no container mounts it")
+        await s.see("the demo can browse only")

@@ -1,10 +1,7 @@
-"""Configs and secrets on a real swarm: edit a config and update its service, then create and use a secret."""
+"""A service's data on a real swarm at 80x24: move it, browse the old copy, back it up and restore it."""
 
 from __future__ import annotations
 
-import base64
-import re
-import shutil
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,101 +11,68 @@ import pytest
 from tests.lab.lab import Lab
 from tests.walk.tmux import Tmux
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 ROOT = Path(__file__).parents[2]
-SECRET = "correct-horse-battery"
-#: An editor that greets in another language, and writes the secret into an empty file.
-EDITOR = f"""#!/bin/sh
-if [ -s "$1" ]; then sed -i s/hello/bonjour/ "$1"; else echo {SECRET[::-1]} | rev > "$1"; fi
-ps axeww > "${{0%/*}}/processes"
-"""
+NAME, VOLUME = "walked-ledger", "walked-rows"
+FILE = f"/var/lib/docker/volumes/{VOLUME}/_data/rows.txt"
 
 
 @pytest.fixture
-def reader(lab: Lab) -> Iterator[str]:
-    """A service with a config; removes both, and the objects that the test creates."""
-    lab.manager.docker("config", "create", "greeting", "-", stdin="hello\n")
-    reference = "source=greeting,target=/greeting,uid=7,mode=0400"
-    options = ("--name", "reader", "--config", reference, "--constraint", "node.role==manager")
-    lab.manager.docker("service", "create", "-q", *options, "lab/box:1", "sleep", "9999")
-    yield "reader"
-    lab.manager.docker("service", "rm", "reader")
-    for noun, names in (("config", ("greeting", "greeting_v2")), ("secret", ("pw",))):
-        existing = lab.manager.docker(noun, "ls", "--format", "{{.Name}}").split()
-        for name in set(names) & set(existing):
-            lab.manager.docker(noun, "rm", name)
+def app(lab: Lab, tmp_path: Path) -> Iterator[Tmux]:
+    lab.nodes["worker1"].docker("volume", "create", VOLUME)
+    lab.nodes["worker1"].run("sh", "-c", f"echo first-row > {FILE}")
+    flags = f"-d --name {NAME} --no-resolve-image --stop-signal KILL --constraint node.hostname==worker1"
+    lab.manager.docker("service", "create", *flags.split(), f"--mount=src={VOLUME},dst=/d", "lab/box:1", "sleep", "1d")
+    program = f"cd {tmp_path} && XDG_STATE_HOME={tmp_path} exec {sys.executable} {ROOT}/dnet_tui.py -v services"
+    try:
+        with Tmux(lab.manager.enter(["sh", "-c", program])) as tmux:
+            yield tmux
+    finally:
+        lab.manager.docker("service", "rm", NAME)
+        for node in lab.nodes.values():
+            node.run("timeout", "30", "sh", "-c", f"until docker volume rm -f {VOLUME}; do sleep 0.2; done")
 
 
-@pytest.fixture
-def app(lab: Lab, reader: str, tmp_path: Path) -> Iterator[Tmux]:
-    """dnet-tui in the manager's own namespaces, with the configs shown."""
-    if shutil.which("tmux") is None:
-        pytest.fail("tmux is not installed; run tests/lab/packages.sh")
-    editor = tmp_path / "editor"
-    editor.write_text(EDITOR)
-    editor.chmod(0o755)
-    state = f"EDITOR={editor} VISUAL= XDG_STATE_HOME={tmp_path}"
-    command = lab.manager.enter(
-        ["sh", "-c", f"cd {ROOT} && {state} exec {sys.executable} -m tui.app.cli --debug -v configs"]
-    )
-    with Tmux(command, rows=30, env={"COLORTERM": "", "TERM": "xterm-256color"}) as tmux:
-        tmux.record(tmp_path / "drawn")
-        tmux.until(lambda screen: bool(re.search(r"greeting .*reader", screen)), "greeting, used by reader")
-        yield tmux
-
-
-def read(lab: Lab, path: str) -> str:
-    """Returns a file's owner, mode and content from the service's running task."""
-    container = lab.manager.containers_of("reader")[0]
-    return lab.manager.docker("exec", container, "sh", "-c", f"stat -c '%u %a' {path}; cat {path}")
-
-
-def test_edit_config_and_add_secret_without_leaking_it(app: Tmux, lab: Lab, tmp_path: Path) -> None:
-    # WHEN a config is edited
-    app.keys("E")
-    # THEN its next version is shown, and is sent after confirmation
-    app.wait("greeting_v2")
-    app.wait("bonjour")
-    app.keys("C-s")
-    app.wait("Create config greeting_v2 and update reader")
-    app.answer("Tab", "Enter")
-    # THEN the old version can be removed once the service mounts the new one at the same path
-    app.wait("1 pending confirmation A open")
-    app.keys("A")
-    app.wait("No service uses greeting.")
-    app.answer("Tab", "Enter")
-    app.wait("greeting removed")
-    assert read(lab, "/greeting") == "7 400\nbonjour\n"
-    assert lab.manager.docker("config", "ls", "--format", "{{.Name}}").split() == ["greeting_v2"]
-
-    # WHEN a secret is written in the editor and added to the service
+def command(app: Tmux, text: str, shows: str) -> None:
     app.keys(":")
-    app.wait("enter run")
-    app.type("secrets")
+    app.type(text)
     app.keys("Enter")
-    app.wait("[Secrets]")
-    app.keys("n")
-    app.wait("new secret")
-    app.type("pw")
-    app.keys("C-x")
-    app.wait("●●●●")
-    app.keys("C-s")
-    app.wait("▌ pw ")
-    app.keys(":")
-    app.wait("enter run")
-    app.type("docker service update --secret-add pw reader")
-    app.wait("--secret-add pw reader")
+    app.wait(shows)
+
+
+def confirm(app: Tmux, button: str) -> str:
+    """Submits the open prompt, confirms its plan, and returns the screen with the result."""
     app.keys("Enter")
-    app.wait("details and command")
+    app.wait(f"y {button}", 120)
     app.answer("y")
-    app.wait("reader updated in ")
-    # THEN it is there, without the line break that editors add
-    assert read(lab, "/run/secrets/pw") == f"0 444\n{SECRET}"
-    # AND nowhere else: in nothing that was drawn, written, logged or listed as a process
-    app.keys("C-q")
-    assert app.ended() == 0
-    files = [path for path in tmp_path.rglob("*") if path.is_file()]
-    assert {"drawn", "processes", "journal.jsonl"} <= {path.name for path in files}
-    spellings = [SECRET, base64.b64encode(SECRET.encode()).decode().rstrip("=")]
-    assert [path for path in files if any(spelling in path.read_text(errors="replace") for spelling in spellings)] == []
-    assert not list(Path("/dev/shm").glob("dnet-tui-*"))
+    screen = app.wait("● done", 180)
+    app.keys("Escape")
+    app.gone("esc close")
+    return screen
+
+
+def test_data_is_moved_browsed_backed_up_and_restored(app: Tmux, lab: Lab) -> None:
+    source, destination = lab.nodes["worker1"], lab.nodes["worker2"]
+    # GIVEN a service with data on a worker
+    app.wait("READY")
+    app.select(NAME)
+    app.wait("in use on worker1")
+    # WHEN it is moved THEN the result has the line for the Compose file
+    command(app, "move", "is there now")
+    app.type("worker2")
+    assert "deploy: {placement: {constraints: [node.hostname==worker2]}}" in confirm(app, "move")
+    # WHEN it is backed up, damaged and restored THEN the data is back
+    command(app, "backup", "stop writers")
+    confirm(app, "back up")
+    destination.run("rm", FILE)
+    command(app, "restore", ".tar")
+    confirm(app, "restore")
+    destination.run("grep", "first-row", FILE)
+    # WHEN the old copy is browsed THEN its file is shown, and the node's root is not mounted again for each request
+    command(app, f"volumes {VOLUME} node=worker1", "old copy on worker1")
+    app.keys("f")
+    assert "Read-only" in app.wait("first-row")
+    source.run("sh", "-c", "! grep merged/node /proc/self/mountinfo")
+    # WHEN the page is left THEN nothing holds the volume
+    app.keys("Escape")
+    app.until(lambda _: not source.docker("ps", "-aqf", f"volume={VOLUME}").strip(), "the helper's removal")

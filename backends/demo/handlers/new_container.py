@@ -9,6 +9,7 @@ from backends.demo.handlers import data_helper
 from backends.demo.http import HttpError, HttpRequest, HttpResponse, json_response
 from backends.demo.make.container import add_container
 from backends.demo.profiles import profile_of
+from backends.model.relay import NAME_PREFIX
 from backends.nodes.volumes import script
 
 _NAMES = ("brave_noether", "calm_lovelace", "eager_hopper", "keen_turing", "quiet_curie", "vivid_euler")
@@ -20,6 +21,8 @@ def create(api: Api, request: HttpRequest) -> HttpResponse:
     world, host, body = api.world, api.host, request.json()
     if script.NAME in (body.get("Entrypoint") or ()):
         return data_helper.create(api, body)
+    if request.query.get("name", "").startswith(f"{NAME_PREFIX}files-"):
+        raise HttpError(400, "the demo can browse only a volume that a container mounts")
     host_config, image = body.get("HostConfig") or {}, str(body.get("Image", ""))
     tagged = image if ":" in image.rpartition("/")[2] else f"{image}:latest"
     if not any(tagged in stored["RepoTags"] for stored in host.images.values()):

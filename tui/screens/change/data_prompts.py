@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from backends.change.service.pinning import names_node
 from backends.model import Key, Node, Snapshot
 from backends.model.base import STOPPED_CONSTRAINT
+from backends.state.data.stores import DataStore
 from backends.state.placement import placement
 from backends.state.relations import node_of, relations
 from backends.util import folders
@@ -18,6 +19,7 @@ from backends.util.quoting import command_line
 from tui.actions.data import service_to_move
 from tui.actions.line.paths import backups, paths
 from tui.screens.change.protocol import ChangeDialogUi
+from tui.screens.change.waiting import WaitingUi
 from tui.screens.name_picker import NamePicker
 from tui.screens.protocol import PageUi
 from tui.text.ago import ago, size
@@ -48,12 +50,11 @@ class MovePrompt(NamePicker):
 
     headings = ("NODE", "DATA", "CAN RUN IT")
 
-    def __init__(self, ui: ChangeDialogUi, key: Key) -> None:
+    def __init__(self, ui: WaitingUi, key: Key) -> None:
         snapshot = ui.cluster.snapshot
         service, source = service_to_move(snapshot, key)
         assert service is not None
         self._service = service
-        self._stores = [data for data in data_of(service, snapshot) if data.at_risk]
         # The move replaces the constraints that name a node.
         kept = tuple(text for text in service.constraints if not names_node(text) and text != STOPPED_CONSTRAINT)
         verdicts = placement(replace(service, constraints=kept), snapshot).nodes
@@ -62,6 +63,16 @@ class MovePrompt(NamePicker):
         self._here = {task.node_id for task in relations(snapshot).tasks_of(service.id) if task.is_active}
         rank = {name: (v.node.id in self._here, not v.fits, name) for name, v in self._nodes.items()}
         super().__init__(ui, sorted(rank, key=rank.__getitem__), self._move)
+        ui.start_task(self._look_for_copies(ui), "volumes")
+
+    async def _look_for_copies(self, ui: WaitingUi) -> None:
+        await ui.cluster.read_storage(ui.cluster.snapshot.nodes, (self._service.id,), connects=False)
+        if ui.prompt_pane.prompt is self:
+            ui.prompt_pane.redraw()
+
+    @property
+    def _stores(self) -> list[DataStore]:
+        return [data for data in data_of(self._service, self._ui.cluster.snapshot) if data.at_risk]
 
     def title(self) -> str:
         return f"Move {self._service.name}{''.join(f' from {name}' for name in self._source)} to a node"

@@ -50,7 +50,6 @@ def interest_of(
     if location.view == "volumes" and snapshot is not None:
         # Task history tells which copy was used last.
         services |= {service.id for key in visible for service in relations(snapshot).users(key).services}
-        services |= {id for id in services_without_tasks_read(snapshot) if snapshot.services[id].mounts}
     if location.view == "networks":
         # Standalone containers use IP addresses too, and they appear only in the container list.
         kinds.add(Kind.CONTAINER)
