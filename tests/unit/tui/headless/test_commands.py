@@ -22,6 +22,8 @@ CHANGES = {
     "forward": "web 80",
     "do": "-- docker service rm web",
     "recover": "undo",
+    "backup": "shop shop.tar",
+    "restore": "shop.tar",
     "move": "shop_postgres worker-2",
     **dict.fromkeys(("deploy", "rollback", "stop", "start", "restart", "update-images"), "shop"),
 }

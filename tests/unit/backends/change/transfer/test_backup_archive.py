@@ -11,6 +11,7 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
+from msgspec import to_builtins
 from msgspec.structs import replace
 
 from backends.change.cli.flag_error import BadCommand
@@ -81,10 +82,11 @@ async def test_a_backup_is_usable_with_tar_alone(tmp_path: Path) -> None:
         assert file.read_text() == f"{hashlib.sha256(data[: int(file.name)]).hexdigest()}  -\n"
 
 
-async def test_every_changed_byte_and_every_cut_is_refused() -> None:
+@pytest.mark.parametrize("step", [13, pytest.param(1, marks=pytest.mark.slow)])
+async def test_every_changed_byte_and_every_cut_is_refused(step: int) -> None:
     # GIVEN a backup
     data = await written()
-    for at in range(len(data)):
+    for at in range(0, len(data), step):
         # WHEN a bit changes, THEN it is refused
         with pytest.raises(BadArchive):
             await read(data[:at] + bytes([data[at] ^ 1 << at % 8]) + data[at + 1 :])
@@ -95,6 +97,7 @@ async def test_every_changed_byte_and_every_cut_is_refused() -> None:
 
 async def test_other_files_are_refused_with_the_cause() -> None:
     # GIVEN files that are not one backup of this format
+    fields = to_builtins(MANIFEST)
     for data, cause in {
         b"": "is empty",
         VOLUME: "not a dnet-tui backup",
@@ -102,8 +105,9 @@ async def test_other_files_are_refused_with_the_cause() -> None:
         await written() * 2: "other data follows",
         await written(replace(MANIFEST, format=2)): "newer format 2",
         await written(replace(MANIFEST, parts=(replace(PART, path="volumes/.."),))): "manifest is invalid",
-        await written(replace(MANIFEST, parts=(replace(PART, name="/srv"),))): "manifest is invalid",
-        await written(replace(MANIFEST, nodes={})): "manifest is invalid",
+        await written(fields | {"parts": [fields["parts"][0] | {"name": "/srv"}]}): "manifest is invalid",
+        await written(fields | {"parts": [fields["parts"][0] | {"kind": "bind", "name": "/"}]}): "manifest is invalid",
+        await written(fields | {"nodes": {}}): "manifest is invalid",
     }.items():
         # WHEN one is read, THEN the error says why
         with pytest.raises(BadArchive, match=cause):
