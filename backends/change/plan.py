@@ -12,7 +12,7 @@ from typing import Any, Self
 
 from backends.change.check_values import check_values
 from backends.change.cli.environment import CommandEnvironment
-from backends.change.cli.flag_error import BadCommand, FlagError
+from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.cli.secrets import has_redacted_secret
 from backends.change.diagnostic import Diagnostic, DiagnosticLevel, format_diagnostic
 from backends.change.effects import Action, PredictedEffect, RiskLevel, danger_of
@@ -27,6 +27,7 @@ from backends.change.request import Request, RequestSequence, knowing, redacted_
 from backends.change.service.aliases import unregistered_aliases
 from backends.change.service.logins import with_matching_logins
 from backends.change.service.missing_placement import with_placements
+from backends.change.service.requests import ServiceUpdate
 from backends.change.stack.requests import StackDeploy
 from backends.change.steps import ApiCall, Compiled, Lookup, Recorder
 from backends.change.verb import CheckContext, PreflightCheck
@@ -236,6 +237,12 @@ async def _with_pin_choice(
     if not request.can_pin or plain.errors or not (at_risk or request.pin_data):
         return plain
     pins, obstacles, doubts = await choose_pins(compiled, at_risk, inspector, alongside)
+    if isinstance(request, ServiceUpdate) and request.pin_data and not (pins or request.options.items):
+        if obstacles:
+            raise refuse(obstacles[0])
+        # An empty update would still replace the spec that a rollback restores.
+        text = f"{request.name} needs no pin: it is global, has no local data, or is already kept on one node."
+        return replace(plain, main=(text,), compiled=Compiled(request, ()))
     plain = replace(plain, warnings=(*plain.warnings, *obstacles))
     if not any(request.pin_data or pin.service in at_risk for pin in pins):
         return plain

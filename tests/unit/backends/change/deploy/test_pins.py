@@ -22,8 +22,7 @@ async def running(shop, name, *volumes, node="worker-1", flags=""):
     async with asyncio.timeout(60):
         while not any(task["Status"]["State"] == "running" for task in shop.world.tasks_of(id)):
             await asyncio.sleep(0.02)
-    del shop.harness.spec(name)["TaskTemplate"]["Placement"]["Constraints"]
-    shop.world.changed("service", shop.world.find("service", name))
+    await shop.send(f"docker service update --constraint-rm node.hostname=={node} {name}")
 
 
 def pins(shop, *names):
@@ -55,6 +54,7 @@ async def test_services_that_share_volumes_are_pinned_together(shop):
     assert [name for name in "abc" if may_stop(sent.effects, name)] == ["a"]
     assert not any(effect.wants_pin for effect in sent.effects)
     assert render(sent.undo.request) == "docker service update --env-rm A a"
+    assert not (await shop.plan("docker service update --pin-data c")).changes
 
 
 async def test_the_parts_of_a_batch_do_not_write_each_others_services(shop):
