@@ -39,6 +39,7 @@ from backends.model.api import (
     PathStat,
     RequestStats,
     SharedConnection,
+    StreamUse,
 )
 from backends.model.wire import decode
 from backends.util.errors import BackendError, Disconnected, TimedOut
@@ -328,11 +329,11 @@ class SdkEngine:
             hint = "Close one of the node's shells or logs, or raise MaxSessions in its sshd_config."
             raise TimedOut(f"The node has no free SSH session: {reason}.", hint=hint) from error
 
-    async def attach(self, container_id: str, *, kill: bool = True) -> HijackedExec:
+    async def attach(self, container_id: str, *, kill: bool = True, use: StreamUse = StreamUse.LONG) -> HijackedExec:
         from backends.engine import exec as execs
 
         with self._naming_saturation():
-            return self._track(await execs.attach(self, container_id, kill=kill))
+            return self._track(await execs.attach(self, container_id, kill=kill, use=use))
 
     def _track(self, session: HijackedExec) -> HijackedExec:
         """Registers an exec session so that ``aclose`` closes it if it is still open."""

@@ -12,6 +12,8 @@ import re
 from collections import deque
 from collections.abc import Awaitable, Callable
 from functools import partial
+from itertools import groupby
+from operator import itemgetter
 from typing import Protocol
 
 import msgspec
@@ -19,7 +21,7 @@ import msgspec
 from backends.engine.chunks import STDOUT, Frames
 from backends.engine.http import HttpClient, OpenResponse
 from backends.engine.paths import segment, target
-from backends.model.api import ExecRequest, Json
+from backends.model.api import ExecRequest, Json, StreamUse
 from backends.model.relay import EXEC_SHELL_SCRIPT, INTERNAL_EXECS, SHELLS
 from backends.util.errors import ApiError, BackendError, Disconnected, NotFound, TimedOut
 from backends.util.versions import is_older
@@ -28,11 +30,11 @@ from backends.util.versions import is_older
 CHUNK = 256 * 1024
 
 
-async def hijack(engine: Caller, path: str, body: bytes) -> OpenResponse:
+async def hijack(engine: Caller, path: str, body: bytes, use: StreamUse | None = None) -> OpenResponse:
     """Sends an exec or attach request, and upgrades the HTTP connection to a raw two-way stream."""
     headers = {"Connection": "Upgrade", "Upgrade": "tcp"}
     try:
-        return await engine.http.open("POST", target(path, engine.api_version), _START_LIMIT, headers, body)
+        return await engine.http.open("POST", target(path, engine.api_version), _START_LIMIT, headers, body, use)
     except TimedOut as error:
         raise TimedOut(f"The engine did not start the command within {_START_LIMIT:.3g} s.") from error
     except Disconnected as error:
@@ -146,7 +148,9 @@ class HijackedExec:
                 return STDOUT, b""
             if self._frames is None:
                 return STDOUT, data
-            self._pieces.extend(frame for frame in self._frames.feed(data) if frame[1])
+            for stream, frames in groupby(self._frames.feed(data), itemgetter(0)):
+                if piece := b"".join([payload for _, payload in frames]):
+                    self._pieces.append((stream, piece))
         return self._pieces.popleft()
 
     async def write(self, data: bytes) -> None:
@@ -298,10 +302,10 @@ class AttachedContainer(HijackedExec):
             await self._engine.request("DELETE", f"/containers/{segment(self.exec_id)}?force=1")
 
 
-async def attach(engine: Caller, container_id: str, *, kill: bool) -> AttachedContainer:
+async def attach(engine: Caller, container_id: str, *, kill: bool, use: StreamUse) -> AttachedContainer:
     """Attaches to a created container and then starts it, so no output is missed. Raises ``BackendError``."""
     path = f"/containers/{segment(container_id)}/attach?stream=1&stdin=1&stdout=1&stderr=1"
-    session = AttachedContainer(engine, container_id, await hijack(engine, path, b""), kill)
+    session = AttachedContainer(engine, container_id, await hijack(engine, path, b"", use), kill)
     try:
         await engine.request("POST", f"/containers/{segment(container_id)}/start", timeout=_START_LIMIT)
     except BaseException:

@@ -85,10 +85,11 @@ class HttpClient:
         limit: float,
         headers: Mapping[str, str] | None = None,
         body: bytes | None = None,
+        use: StreamUse | None = None,
     ) -> OpenResponse:
         """Sends a request whose response is a stream. The response headers must arrive within ``limit`` seconds."""
         async with self._timeout(request_name(method, target), limit):
-            response = await self._send(method, target, headers, body)
+            response = await self._send(method, target, headers, body, use)
             if response.parser.status >= 300:
                 await self._read_whole(response)  # raises the engine's error
         if is_compressed(response.parser.headers):
@@ -103,10 +104,15 @@ class HttpClient:
             self._idle.pop().close()
 
     async def _send(
-        self, method: str, target: str, headers: Mapping[str, str] | None, body: bytes | None
+        self,
+        method: str,
+        target: str,
+        headers: Mapping[str, str] | None,
+        body: bytes | None,
+        use: StreamUse | None = None,
     ) -> OpenResponse:
         request = self.defaults.request(method, target, headers or {}, body)
-        response = OpenResponse(await self._acquire(stream_use(target)), method)
+        response = OpenResponse(await self._acquire(use or stream_use(target)), method)
         try:
             # If the engine rejects a large request before it has read all of it, the response says why.
             with contextlib.suppress(BrokenPipeError, ConnectionResetError):
@@ -121,7 +127,7 @@ class HttpClient:
         return response
 
     async def _acquire(self, use: StreamUse) -> EngineStream:
-        while self._idle:
+        while self._idle and use is not StreamUse.BULK:
             if (stream := self._idle.pop()).reuse(use):
                 return stream
             stream.close()

@@ -80,6 +80,8 @@ class StreamUse(enum.StrEnum):
     SHORT = "short"
     LONG = "long"
     """Interactive or long-lived work: a shell, a command in a container, a log."""
+    BULK = "bulk"
+    """A large transfer, on a new stream that favours throughput over latency. Its priority is that of ``LONG``."""
     SPARE = "spare"
     """Optional stream that may be dropped: events, statistics."""
 
@@ -470,7 +472,7 @@ class Engine(Protocol):
         Raises ``NoShell`` if a shell is requested and the container has none.
         """
 
-    async def attach(self, container_id: str, *, kill: bool = True) -> EngineSession:
+    async def attach(self, container_id: str, *, kill: bool = True, use: StreamUse = StreamUse.LONG) -> EngineSession:
         """Attaches to a newly created container and starts it.
 
         By default, closing the returned session removes the container. With ``kill=False``, closing the session only

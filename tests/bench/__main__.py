@@ -62,6 +62,8 @@ def main() -> None:
     if os.geteuid() == 0 and not options.quick:
         print("\ncost of collecting metrics on a node, compared with docker stats", flush=True)
         subprocess.run([sys.executable, "-m", "tests.lab.metrics_bench"], check=False)
+        print("\ncopying a volume between two workers, compared with ssh tar | ssh tar", flush=True)
+        subprocess.run([sys.executable, "-m", "tests.lab.volume_bench", "--runs=1"], check=False)
 
 
 def _idle(tasks: int, requests: float, kilobytes: float, paths: dict[str, int]) -> None:

@@ -17,7 +17,7 @@ from backends.engine.client import SdkEngine
 from backends.engine.contexts import EndpointSpec
 from backends.nodes.transport.base import transport_for
 from backends.nodes.volumes import container
-from backends.nodes.volumes.data import MissingData, NodeData, copy
+from backends.nodes.volumes.data import MissingData, NodeData
 from backends.nodes.volumes.measurement import obstacle
 from backends.util.errors import BackendError, TimedOut
 from tests.lab.engine_api import TIMEOUT, wait_for
@@ -97,6 +97,11 @@ async def until(condition: Callable[[], object]) -> None:
     await asyncio.to_thread(wait_for, lambda: bool(condition()), "the helpers", TIMEOUT)
 
 
+async def copy(source: NodeData, destination: NodeData, id: str, *, replace: bool = False) -> None:
+    async with contextlib.aclosing(source.read()) as chunks:
+        await destination.stage(id, chunks, replace=replace)
+
+
 async def transfer(source: NodeData, destination: NodeData, *, replace: bool = False) -> None:
     await copy(source, destination, "id", replace=replace)
     await destination.verify("id")
@@ -164,7 +169,8 @@ async def test_a_missing_source_is_not_created(ends: list[End]) -> None:
             with pytest.raises(MissingData, match=f"on {end.node.name}: it does not exist"):
                 await anext(data.read())
             # THEN they are still missing
-            assert found.free and not found.exists
+            assert found.free
+            assert not found.exists
         assert end.sh(f"ls; docker volume ls -qf name={end.name}") == "a"
 
 
@@ -177,6 +183,7 @@ async def test_single_files_and_missing_directories_appear_only_on_commit(ends: 
     await copy(old.at("a"), new.at("x/a"), "id")
     assert new.sh("ls x") == ""
     await new.at("x/a").verify("id")
+    new.sh("mkdir x/a")  # as a container with this bind source would
     await new.at("x/a").commit("id")
     # AND the file is copied over its copy
     old.sh("echo two >a/f")
@@ -303,16 +310,19 @@ async def test_orphans_end(ends: list[End], index: int, monkeypatch: pytest.Monk
     # WHEN the transfer is aborted
     await end.at("a").abort("id")
     # THEN the writer is gone
-    assert not end.helpers() and not end.sh("ls -A a")
+    assert not end.helpers()
+    assert not end.sh("ls -A a")
     with pytest.raises(BackendError, match="was stopped"):
         await writing
-    # AND a reader whose output is not read ends by itself, and frees its volume
+    # AND without an abort, it ends by itself
     monkeypatch.setattr(container, "IDLE_LIMIT", 2)
-    end.sh(f"docker volume create {end.name}; head -c 30M /dev/zero >/var/lib/docker/volumes/{end.name}/_data/f")
-    async with contextlib.aclosing(end.volume().read()) as chunks:
+    with pytest.raises(BackendError, match="no data moved"):
+        await end.at("a").stage("id", archive("data/", keep=512, hang=True))
+    # AND a blocked reader ends with its connection
+    end.sh("head -c 30M /dev/zero >a/f")
+    async with contextlib.aclosing(end.at("a").read()) as chunks:
         await anext(chunks)
-        await until(lambda: not end.helpers())
-        end.node.docker("volume", "rm", end.name)
+    await until(lambda: not end.helpers())
 
 
 @slow

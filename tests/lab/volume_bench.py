@@ -35,7 +35,7 @@ _DATA = {
     "5GB": "head -c 5GB /dev/urandom >file",
     "100k-files": "for n in $(seq 100); do mkdir $n; head -c 1MB /dev/urandom | split -b 1000 - $n/; done",
 }
-_WAYS = ("tar", "ssh", "relay", "ssh-slow", "relay-slow")
+_WAYS = ("tar", "docker-tar", "ssh", "relay", "ssh-slow", "relay-slow")
 _SERVICE = ("--name=bench", "--mode=global", "lab/box:1", "sleep", "99999")
 _COLUMNS = ("copy, s", "verify, s", "CPU of dnet-tui, s", "memory growth, MB")
 
@@ -83,9 +83,13 @@ def _peak() -> float:
     return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * 1024 / 1e6
 
 
-def _tar(names: list[str]) -> list[float]:
+def _tar(way: str, names: list[str]) -> list[float]:
+    """``docker-tar`` runs tar in containers, to show what the engines' own copying costs."""
+    run = f"docker run --rm -i --log-driver none --network none -v bench:{_PATH} lab/box:1" * (way != "tar")
     began = time.perf_counter()
-    subprocess.run(f"ssh {names[0]} tar -C {_PATH} -c . | ssh {names[1]} tar -C {_PATH} -x", shell=True, check=True)
+    subprocess.run(
+        f"ssh {names[0]} {run} tar -C {_PATH} -c . | ssh {names[1]} {run} tar -C {_PATH} -x", shell=True, check=True
+    )
     return [time.perf_counter() - began]
 
 
@@ -119,7 +123,7 @@ def main() -> None:
     options = parser.parse_args()
     if options.measure:
         way, *names = options.measure
-        print(json.dumps(_tar(names) if way == "tar" else asyncio.run(_stream(way, names))))
+        print(json.dumps(_tar(way, names) if way.endswith("tar") else asyncio.run(_stream(way, names))))
         return
     with labs.borrowed(LabSpec(options.name, sample=False)) as lab:
         for node in lab.engines[1:3]:

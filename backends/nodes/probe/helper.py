@@ -16,6 +16,7 @@ import tarfile
 from collections.abc import AsyncIterator, Mapping
 from typing import TYPE_CHECKING, cast
 
+from backends.model.api import StreamUse
 from backends.model.relay import HELPER, NAME_PREFIX, RUN_LABEL
 from backends.util.errors import ApiError, BackendError, BadResponse
 from backends.util.quoting import command_line
@@ -166,6 +167,7 @@ async def run(
     name: str = "",
     labels: Mapping[str, str] | None = None,
     kill: bool = True,
+    use: StreamUse = StreamUse.LONG,
 ) -> tuple[str, EngineSession]:
     """Starts a temporary container. Returns its ID and a connection to its standard input and output.
 
@@ -189,7 +191,7 @@ async def run(
             )
         await sweeping
         id = str(created["Id"]) if isinstance(created, dict) else ""
-        return id, await engine.attach(id, kill=kill)
+        return id, await engine.attach(id, kill=kill, use=use)
     except BaseException:
         sweeping.cancel()
         with contextlib.suppress(BackendError):

@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from bisect import bisect_left
 from collections.abc import Awaitable, Callable, Iterator
+from itertools import accumulate
 from typing import TYPE_CHECKING, Any
 
 from backends.model.api import StreamUse, TcpPipe
@@ -23,6 +25,8 @@ if TYPE_CHECKING:
 
 #: Maximum packet size in bytes. A packet cannot be read until it is complete, which takes a second at 64 kbit/s.
 PACKET = 8 * 1024
+#: The same for large transfers, whose speed is limited by the CPU time per packet.
+BULK_PACKET = 64 * 1024
 #: Timeout in seconds for opening a channel, including the wait for a session slot.
 CHANNEL_TIMEOUT = 15.0
 #: Bytes buffered for a channel's reader before the channel is paused.
@@ -86,15 +90,18 @@ class BufferedChannel(ChannelSession):
         """
 
     async def read(self) -> bytes:
-        """Returns all output that has arrived, waiting if there is none; ``b""`` at the end."""
+        """Returns the next output, waiting if there is none; ``b""`` at the end."""
         while not self._pieces:
             if self._at_eof:
                 return b""
             self._arrived.clear()
             await self._arrived.wait()
-        data, self._buffered_bytes = b"".join(self._pieces), 0
-        self._pieces.clear()
-        if len(data) >= _HIGH_WATER and self._channel is not None:
+        # A whole window at once would be copied several times on its way.
+        count = bisect_left(list(accumulate(map(len, self._pieces))), _HIGH_WATER) + 1
+        data = b"".join(self._pieces[:count])
+        del self._pieces[:count]
+        self._buffered_bytes -= len(data)
+        if len(data) >= _HIGH_WATER > self._buffered_bytes and self._channel is not None:
             self._channel.resume_reading()
         return data
 
@@ -207,7 +214,7 @@ def channel_options(connection: SSHClientConnection, packet: int = PACKET) -> di
     return {"encoding": None, "window": Pacer.of(connection).receive_window, "max_pktsize": packet}
 
 
-async def open_unix(link: SshLink, session: ChannelSession, path: str) -> SSHUNIXChannel[bytes]:
+async def open_unix(link: SshLink, session: ChannelSession, path: str, packet: int = PACKET) -> SSHUNIXChannel[bytes]:
     """Opens an SSH channel to the remote unix socket ``path``, and passes the received data to ``session``.
 
     Raises ``asyncssh.ChannelOpenError`` if the server cannot open the socket; the server does not say why. Other
@@ -219,7 +226,7 @@ async def open_unix(link: SshLink, session: ChannelSession, path: str) -> SSHUNI
         with _translate_errors(link):
             async with asyncio.timeout(CHANNEL_TIMEOUT):
                 channel, _ = await connection.create_unix_connection(
-                    lambda: handler, path, **channel_options(connection)
+                    lambda: handler, path, **channel_options(connection, packet)
                 )
     except TimeoutError as error:
         raise TimedOut(f"{link.target.host} did not open {path} within {CHANNEL_TIMEOUT:g} s.") from error
@@ -249,6 +256,7 @@ async def open_session(
     command: str | None,
     use: StreamUse = StreamUse.SHORT,
     on_slot: Callable[[SessionSlot], None] = lambda _: None,
+    packet: int = PACKET,
     **options: Any,
 ) -> SSHClientChannel[bytes]:
     """Opens an SSH session that runs a command. If ``command`` is ``None``, the session runs a login shell.
@@ -272,7 +280,7 @@ async def open_session(
                 try:
                     with _translate_errors(link):
                         channel, _ = await connection.create_session(
-                            lambda: handler, command, **channel_options(connection), **options
+                            lambda: handler, command, **channel_options(connection, packet), **options
                         )
                     return channel
                 except asyncssh.ChannelOpenError:

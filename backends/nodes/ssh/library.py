@@ -36,6 +36,9 @@ def _import_and_patch() -> None:
     importlib.import_module("asyncssh")
     try:
         _patch()
+        from backends.nodes.ssh import batching
+
+        batching.install()
     except (ImportError, AttributeError) as error:
         logging.getLogger(__name__).info("asyncssh is used without patches: %s", error)
 

@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Callable
 
 from backends.model.api import EngineStream, StreamUse
-from backends.nodes.ssh.channels import BufferedChannel, open_session, open_unix
+from backends.nodes.ssh.channels import BULK_PACKET, PACKET, BufferedChannel, open_session, open_unix
 from backends.nodes.ssh.pool import SshLink
 from backends.nodes.ssh.sessions import Sessions, SessionSlot
 
@@ -88,6 +88,7 @@ async def open_stream(link: SshLink, use: StreamUse, *, socket: str = "", comman
     Raises the same errors as ``open_unix`` and ``open_session``.
     """
     stream = ChannelStream(link.sessions)
+    use, packet = (StreamUse.LONG, BULK_PACKET) if use is StreamUse.BULK else (use, PACKET)
 
     def on_slot(slot: SessionSlot) -> None:
         stream.slot = slot
@@ -97,7 +98,7 @@ async def open_stream(link: SshLink, use: StreamUse, *, socket: str = "", comman
             stream.close()
 
     opening = asyncio.create_task(
-        open_unix(link, stream, socket) if socket else open_session(link, stream, command, use, on_slot)
+        open_unix(link, stream, socket, packet) if socket else open_session(link, stream, command, use, on_slot, packet)
     )
     try:
         await asyncio.shield(opening)

@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import json
+import re
 import secrets
-from collections import deque
 from collections.abc import AsyncGenerator, AsyncIterable, Mapping
 from typing import Any
 
-from backends.model.api import Engine, EngineSession, Json
+from backends.model.api import Engine, EngineSession, Json, StreamUse
 from backends.model.relay import HELPER, NAME_PREFIX
 from backends.nodes.probe import helper
 from backends.nodes.volumes import script
@@ -18,16 +18,19 @@ from backends.util.errors import BackendError, Conflict, Disconnected, NotFound,
 
 #: Seconds without a heartbeat after which the connection counts as lost.
 STALL_LIMIT = 45.0
-#: Seconds after which a helper with nothing to do exits. The other end of a pipe may pause for that long.
+#: Seconds after which a step with nothing to do fails. The other end of a pipe may pause for that long.
 IDLE_LIMIT = 600
 #: Label on the helpers that write. Its value is the name of their staging directory.
 STAGING_LABEL = f"{HELPER}.staging"
 WRITING_STEPS = ("stage", "verify", "commit", "abort")
 _WRITE_CAPABILITIES = ("CHOWN", "FOWNER", "FSETID", "MKNOD", "SETFCAP")
-_CHUNK = 256 * 1024
+_CHUNK = 128 * 1024
 _MAX_MESSAGES = 20
 #: tar would report these for each remaining file of the stream.
 _DISK_FULL = (b": No space left on device", b": Disk quota exceeded")
+#: Without ACL support, tar warns about every file. A real ACL is also reported as a lost extended attribute.
+_REDUNDANT = re.compile(r"acl_\w+: .*: Operation not supported$|Exiting with failure status")
+_PARTICULARS = re.compile(r"^data/.*?: | for file '.*'|\d+")
 
 
 class StepFailed(BackendError):
@@ -52,14 +55,19 @@ def isolation(*, writes: bool) -> dict[str, Json]:
 
 
 class HelperStep:
-    """One run of the script. ``messages`` holds its latest warnings and errors."""
+    """One run of the script."""
 
     def __init__(self, engine: Engine, name: str, values: Mapping[str, str]) -> None:
         self._engine, self._name, self._values = engine, name, values
         self._marker = secrets.token_hex(16).encode()
         self._status: int | None = None
         self._line = b""
-        self.messages: deque[str] = deque(maxlen=_MAX_MESSAGES)
+        self._messages: dict[str, tuple[str, int]] = {}
+
+    @property
+    def messages(self) -> list[str]:
+        """The first warning or error of each kind, with the number of others like it."""
+        return [f"{text} (and {more:,} more)" if more else text for text, more in self._messages.values()]
 
     async def start(self, mounts: Mapping[str, Json]) -> EngineSession:
         writes = self._name in WRITING_STEPS
@@ -68,12 +76,14 @@ class HelperStep:
         command = ("sh", "-c", script.SCRIPT, script.NAME, self._name, self._marker.decode(), str(IDLE_LIMIT), *values)
         name = f"{NAME_PREFIX}data-{secrets.token_hex(4)}"  # the prefix hides it from dnet-tui's event log
         labels = {STAGING_LABEL: self._values["staging"]} if writes else {}
-        return (await helper.run(self._engine, command, host, name=name, labels=labels, kill=False))[1]
+        use = StreamUse.BULK if self._name == "read" else StreamUse.LONG
+        return (await helper.run(self._engine, command, host, name=name, labels=labels, kill=False, use=use))[1]
 
     async def output(self, session: EngineSession) -> AsyncGenerator[bytes]:
         """Yields stdout. If the step fails, raises instead of yielding the last chunk."""
-        pending = bytearray()
-        while self._status is None or not pending.endswith(self._marker):
+        pending: list[bytes] = []
+        size, tail, kept = 0, b"", len(self._marker)
+        while self._status is None or tail != self._marker:
             try:
                 async with asyncio.timeout(STALL_LIMIT):
                     stream, data = await session.read_stream()
@@ -84,21 +94,23 @@ class HelperStep:
             if stream == "stderr":
                 self._take_messages(data)
                 continue
-            if len(pending) >= _CHUNK and len(data) >= len(self._marker):
-                yield bytes(pending)
-                pending.clear()
-            pending += data
-        if rest := pending[: -len(self._marker)]:
-            yield bytes(rest)
+            if size >= _CHUNK and len(data) >= kept:
+                yield b"".join(pending)
+                pending, size = [], 0
+            pending.append(data)
+            size, tail = size + len(data), (tail + data[-kept:])[-kept:]
+        if rest := b"".join(pending)[:-kept]:
+            yield rest
 
     def _take_messages(self, data: bytes) -> None:
         *lines, self._line = (self._line + data.replace(b"\0", b"")).split(b"\n")
         for line in lines:
             text, is_last, status = line.partition(self._marker)
-            if text:
-                self.messages.append(text.decode(errors="replace").removeprefix("tar: "))
+            message = text.decode(errors="replace").removeprefix("tar: ")
+            if message and not _REDUNDANT.match(message):
+                self._note(message)
             if text.endswith(_DISK_FULL) or b": Wrote only " in text:
-                raise StepFailed(f"the disk is full ({self.messages[-1]})", hint="Free some space there.")
+                raise StepFailed(f"the disk is full ({message})", hint="Free some space there.")
             if is_last:
                 self._status = int(status)
         if self._status == script.IS_FILE:
@@ -106,18 +118,25 @@ class HelperStep:
         if self._status:
             raise StepFailed(self._cause() or f"the helper container exited with status {self._status}")
 
+    def _note(self, message: str) -> None:
+        kind = _PARTICULARS.sub("", message)
+        first, more = self._messages.pop(kind, (message, -1))
+        if len(self._messages) >= _MAX_MESSAGES:
+            self._messages.popitem()
+        self._messages[kind] = first, more + 1
+
     def _cause(self, *more: str) -> str:
-        return "; ".join([*dict.fromkeys(self.messages), *more][-4:])
+        return "; ".join([*self.messages, *more][-4:])
 
 
-async def feed(session: EngineSession, chunks: AsyncIterable[bytes]) -> None:
-    """Sends ``chunks`` to a step. If the step ends early, its output has the cause."""
+async def feed(started: asyncio.Future[EngineSession], chunks: AsyncIterable[bytes]) -> None:
+    """Sends ``chunks`` to a step once it has started. If the step ends early, its output has the cause."""
     async for chunk in chunks:
         try:
-            await session.write(chunk)
+            await (await started).write(chunk)
         except Disconnected:
             return
-    await session.write_eof()
+    await (await started).write_eof()
 
 
 async def remove_writers(engine: Engine, staging: str) -> None:

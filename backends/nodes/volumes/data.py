@@ -8,13 +8,13 @@ import dataclasses
 import hashlib
 import posixpath
 import re
-from collections.abc import AsyncGenerator, AsyncIterable, Callable, Iterator, Mapping
+from collections.abc import AsyncGenerator, AsyncIterable, Iterator, Mapping
 from typing import Any
 
 from backends.engine.paths import segment
 from backends.model.api import Engine, EngineSession, Json
 from backends.nodes.volumes.container import WRITING_STEPS, HelperStep, IsFile, feed, remove_writers
-from backends.nodes.volumes.measurement import CopyProgress, Measurement, metered
+from backends.nodes.volumes.measurement import Measurement
 from backends.nodes.volumes.script import MOUNT, STAGING_PREFIX
 from backends.util.errors import ApiError, BackendError, Conflict, NotFound
 
@@ -37,7 +37,7 @@ class NodeData:
         self._is_bind = source.startswith("/")
         self.source = posixpath.normpath(source) if self._is_bind else source
         self.warnings: list[str] = []
-        """What tar skipped or could not preserve in ``read`` and ``stage``: the last 20 messages of each."""
+        """What tar skipped or could not preserve in ``read`` and ``stage``."""
 
     async def definition(self) -> dict[str, Any]:
         """Returns a volume's ``Driver``, ``DriverOpts`` and ``Labels``; nothing for a bind source."""
@@ -83,23 +83,23 @@ class NodeData:
         Refuses a destination that holds data, unless ``replace`` is set. Errors of ``chunks`` pass through.
         """
         values = {"prefix": _checked(prefix), "replace": "1" * replace, "staging": self._staging(id)}
-        with self._explained("write"):
-            await remove_writers(self._engine, values["staging"])
-            source, child = await self._prepare()
-            step, session = await self._start("stage", source, child=child, **values)
+        started: asyncio.Future[EngineSession] = asyncio.Future()
 
         async def finish() -> None:
             with self._explained("write"):
                 await anext(step.output(session), None)
 
-        tasks = [asyncio.create_task(feed(session, chunks)), asyncio.create_task(finish())]
-        try:
+        tasks = [asyncio.create_task(feed(started, chunks))]  # the source starts at the same time
+        async with contextlib.AsyncExitStack() as stack:
+            stack.push_async_callback(_cancel, tasks)
+            with self._explained("write"):
+                await remove_writers(self._engine, values["staging"])
+                source, child = await self._prepare()
+                step, session = await self._start("stage", source, child=child, **values)
+            stack.push_async_callback(session.close)
+            started.set_result(session)
+            tasks.append(asyncio.create_task(finish()))
             await asyncio.gather(*tasks)
-        finally:
-            for task in tasks:
-                task.cancel()
-            await session.close()
-            await asyncio.wait(tasks)
         self.warnings += step.messages
 
     async def verify(self, id: str) -> None:
@@ -178,12 +178,13 @@ class NodeData:
         staging = self._staging(id)
         if name in WRITING_STEPS:
             await remove_writers(self._engine, staging)
-        try:
+        if not self._is_bind:
             return await self._run(name, self.source, staging=staging)
-        except (MissingData, IsFile):
-            if not self._is_bind:
-                raise
         parent, child = posixpath.split(self.source)
+        # A directory that was missing is staged in its parent, and may have been created since.
+        if not await self._run("phase", parent, staging=staging, child=child):
+            with contextlib.suppress(MissingData, IsFile):
+                return await self._run(name, self.source, staging=staging)
         return await self._run(name, parent, staging=staging, child=child)
 
     async def _run(self, name: str, source: str, **values: str) -> str:
@@ -227,18 +228,10 @@ class NodeData:
             raise
 
 
-async def copy(
-    source: NodeData,
-    destination: NodeData,
-    id: str,
-    *,
-    replace: bool = False,
-    total: int = 0,
-    report: Callable[[CopyProgress], object] = lambda _: None,
-) -> None:
-    """Stages ``source`` at ``destination``. ``total`` is the source's ``stream_bytes``."""
-    async with contextlib.aclosing(source.read()) as chunks:
-        await destination.stage(id, metered(chunks, total, report), replace=replace)
+async def _cancel(tasks: list[asyncio.Task[None]]) -> None:
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)
 
 
 def _checked(prefix: str) -> str:

@@ -1,9 +1,7 @@
-"""The size of data, whether it fits elsewhere, and the progress of copying it."""
+"""The size of data, whether it fits elsewhere, and how long a copy takes."""
 
 from __future__ import annotations
 
-import time
-from collections.abc import AsyncGenerator, AsyncIterable, Callable
 from dataclasses import dataclass
 
 #: Average bytes that tar adds to an entry: two headers, the extended attributes and padding.
@@ -12,7 +10,6 @@ _BLOCK = 4096
 #: Cautious rates per second, for estimates.
 _SSH_BYTES, _RELAY_BYTES, _VERIFY_BYTES, _ENTRIES = 60e6, 20e6, 200e6, 3000
 _HELPER_SECONDS = 3.0
-_REPORT_INTERVAL = 0.2
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -63,31 +60,3 @@ def estimate_seconds(source: Measurement, *, relayed: bool = False, verified: bo
     """Estimates how long a copy takes on a gigabit network. The network is not measured."""
     copying = source.bytes / (_RELAY_BYTES if relayed else _SSH_BYTES) + source.entries / _ENTRIES
     return _HELPER_SECONDS + copying + (source.bytes / _VERIFY_BYTES if verified else 0)
-
-
-@dataclass(frozen=True)
-class CopyProgress:
-    bytes: int
-    total: int
-    rate: float
-    """Bytes per second."""
-
-    @property
-    def seconds_left(self) -> float | None:
-        return (self.total - self.bytes) / self.rate if self.rate else None
-
-
-async def metered(
-    chunks: AsyncIterable[bytes], total: int, report: Callable[[CopyProgress], object]
-) -> AsyncGenerator[bytes]:
-    """Passes ``chunks`` on, and reports the progress a few times per second and at the end."""
-    started = reported = time.monotonic()
-    done = 0
-    report(CopyProgress(0, total, 0))
-    async for chunk in chunks:
-        yield chunk
-        done += len(chunk)
-        if (now := time.monotonic()) - reported >= _REPORT_INTERVAL:
-            reported = now
-            report(CopyProgress(done, max(total, done), done / (now - started)))
-    report(CopyProgress(done, done, done / max(time.monotonic() - started, 1e-6)))

@@ -114,16 +114,19 @@ do_abort() {
     if at .; then rm -f "$S/staged" "$S/verified"; discard; fi
     [ -n "$(ls -A $D | head -c 1)" ] || echo empty
 }
-# Sends a heartbeat, and ends the container once none of its other processes has run for the idle limit.
+# Sends a heartbeat, and fails the step once no other process has run for the idle limit. A reader stays until its
+# connection ends, which the heartbeat brings about: the engine hangs on a container that exits with blocked output.
 watchdog() {
     read -r self _ </proc/self/stat; idle=0
-    while [ $idle -lt "$idle_limit" ]; do
+    while :; do
         sleep 2; printf '\0' >&2; set --
         for p in /proc/[0-9]*; do [ "$p" = "/proc/$self" ] || set -- "$@" "$p/status"; done
         before=$now; now=$(grep -s ctxt_switches "$@")
         if [ "$now" = "$before" ]; then idle=$((idle + 2)); else idle=0; fi
+        [ $idle -ge "$idle_limit" ] || continue
+        idle=0; echo "no data moved for $idle_limit s${marker}1" >&2
+        [ "$step" = read ] || kill 1
     done
-    echo "no data moved for $idle_limit s" >&2; kill 1
 }
 main() {
     tar --sort=name --version 2>&1 | grep -q 'GNU tar' || fail 'the node needs GNU tar 1.28 or newer; install it there'

@@ -12,8 +12,8 @@ from backends.engine.client import SdkEngine
 from backends.engine.contexts import EndpointSpec
 from backends.nodes.transport.base import transport_for
 from backends.nodes.volumes.container import HelperStep
-from backends.nodes.volumes.data import NodeData, copy
-from backends.nodes.volumes.measurement import CopyProgress, Measurement, obstacle
+from backends.nodes.volumes.data import NodeData
+from backends.nodes.volumes.measurement import Measurement, obstacle
 from backends.util.errors import BackendError
 from tests.fake import FakeServer
 
@@ -28,16 +28,14 @@ async def test_a_copy_appears_on_commit(name: str) -> None:
             source, destination = NodeData(engine, "registry-cache", "a"), NodeData(engine, name, "a")
             assert not (await destination.measure()).exists
             # WHEN it is copied
-            reports: list[CopyProgress] = []
-            await copy(source, destination, "id", total=1, report=reports.append)
+            await destination.stage("id", source.read())
             await destination.verify("id")
             assert (await destination.phase("id"), (await destination.measure()).entries) == ("verified", 0)
             await destination.commit("id")
             # THEN both hold the same, and another copy is refused
             assert [chunk async for chunk in source.read()] == [chunk async for chunk in destination.read()]
-            assert (reports[0].seconds_left, reports[-1].seconds_left) == (None, 0)
             with pytest.raises(BackendError, match=f"^Cannot write .*{name} on a: it already holds data"):
-                await copy(source, destination, "id")
+                await destination.stage("id", source.read())
 
 
 @pytest.mark.parametrize("split", [1, 31, 32, 33])
@@ -65,4 +63,5 @@ async def test_a_prefix_is_a_plain_relative_path(prefix: str) -> None:
 )
 def test_an_unfit_destination_is_an_obstacle(change: dict[str, object]) -> None:
     source = Measurement(exists=True, bytes=100, entries=2)
-    assert obstacle(source, replace(source, **change)) and not obstacle(source, source)
+    assert obstacle(source, replace(source, **change))
+    assert not obstacle(source, source)
