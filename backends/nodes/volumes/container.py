@@ -8,7 +8,7 @@ import json
 import re
 import secrets
 from collections.abc import AsyncGenerator, AsyncIterable, Mapping
-from typing import Any
+from typing import Any, cast
 
 from backends.model.api import Engine, EngineSession, Json, StreamUse
 from backends.model.relay import HELPER, NAME_PREFIX
@@ -142,10 +142,9 @@ async def feed(started: asyncio.Future[EngineSession], chunks: AsyncIterable[byt
 async def remove_writers(engine: Engine, staging: str) -> None:
     """Removes the helpers that write to a staging directory, including those of a killed process."""
     params = {"all": "1", "filters": json.dumps({"label": [f"{STAGING_LABEL}={staging}"]})}
-    found: Any
     try:
         async with asyncio.timeout(STALL_LIMIT):
-            while found := await engine.call("GET", "/containers/json", params=params):
+            while found := cast("Any", await engine.call("GET", "/containers/json", params=params)):
                 try:
                     with contextlib.suppress(NotFound):
                         await engine.call("DELETE", f"/containers/{found[0]['Id']}", params={"force": "1"})
