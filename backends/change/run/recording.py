@@ -109,6 +109,8 @@ def step_of(write: ApiCall, prepared: Prepared) -> Step:
         name = str(nested(write.body, "Name") or params.get("name", ""))
     elif action == "update" and (target := next((t for t in targets if t.kind == noun and name in ("", t.id)), None)):
         name, id, before = target.name, target.id, digest(target.before)
+    elif write.undo is not None:
+        id, name = name, write.undo.subjects[0]
     elif noun in _KINDS:
         id = prepared.bound.get((Kind(noun), name), "")
         if not id and (existing := getattr(prepared.snapshot, collection).get(name)) is not None:
