@@ -1,6 +1,6 @@
-"""``python -m tests.differential COUNT [SEED [stacks]]``: that many random commands on a lab of its own (root).
+"""``python -m tests.differential COUNT [SEED [stacks|data]]``: that many random commands on a lab of its own (root).
 
-With ``stacks``, most of them act on a whole stack.
+With ``stacks``, most of them act on a whole stack; with ``data``, on services with volumes.
 
 The run fails if something unpredicted happens, or a certain effect does not. A command that causes a loop of task
 rejections, of which its plan warned, is neither checked nor counted.
@@ -15,7 +15,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from tests.differential.commands import STACK_WEIGHTS, WEIGHTS, Commands
+from tests.differential.commands import DATA_WEIGHTS, STACK_WEIGHTS, WEIGHTS, Commands
 from tests.differential.trial import own_lab
 
 
@@ -49,9 +49,10 @@ async def main(count, seed, weights):
     print(f"{trial.halted} commands stopped at a dependency; what they had sent was compared")
     print(f"{trial.endless} commands caused a rejection loop and were not compared")
     print(f"{trial.sent.total()} commands, {len(trial.refused)} refused by the engine, {len(trial.findings)} findings")
+    print(f"{trial.markers.checked} new tasks were checked for their data; {trial.markers.missed} lacked it")
     return bool(trial.findings)
 
 
 if __name__ == "__main__":
-    weights = {(): WEIGHTS, ("stacks",): STACK_WEIGHTS}[tuple(sys.argv[3:])]
+    weights = {(): WEIGHTS, ("stacks",): STACK_WEIGHTS, ("data",): DATA_WEIGHTS}[tuple(sys.argv[3:])]
     sys.exit(asyncio.run(main(int(sys.argv[1]), int(sys.argv[2]) if sys.argv[2:] else 1, weights)))

@@ -104,6 +104,21 @@ class Commands:
         command = "true" if mode == "once" or "job" in mode else ""
         return "", f"service create {QUICK} --name {self.name('s')} {options} {self.pick(IMAGES)} {command}"
 
+    def data_create(self):
+        name = self.name("d")
+        source = self.pick(("common", "common,readonly", f"own{name}", f"only{name}", f"{name}-{{{{.Task.Slot}}}}"))
+        options = f"--name {name} --mount 'dst=/d,src={source}' {self.some('--pin-data', '--replicas 2')}"
+        return len(self.state.services) < 4 and ("", f"service create {QUICK} {QUICK_ROLLOUT} {options} {BOX}")
+
+    def data_keep(self):
+        name = self.named("services")
+        lines = (
+            *(f"service update -d --force {option} {name}" for option in ("", "--pin-data")),
+            f"dnet-tui move --replace {name} {self.node()}",
+            f"dnet-tui backup {name} {self.folder / self.name('backup')}",
+        )
+        return name and ("", self.pick(lines))
+
     def service_update(self):
         if not (name := self.named("services")):
             return None
@@ -392,6 +407,11 @@ WEIGHTS = {
     **{"container_run": 9, "container_act": 14, "task_container_act": 2},
     **{"network": 7, "volume": 4, "image": 5, "commit": 3, "prune": 6},
     **{"project_deploy": 5, "stack_rollback": 3, "stack_operate": 4},
+}
+#: Services with named volumes, and whatever may separate the two.
+DATA_WEIGHTS = {
+    **{"data_create": 8, "data_keep": 8, "service_update": 5, "service_scale": 3, "service_rollback": 2},
+    **{"service_rm": 2, "node_update": 5, "task_container_act": 2},
 }
 #: Mostly commands for a whole stack, with the changes by hand that they must cope with.
 STACK_WEIGHTS = {

@@ -59,7 +59,8 @@ def rejection_loops(warned, before: Inventory, after: Inventory, rejected):
 
 def _covers(predicted, observed):
     same = predicted[:2] == observed[:2] and predicted.node in ("", observed.node)
-    return same and predicted.name in ("*", observed.name)
+    pattern = r"\d+".join(map(re.escape, predicted.name.split("{{.Task.Slot}}")))
+    return same and (predicted.name == "*" or bool(re.fullmatch(pattern, observed.name)))
 
 
 def _is_optional(fact, effect):
@@ -187,6 +188,7 @@ def _settings(container):
 
 def _of_volumes(before, after):
     yield from (Fact("remove", "volume", name, node) for node, name in before.volumes.keys() - after.volumes.keys())
+    yield from (Fact("remove", "volume", name, node) for node, name in after.emptied)
     for node, name in after.volumes.keys() - before.volumes.keys():
         users = [c for (on, _), c in after.containers.items() if on == node and name in c["Mounts"]]
         if _GENERATED.fullmatch(name) and users:
@@ -263,7 +265,11 @@ def _new_tasks(effects, before, after, complete):
 
 def _named_volumes(task):
     mounts = task["Spec"].get("ContainerSpec", {}).get("Mounts", ())
-    return {mount["Source"] for mount in mounts if mount["Type"] == "volume" and mount.get("Source")}
+    return {
+        mount["Source"]
+        for mount in mounts
+        if mount["Type"] == "volume" and mount.get("Source") and not mount.get("ReadOnly")
+    }
 
 
 def _running(inventory):
@@ -273,6 +279,8 @@ def _running(inventory):
 def _data_left_behind(effects, before, after):
     """A replica that ran before, or a service's first task, starts on a node that did not have its named volume."""
     warned = {(e["owner"].partition(".")[0], e["name"]) for e in effects if e["action"] == "abandon"}
+    # The markers show whether a copy has the data.
+    copied = {(e["node"], e["name"]) for e in effects if (e["action"], e["kind"]) == ("create", "volume")}
     for task in (task for task in _running(after) if task.get("Slot")):
         service, node = after.service_of(task), after.host(task["NodeID"])
         slot = [old for old in before.tasks.values() if _slot(old) == _slot(task)]
@@ -282,7 +290,7 @@ def _data_left_behind(effects, before, after):
         first = all(old["ServiceID"] != task["ServiceID"] for old in _running(before))
         for volume in _named_volumes(task) if ran or first else ():
             empty = (node, volume) not in before.volumes and volume in before.volumes.values()
-            if empty and (service, volume) not in warned:
+            if empty and (service, volume) not in warned and (node, volume) not in copied:
                 yield f"{service} started on {node} without the data in {volume}"
 
 

@@ -27,6 +27,8 @@ class Inventory:
     """The node is empty for a network of the swarm."""
     containers: dict = field(default_factory=dict)
     volumes: dict = field(default_factory=dict)
+    emptied: set = field(default_factory=set)
+    """The volumes whose contents the last command replaced."""
     images: dict = field(default_factory=dict)
     membership: dict = field(default_factory=dict)
     """``active``, ``inactive`` or ``locked`` by node."""

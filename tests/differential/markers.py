@@ -43,6 +43,7 @@ class Markers:
         self.expected = {}
         """The last token by replica and volume."""
         self.checked = self.missed = 0
+        self._witnesses = {}
 
     def write(self, state: Inventory):
         writers = [use for use in uses(state) if use.writes and (use.node, use.volume) in state.volumes]
@@ -52,6 +53,15 @@ class Markers:
         for use in writers:
             self.expected[use.replica, use.volume] = token = uuid.uuid4().hex
             self._file(use).write_text(token)
+
+    def witness(self, volumes):
+        """Puts a new file into each (node, volume), to notice if its contents are replaced."""
+        self._witnesses = {key: self._folder_of(*key) / uuid.uuid4().hex for key in volumes}
+        for file in self._witnesses.values():
+            file.touch()
+
+    def emptied(self):
+        return {key for key, file in self._witnesses.items() if not file.exists()}
 
     def _file(self, use):
         return self._folder_of(use.node, use.volume) / use.replica

@@ -4,6 +4,7 @@ import pytest
 
 from tests.differential.compare import mismatches, rejection_loops
 from tests.differential.inventory import TASK_LABEL, Inventory
+from tests.differential.markers import Markers
 
 
 @pytest.mark.parametrize(("desired", "busy"), [("ready", True), ("running", True), ("shutdown", False)])
@@ -35,3 +36,23 @@ def test_completed_task_loses_its_volume_only_if_it_held_its_slot(condition, los
     before = Inventory(tasks={"old": old}, containers={("n", "c"): container})
     after = Inventory(tasks={"old": old, "new": old | {"ID": "new"}}, containers=before.containers)
     assert bool(mismatches([], before, after)) is lost
+
+
+@pytest.mark.parametrize(
+    ("node", "warned", "wrong"), [("a", 0, False), ("a", 1, True), ("b", 0, True), ("b", 1, False)]
+)
+def test_markers_tell_an_old_copy_from_the_current_one(tmp_path, node, warned, wrong):
+    def running(id, on):
+        task = {"ServiceID": "s", "Slot": 1, "NodeID": on, "DesiredState": "running", "Status": {"State": "running"}}
+        task["Spec"] = {"ContainerSpec": {"Mounts": [{"Type": "volume", "Source": "v"}]}}
+        nodes = {on: {"Description": {"Hostname": on}}}
+        return Inventory({"s": {"Spec": {"Name": "db"}}}, {id: task}, nodes, volumes={(on, "v"): "v"})
+
+    # GIVEN a replica that wrote on b, and then on a
+    markers = Markers(lambda on, _: tmp_path / on)
+    for on in "ba":
+        (tmp_path / on).mkdir()
+        markers.write(running("old", on))
+    # WHEN it restarts THEN both a missing and a false warning are findings
+    effects = [{"action": "abandon", "owner": "db.1", "name": "v", "certain": True}] * warned
+    assert bool([*markers.mismatches(effects, running("old", "a"), running("new", node))]) is wrong

@@ -17,7 +17,8 @@ from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.change.verbs import NOUNS, verbs_of
 from tests.differential import inventory
-from tests.differential.commands import DATABASE, QUICK, QUICK_ROLLOUT, TOO_MUCH, Commands
+from tests.differential.commands import DATA_WEIGHTS, DATABASE, QUICK, QUICK_ROLLOUT, TOO_MUCH, Commands
+from tests.differential.markers import uses
 from tests.differential.projects import LabProject
 from tests.differential.trial import own_lab
 from tests.lab.engine_api import wait_for
@@ -52,11 +53,37 @@ async def test_random_commands(trial, tmp_path):
     assert len(trial.sent) >= 15
 
 
+@pytest.mark.slow
+async def test_random_commands_on_data(trial, tmp_path):
+    # WHEN services with volumes are changed, pinned and moved THEN each has its data, unless the plan said otherwise
+    commands = Commands(trial.lab, 1, tmp_path, DATA_WEIGHTS)
+    while trial.sent.total() < 60:
+        await trial.run(*commands.next(trial.state))
+    assert trial.markers.checked > trial.markers.missed > 0
+
+
+@pytest.mark.slow
+async def test_stack_commands_on_data(trial, tmp_path):
+    async def warns(line, text):
+        assert text in " ".join((await trial.run("", line)).all_warnings), line
+
+    # GIVEN a stack with an unpinned volume
+    project = LabProject(tmp_path, "st", store={"image": BOX, "volumes": ["kept:/data"]})
+    await warns(project.deploy(), "Nothing keeps st_store")
+    # WHEN any command starts its task again THEN the plan says that it may miss its data
+    project.services["store"]["environment"] = {"A": "1"}
+    for line in (project.deploy(), "dnet-tui rollback -d st", "dnet-tui restart -d st"):
+        await warns(line, "without the data in st_kept")
+    await trial.run("", "dnet-tui stop st")
+    await warns("dnet-tui start -d st", "without the data in st_kept")
+
+
 async def test_every_verb(trial, tmp_path):
     await _anonymous_volumes(trial)
     await _inherited_volumes(trial)
     await _moves(trial, tmp_path)
     await _data_stays_behind(trial)
+    await _data_is_carried(trial, tmp_path)
     await _marked_nodes(trial)
     await _no_capacity(trial)
     await _overcommitted(trial, tmp_path)
@@ -172,6 +199,32 @@ async def _data_stays_behind(trial):
     await loses(f"service update -d {constraints} db", "The data in certs stays on worker1")
     await loses("node update --label-rm db worker2", "The service db stops")
     await trial.run("", "service rm db")
+
+
+async def _data_is_carried(trial, folder):
+    async def keeps_data(line, node, **options):
+        await trial.run("", line, **options)
+        (use,) = (use for use in uses(trial.state) if use.service == "ledger")
+        assert (use.node, trial.markers.has_data(use)) == (node, True), (line, trial.refused)
+
+    # GIVEN a service with a volume, free to run on either worker
+    options = "--name ledger --constraint node.role==worker --mount src=entries,dst=/db"
+    await trial.run("", f"service create {QUICK} {QUICK_ROLLOUT} {options} {BOX}")
+    (source,) = (use.node for use in uses(trial.state) if use.service == "ledger")
+    (destination,) = {"worker1", "worker2"} - {source}
+    # WHEN it is pinned, moved, rolled back or backed up THEN it has what it last wrote
+    await keeps_data("service update -d --force --pin-data ledger", source)
+    await keeps_data(f"dnet-tui move ledger {destination}", destination)
+    await keeps_data("service rollback -d ledger", destination)
+    await keeps_data(f"dnet-tui backup ledger {folder / 'ledger.tar'}", destination)
+    # WHEN it is restored after another write THEN it has what the backup held
+    await keeps_data(f"dnet-tui restore {folder / 'ledger.tar'}", destination, restores=dict(trial.markers.expected))
+    # WHEN it is sent back to the source THEN the plan names the older copy, as a loss
+    back = f"--constraint-rm node.hostname=={destination} --constraint-add node.hostname=={source}"
+    plan = await trial.run("", f"service update -d {back} ledger")
+    assert f"ledger starts on an older copy on {source}" in " ".join(plan.all_warnings)
+    assert plan.verdict is ConfirmationLevel.CONFIRM
+    await trial.run("", "service rm ledger")
 
 
 async def _marked_nodes(trial):

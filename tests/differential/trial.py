@@ -16,6 +16,7 @@ from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.change.run.outcome import OutcomeState
+from backends.change.run.procedure import ProcedureVerb
 from backends.change.run.watch import interest_for
 from backends.change.verbs import verb_of
 from tests.differential import inventory
@@ -59,10 +60,11 @@ class Trial:
             self._commit(node, *line.split()[1].split(":"))
             return None
         command = line if line.startswith(OWN_PROGRAM) else f"docker {line}"
-        request = parse_line(command)
+        request = parse_line(command.replace(" --pin-data", ""))
         assert isinstance(request, Request), (line, request)
-        request = replace(request, node=node)
+        request = replace(request, node=node, pin_data=" --pin-data" in command)
         self.markers.write(self.state)
+        self.markers.witness(self.state.volumes if isinstance(verb_of(request), ProcedureVerb) else ())
         self.markers.expected |= restores or {}
         changer = await Changer(self.cluster, Journal(None), "lab").for_request(request)
         prepared = await changer.prepare(request, replace(changer.environment, read_input=lambda: stdin), expected=())
@@ -73,7 +75,10 @@ class Trial:
         effects = [effect for step in prepared.plan.requests for effect in step.get("effects", ())]
         self.effects = effects
         self._warned |= warned_of_rejections(effects)
-        outcome = await changer.submit(prepared, override=True, on_waiting=self._watch)
+        if prepared.compiled.procedure is None:
+            outcome = await changer.submit(prepared, override=True, on_waiting=self._watch)
+        else:
+            outcome = (await changer.apply(prepared, lambda _: None, on_accepted=self._watch)).outcome
         self.cluster.watch(CONTAINERS)
         done = outcome.state is OutcomeState.DONE
         if "The remaining services were not changed" in outcome.message:
@@ -128,6 +133,7 @@ class Trial:
                     return await self.settle()
                 problems = self.state.unsettled()
                 if effects is not None:
+                    self.state.emptied = self.markers.emptied()
                     problems += mismatches(effects, before, self.state, complete=done)
                     problems = problems or list(self.markers.mismatches(effects, before, self.state))
             except EngineError as error:
