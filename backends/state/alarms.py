@@ -315,7 +315,7 @@ def _merge(old: Alarm, new: Alarm) -> Alarm:
     if not old.reason:
         return new
     if new.severity == "err" != old.severity:
-        return replace(new, since=old.since, preexisting=False, muted=old.muted)
+        return replace(new, since=old.since, preexisting=new.preexisting and new.rule == "data", muted=old.muted)
     recurred = old.resolved_at is not None
     if not recurred and (old.reason, old.error) == (new.reason, new.error):
         return old

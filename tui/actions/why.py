@@ -6,6 +6,7 @@ from functools import partial
 
 from backends.model import Key, Kind
 from backends.state.evaluation import services_health
+from backends.state.findings import findings
 from backends.state.known_causes import has_problem
 from backends.state.relations import relations
 from tui.actions.handlers import GoToFound, OpenHandler, needs_manager, page_key
@@ -29,8 +30,9 @@ def _locate(context: ActionContext, key: Key) -> Location | str:
     if (service := snapshot.services.get(key.id)) is not None:
         health = services_health(snapshot, snapshot.taken)[key.id]
         has_failed = any(task.failed for task in relations(snapshot).tasks_of(key.id))
+        lacks_data = any((f.check, f.key) == ("data", key) for f in findings(snapshot, snapshot.taken))
         if service.running >= health.desired > 0 and not (
-            has_failed or has_problem(health) or health.state == "updating"
+            has_failed or lacks_data or has_problem(health) or health.state == "updating"
         ):
             count = f"{health.desired} of {health.desired}"
             return f"{service.name} has all replicas, {count}; use :trace for connectivity problems"

@@ -113,7 +113,8 @@ async def run(connection: ConnectedCluster, args: CheckCommand) -> int:
         left = max(0.0, deadline - time.monotonic())
         limit = left if _ON_NODES.intersection(args.positionals) else min(left, node_timeout)
         result = await settle(cluster, replace(need, everywhere=True), limit)
-        if starting_links(cluster) and (left := deadline - _LINK_RESERVE - time.monotonic()) > 0:
+        is_patient = starting_links(cluster) or "data" in args.positionals
+        if is_patient and (left := deadline - _LINK_RESERVE - time.monotonic()) > 0:
             result = await settle(cluster, replace(need, everywhere=True), left)
     skipped = result.skipped
     if has_data and (nodes := {id for p in data_problems(cluster.snapshot) if not p.is_certain for id in p.nodes}):

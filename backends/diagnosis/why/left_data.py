@@ -57,9 +57,9 @@ def _advice(problem: DataProblem, fix: Fix, snapshot: Snapshot) -> Iterator[str]
         pin = constraint_for(snapshot.nodes[problem.strays[0].home], snapshot)
         yield f"docker stack deploy drops the pin, unless the file has {compose_line(pin)}."
     if unknown := [data.name for data in problem.stores if data.sharing == "unknown"]:
-        yield f"The service label {SHARED_LABEL}={','.join(unknown)} says that the storage is shared."
+        yield f"If the storage is shared, give the service the label {SHARED_LABEL}={','.join(unknown)}."
     else:
-        yield f"The service label {DISPOSABLE_LABEL}=true says that its data may be lost."
+        yield f"If its data may be lost, give the service the label {DISPOSABLE_LABEL}=true."
     kept = "the new copy" if problem.strays else "separate copies"
     yield f"To keep {kept}: {'; '.join(accept_commands(problem, snapshot))}"
 

@@ -52,7 +52,9 @@ def _arrivals(past: Past, service: Service) -> list[Task]:
 def _snapshot_at(past: Past, service: Service, arrival: Task) -> Snapshot:
     at = arrival.created or 0.0
     tasks = {task.id: task for task in past.tasks_of[service.id] if (task.created or 0.0) <= at}
-    tasks[arrival.id] = structs.replace(arrival, desired_state="running")
+    for task in {task.slot: task for task in tasks.values()}.values():
+        if task is arrival or not task.is_over or (task.since or 0.0) > at:
+            tasks[task.id] = structs.replace(task, desired_state="running")
     nodes: dict[str, Node] = {}
     for node in (*(node for _, node in past.sources.recorded.nodes), *past.nodes.values()):
         labels = {

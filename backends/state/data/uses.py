@@ -46,6 +46,7 @@ def _by_tasks(snapshot: Snapshot, service: Service, name: str) -> Iterator[DataU
     index = relations(snapshot)
     tasks = [task for task in reversed(index.tasks_of(service.id)) if task.node_id in snapshot.nodes]
     latest = {t.replica: t for t in tasks if (t.container_id or t.state == "running") and not t.is_delayed}
+    wanted = {task.replica for task in index.tasks_of(service.id) if task.is_desired}  # a removed replica keeps history
     failing: dict[tuple[int, str], bool] = {}
     for task in tasks:
         node, started = snapshot.nodes[task.node_id], _has_started(task, snapshot, failing.get(task.replica, False))
@@ -62,7 +63,7 @@ def _by_tasks(snapshot: Snapshot, service: Service, name: str) -> Iterator[DataU
                 writes=not all(mount.read_only for mount in mounts),
                 started=started,
                 running=running,
-                latest=latest.get(task.replica) is task and task.desired_state != "remove",
+                latest=latest.get(task.replica) is task and task.replica in wanted,
                 start=task.created or 0.0,
                 end=None if running else (task.since if task.is_over else task.updated) or 0.0,
             )

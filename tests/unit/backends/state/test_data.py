@@ -1,0 +1,170 @@
+"""Where data lives, and when it counts as left behind."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+from msgspec.structs import replace as changed
+
+from backends.change.service.returning import accept_commands, return_commands
+from backends.cluster.storage import network_mounts
+from backends.history.timeline.folding import fold_timeline
+from backends.history.timeline.sources import Recorded, Sources
+from backends.model import Kind, Mode, MountSpec, Node, Service, Snapshot, Task, Volume
+from backends.state.data.marks import marks
+from backends.state.data.problems import data_problems
+from backends.state.data.stores import store
+from backends.state.findings import findings
+
+T = 1_800_000_000.0
+NOW = T + 100_000
+DATA = MountSpec(source="data", target="/d")
+
+
+def swarm(*paths: str, mount: MountSpec = DATA, volumes: str | None = None, step: float = 100, **spec) -> Snapshot:
+    """Each path has one replica's nodes in order, with a dot for a deleted task. ``volumes`` are in order of age."""
+    service = Service(**{"id": "db", "name": "db", "replicas": len(paths), "mounts": (mount,), "created": T, **spec})
+    tasks = [
+        Task(
+            id=f"{service.id}{slot}.{n}",
+            service_id=service.id,
+            slot=slot,
+            node_id=node,
+            container_id=f"c{slot}.{n}",
+            state=(state := "running" if n == len(path) - 1 else "shutdown"),
+            desired_state=state,
+            created=T + n * step,
+            since=T + (n + (state == "shutdown")) * step,
+            mounts=(mount,),
+        )
+        for slot, path in enumerate(paths, 1)
+        for n, node in enumerate(path)
+        if node != "."
+    ]
+    copies = [Volume(name="data", node_id=id, created=T + n * step) for n, id in enumerate(volumes or "")]
+    return Snapshot(
+        nodes={id: Node(id=id, hostname=id, state="ready", availability="active") for id in "abc"},
+        services={service.id: service},
+        tasks={task.id: task for task in tasks},
+        volumes={volume.id: volume for volume in copies},
+        listed_on={} if volumes is None else {(Kind.VOLUME, id): NOW for id in "abc"},
+    )
+
+
+def marked(snapshot: Snapshot, ids: str, at: float) -> Snapshot:
+    labels = marks(["data"], snapshot, T + at)
+    return replace(snapshot, nodes={**snapshot.nodes, **{id: changed(snapshot.nodes[id], labels=labels) for id in ids}})
+
+
+def with_first_task(snapshot: Snapshot, **fields) -> Snapshot:
+    return replace(snapshot, tasks={**snapshot.tasks, "db1.0": changed(snapshot.tasks["db1.0"], **fields)})
+
+
+def bind(path: str, **tables: tuple[str, ...]) -> Snapshot:
+    return replace(swarm("ab", mount=MountSpec(type="bind", source=path)), network_mounts=tables)
+
+
+#: The node with the data; with a question mark if that is only suspected.
+CASES = {
+    "stayed": (swarm("aaa", volumes="a"), ""),
+    "moved, manager alone": (swarm("ab"), "a"),
+    "moved twice": (swarm("abc", volumes="abc"), "a"),
+    "returned": (swarm("aba", volumes="ab"), ""),
+    "returned, first task deleted": (swarm(".ba", volumes="ab"), ""),
+    "fixed, and Docker 20.10 reports a write as the creation": (marked(swarm("..ba", volumes="ba"), "a", 201), ""),
+    "drifted back after hours": (swarm("aba", volumes="ab", step=9000), "b"),
+    "sent back after hours": (swarm("aba", volumes="ab", step=9000, constraints=("node.hostname==a",)), ""),
+    "history deleted": (swarm("..bb", volumes="ab"), "a?"),
+    "copied by hand long ago": (swarm("..bb", volumes="ab", constraints=("node.hostname==b",)), ""),
+    "old copy removed": (swarm("ab", volumes="b"), ""),
+    "accepted": (marked(swarm("ab", volumes="ab"), "b", 101), ""),
+    "moved by us": (marked(swarm(".b", volumes="ab"), "b", 90), ""),
+    "back on the source of a move": (marked(swarm("..a", volumes="ab"), "b", 90), "b"),
+    "mark of an earlier service": (marked(swarm("a"), "b", -90), ""),
+    "never started": (with_first_task(swarm("ab", volumes="ab"), state="failed", message="starting"), ""),
+    "gave up at once": (with_first_task(swarm("ab", volumes="ab"), state="failed", exit_code=1, since=T + 2), ""),
+    "crashed": (with_first_task(swarm("ab", volumes="ab"), state="failed", exit_code=1), "a"),
+    "mount added by the update": (with_first_task(swarm("ab"), mounts=()), ""),
+    "replicas swapped": (swarm("ab", "ba"), ""),
+    "replicas swapped their own volumes": (swarm("ab", "ba", mount=MountSpec(source="d{{.Task.Slot}}")), "ab"),
+    "replica joined another": (swarm("a", ".ba"), "b"),
+    "scaled down": (swarm("b", volumes="ab"), ""),
+    "history of a removed replica": (swarm("c", "ab.", replicas=1), ""),
+    "global": (swarm("ab", mode=Mode.GLOBAL), ""),
+    "read-only": (swarm("ab", mount=changed(DATA, read_only=True)), ""),
+    "nfs": (swarm("ab", mount=changed(DATA, filesystem="nfs")), ""),
+    "nfs in the spec, but local volumes": (swarm("ab", mount=changed(DATA, filesystem="nfs"), volumes="ab"), "a"),
+    "plugin": (swarm("ab", mount=changed(DATA, driver="rexray")), ""),
+    "cluster volume": (swarm("ab", mount=changed(DATA, type="cluster")), ""),
+    "disposable volume": (swarm("ab", mount=changed(DATA, labels=("dnet-tui.disposable",))), ""),
+    "disposable by name": (swarm("ab", labels={"dnet-tui.disposable": "cache, data"}), ""),
+    "another is disposable": (swarm("ab", labels={"dnet-tui.disposable": "cache"}), "a"),
+    "shared by label": (swarm("ab", labels={"dnet-tui.shared": "true"}), ""),
+    "socket": (bind("/var/run/docker.sock"), ""),
+    "path, unknown": (bind("/srv/db"), "a?"),
+    "path, local": (bind("/srv/db", a=(), b=("/srv/d",)), "a"),
+    "path, exported by its first node": (bind("/srv/db/", a=(), b=("/srv",)), ""),
+}
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_data_counts_as_left_behind(name: str) -> None:
+    # GIVEN a history
+    snapshot, expected = CASES[name]
+    # WHEN it is judged
+    problems = data_problems(snapshot)
+    # THEN the node with the data is named, and only a certain loss is an error
+    assert "".join("".join(s.home for s in p.strays) + "?" * (not p.is_certain) for p in problems) == expected
+    severities = [finding.severity for finding in findings(snapshot, NOW) if finding.check == "data"]
+    assert severities == ["warn" if "?" in expected else "err"] * bool(expected)
+
+
+def test_the_manager_alone_says_what_is_unknown() -> None:
+    data = store(swarm("ab"), "data")
+    assert [(copy.exists, data.state_of(copy)) for copy in data.copies] == [(None, "left behind"), (True, "in use")]
+    assert (data.unknown, data.current) == (("c",), ("b",))
+
+
+def test_a_split_is_reported_once_until_it_is_accepted() -> None:
+    # GIVEN two services that write to one volume on different nodes
+    one, other = swarm("a"), swarm("b", id="web", name="web")
+    both = replace(one, services={**one.services, **other.services}, tasks={**one.tasks, **other.tasks})
+    # THEN one problem names both, until both copies are marked
+    (problem,) = data_problems(both)
+    assert "db on a and web on b" in problem.sentence(both)
+    assert len(accept_commands(problem, both)) == 2
+    assert not data_problems(marked(both, "ab", 1))
+
+
+def test_the_fix_opens_the_way_back() -> None:
+    # GIVEN that the node with the data is drained, and excluded by a constraint
+    snapshot = swarm("ab", constraints=("node.hostname != a", "node.hostname!=c"))
+    snapshot = replace(snapshot, nodes={**snapshot.nodes, "a": changed(snapshot.nodes["a"], availability="drain")})
+    # THEN the fix undoes both, and no more
+    node, service = return_commands(data_problems(snapshot)[0], snapshot)
+    assert "--availability active" in node
+    assert "update --constraint-rm 'node.hostname != a' --constraint-add node.hostname==a " in service
+
+
+@pytest.mark.parametrize(
+    ("snapshot", "periods"),
+    [
+        (swarm("abc"), [(T + 100, None)]),
+        (marked(swarm("aba"), "a", 101), [(T + 100, T + 200)]),
+        (marked(swarm("ab"), "b", 150), [(T + 100, T + 150)]),
+        (marked(swarm("ab"), "b", 90), []),
+    ],
+)
+def test_a_recording_shows_when_data_was_left(snapshot: Snapshot, periods: list[object]) -> None:
+    recorded = Recorded(spans=[(T, NOW)], tasks=[*snapshot.tasks.values()])
+    timeline = fold_timeline(Sources(since=T, until=NOW, now=NOW, snapshot=snapshot, live=False, recorded=recorded))
+    assert [(one.start, one.end) for one in timeline.incidents if one.kind == "data-left-behind"] == periods
+
+
+def test_mount_tables_show_network_storage_also_behind_links() -> None:
+    output = (
+        "/mnt/my nas/db\n\n/dev/sda1 / ext4 rw 0 0\nnas:/x /mnt/my\\040nas nfs4 rw 0 0\ng:/v /g fuse.glusterfs rw 0 0"
+    )
+    assert network_mounts(output, ["/data", "/missing/x"]) == ("/mnt/my nas", "/g", "/data")
+    assert network_mounts("", []) is None

@@ -1,0 +1,87 @@
+"""On a real swarm: a task leaves its data behind, and the commands of ``why`` return to it or accept the new copy."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import time
+from uuid import uuid4
+
+import pytest
+
+from tests.walk.test_deploy_walk import command
+
+pytestmark = pytest.mark.lab
+
+
+class Site:
+    def __init__(self, lab, folder):
+        self.lab, self.folder, self.docker, self.name = lab, folder, lab.manager.docker, f"left{uuid4().hex[:6]}"
+        self.home, self.other = lab.manager, next(node for node in lab.nodes.values() if node is not lab.manager)
+
+    def until(self, condition):
+        deadline = time.monotonic() + 90
+        while not condition():
+            assert time.monotonic() < deadline
+            time.sleep(0.2)
+
+    def container(self, node):
+        return node.docker("ps", "-qf", f"name={self.name}").strip()
+
+    def create(self, node, suffix=""):
+        flags = f"--name {self.name}{suffix} --constraint node.hostname=={node.name} --mount src={self.name},dst=/d"
+        self.docker(
+            *f"service create -d --no-resolve-image --init --update-monitor 1s {flags} lab/box:1 sleep 999".split()
+        )
+        self.until(
+            lambda: "Running" in self.docker("service", "ps", "--format", "{{.CurrentState}}", self.name + suffix)
+        )
+
+    def run(self, *args, code=0):
+        line = command(self.lab, self.folder, "ann", *args)
+        done = subprocess.run(line, capture_output=True, text=True, timeout=240, stdin=subprocess.DEVNULL)
+        assert done.returncode == code, done.stdout + done.stderr
+        return done.stdout if "--json" in args else done.stdout + done.stderr
+
+    def why(self):
+        return json.loads(self.run("why", "--json", self.name, code=1))
+
+
+@pytest.fixture
+def site(lab, tmp_path):
+    site = Site(lab, tmp_path)
+    site.create(site.home)
+    yield site
+    site.docker("service", "rm", *site.docker("service", "ls", "-qf", f"name={site.name}").split())
+    for node in (site.home, site.other):
+        site.until(lambda node=node: not node.docker("ps", "-aqf", f"name={site.name}").strip())
+        node.docker("volume", "rm", "-f", site.name)
+
+
+def test_our_change_fails_and_the_fix_returns_to_the_data(site):
+    # GIVEN a service with data
+    site.home.docker("exec", site.container(site.home), "touch", "/d/orders")
+    # WHEN an update sends it to another node
+    flags = f"--constraint-rm node.hostname=={site.home.name} --constraint-add node.hostname=={site.other.name}"
+    said = site.run("do", "--yes", "--", "docker", "service", "update", *flags.split(), site.name, code=1)
+    # THEN the change and check name the node with the data
+    assert f"behind on {site.home.name}" in said
+    assert f"behind on {site.home.name}" in site.run("check", "data", code=2)
+    # WHEN the fix runs
+    site.home.run("sh", "-ec", f"{site.why()['fix']} --detach")
+    site.until(lambda: site.container(site.home))
+    # THEN the data is back, and the problem is gone
+    assert "orders" in site.home.docker("exec", site.container(site.home), "ls", "/d")
+    site.run("check", "data")
+
+
+@pytest.mark.slow
+def test_a_split_volume_is_reported_until_it_is_accepted(site):
+    # GIVEN a second service with the same volume on another node
+    site.create(site.other, "-web")
+    entry = site.why()
+    assert entry["cause"] == "volume-split"
+    # WHEN the advised commands run
+    site.home.run("sh", "-ec", entry["advice"].partition("To keep separate copies: ")[2])
+    # THEN the problem is gone
+    site.run("check", "data")
