@@ -20,7 +20,7 @@ ANYWAY = "or add --skip-checks"
 async def check_destination(
     services: Sequence[Service], node: Node, copied: Collection[str], inspector: Inspector
 ) -> list[str]:
-    """``services`` have their new placement. Returns warnings, and raises ``BadCommand``."""
+    """``services`` have their new placement, and ``inspector`` queries ``node``. Returns warnings, or refuses."""
     ids, warnings = {service.id for service in services}, []
     tasks = {id: task for id, task in inspector.snapshot.tasks.items() if task.service_id not in ids}
     alone = replace(inspector.snapshot, nodes={node.id: node}, tasks=tasks)
@@ -31,11 +31,11 @@ async def check_destination(
             raise refuse(f"{node.name} cannot run {service.name}: {reason}", "NODE", f"choose another node, {ANYWAY}")
         for path in (mount.source for mount in service.mounts if mount.type == "bind" and "{{" not in mount.source):
             is_copied = any(f"{path}/".startswith(f"{name}/") for name in copied)
-            if not is_copied and await has_bind_source(inspector, path, node.id) is False:
+            if not is_copied and await has_bind_source(inspector, path, "") is False:
                 message = f"{service.name} mounts {path}, which is not copied and does not exist on {node.name}"
                 raise refuse(message, "NODE", f"create it there, {ANYWAY}")
     for image in sorted({service.image for service in services}):
-        if not await inspector.read(inspect_path("images", image), node.id):
+        if not await inspector.read(inspect_path("images", image)):
             warnings.append(await _pull_warning(image, node, inspector))
     return warnings
 

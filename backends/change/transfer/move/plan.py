@@ -79,7 +79,8 @@ async def draft(request: Move, inspector: Inspector, cluster: Cluster, env: Comm
     warnings = [*_warnings(state, inspector.snapshot)]
     if not request.options.flag("skip-checks"):
         planned = [checked_service(state.moved(spec), id).service for id, spec in specs.items()]
-        warnings += await check_destination(planned, node, [each.name for each in stores], inspector)
+        there = Inspector(inspector.snapshot, await cluster.engine_at(node.id))
+        warnings += await check_destination(planned, node, [each.name for each in stores], there)
     stops, starts = await planned_steps(request, users, inspector, state.moved)
     starts = [step for step in starts if step.parsed.collection == "services"]
     copying = helper_step(*_copy_effects(state.copied, node)), mark_step(node, (each.name for each in stores))

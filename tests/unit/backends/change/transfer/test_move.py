@@ -107,7 +107,8 @@ async def swarm(tmp_path, monkeypatch):
             await swarm.create("db", "--mount src=tables,dst=/db -e PASSWORD=hunter2")
             await swarm.create("app", "--mount src=tables,dst=/db,ro")
             swarm.host(SOURCE).data["tables"] = dict(DATA)
-            cluster.watch(Interest(kinds, frozenset(server.world.services)))
+            ids = frozenset(server.world.find("service", name)["ID"] for name in ("db", "app"))
+            cluster.watch(Interest(kinds, ids))
             yield swarm
 
 
