@@ -20,7 +20,8 @@ def padded(size: int) -> int:
 
 def member_size(header: bytes) -> int:
     """Raises ``ValueError`` unless the block is an intact POSIX tar header."""
-    total, size = sum(header) - sum(header[148:156]) + 8 * ord(" "), int(header[124:136].strip(b"\0 "), 8)
+    total = sum(header.translate(None, b"\0")) - sum(header[148:156]) + 8 * ord(" ")  # most bytes are zero
+    size = int(header[124:136].strip(b"\0 "), 8)
     if total != int(header[148:156].strip(b"\0 "), 8) or header[257:263] != b"ustar\0" or size < 0:
         raise ValueError("invalid header")
     return size

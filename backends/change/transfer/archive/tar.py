@@ -50,6 +50,24 @@ def _member(name: str, content: bytes) -> bytes:
     return info.tobuf(tarfile.USTAR_FORMAT) + content.ljust(padded(len(content)), b"\0")
 
 
+async def _batches(path: str, chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
+    """Yields a tar stream in large pieces, without its end."""
+    scanner, rest, batch, size = MemberScanner(path), b"", [], 0
+    async for chunk in chunks:
+        try:
+            count = scanner.scan(rest := rest + chunk)
+        except ValueError as error:
+            raise BackendError(f"{path} cannot be backed up: {error}.") from error
+        batch.append(rest[:count])
+        rest, size = rest[count:], size + count
+        if size >= _CHUNK:
+            yield b"".join(batch)
+            batch, size = [], 0
+    if not scanner.ended or not scanner.count or any(rest):
+        raise BackendError(f"The node sent only part of {path}.")
+    yield b"".join(batch)
+
+
 class _Archive:
     def __init__(self, file: BinaryIO, name: str) -> None:
         self.file, self.name, self.offset = file, name, 0
@@ -77,17 +95,14 @@ class ArchiveWriter(_Archive):
 
     async def add(self, path: str, chunks: AsyncIterator[bytes]) -> None:
         """Appends the members of a complete tar stream, which must all lie in ``path``."""
-        scanner, rest = MemberScanner(path), b""
-        async for chunk in chunks:
-            rest += chunk
-            try:
-                count = scanner.scan(rest)
-            except ValueError as error:
-                raise BackendError(f"{path} cannot be backed up: {error}.") from error
-            await self._write(rest[:count])
-            rest = rest[count:]
-        if not scanner.ended or not scanner.count or any(rest):
-            raise BackendError(f"The node sent only part of {path}.")
+        pending = asyncio.create_task(self._write(b""))
+        try:
+            async for batch in _batches(path, chunks):  # the next one arrives while this one is hashed and written
+                await pending
+                pending = asyncio.create_task(self._write(batch))
+            await pending
+        finally:
+            pending.cancel()
         await self._write(self._checksum())
 
     async def end(self) -> None:

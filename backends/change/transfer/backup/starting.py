@@ -25,4 +25,5 @@ async def start_in_order(run: Run[Any], users: Users, depends_on: DependsOn, so_
             problems.append(str(error))
         users = replace(users, services=tuple(user for user in users.services if user not in ready), containers=())
     if problems:
-        raise BackendError(" ".join((so_far, *problems)).lstrip())
+        hint = "To stop trying, as before another restore, run dnet-tui recover discard."
+        raise BackendError(" ".join((so_far, *problems)).lstrip(), hint=hint)

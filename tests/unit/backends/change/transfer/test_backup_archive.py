@@ -62,7 +62,8 @@ async def read(data: bytes) -> tuple[Manifest, list[bytes]]:
 
 
 @pytest.mark.parametrize("chunk", [7, 512, 700, 1 << 20])
-async def test_a_backup_returns_what_was_written(chunk: int) -> None:
+async def test_a_backup_returns_what_was_written(chunk: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("backends.change.transfer.archive.tar._CHUNK", chunk)
     # WHEN a volume arrives in chunks of any size
     manifest, (part,) = await read(await written(chunk=chunk))
     # THEN it is read back unchanged
