@@ -8,6 +8,7 @@ from functools import partial
 from operator import attrgetter
 from typing import NamedTuple
 
+from backends.change.cli.flag_error import refuse
 from backends.change.predict.data.starts import per_node_limit
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.node_queries import query_nodes
@@ -17,7 +18,7 @@ from backends.change.service.check import checked_service
 from backends.change.service.pinning import constraint_for, pin_of
 from backends.change.service.requests import is_rollback
 from backends.change.steps import Compiled, Pin, image_segments
-from backends.model import Node, Service, Snapshot
+from backends.model import STACK_LABEL, Node, Service, Snapshot
 from backends.model.base import PINNED_LABEL
 from backends.model.spec import as_object
 from backends.state.constraints import matching_nodes, platform_fits
@@ -39,10 +40,17 @@ class _NoPin(Exception):
     """Says why a group of services cannot be pinned."""
 
 
+class _UnknownHome(_NoPin):
+    """The data may well exist, on a node that could not be read."""
+
+
 async def choose_pins(
     compiled: Compiled, at_risk: Collection[str], inspector: Inspector, alongside: Sequence[Request]
 ) -> PinChoice:
-    """Covers the command's services, those ``at_risk``, and all that share data with them. Raises ``BackendError``."""
+    """Covers the command's services, those ``at_risk``, and all that share data with them.
+
+    Raises ``BackendError``, and ``BadCommand`` if pins are requested for data whose node is unknown.
+    """
     snapshot, written, choice = inspector.snapshot, _written(compiled), PinChoice([], [], [])
     removed = {step.parsed.name for step in compiled.writes if step.method == "DELETE"}
     services = {each.name: each for each in snapshot.services.values() if each.id not in removed} | written
@@ -61,6 +69,9 @@ async def choose_pins(
                 if unchecked:
                     choice.doubts.append(f"Not checked whether {listing(names)} left data on {listing(unchecked)}.")
         except _NoPin as reason:
+            if compiled.request.pin_data and isinstance(reason, _UnknownHome):
+                fix = "try again once all nodes can be reached (SSH or --via-swarm), or add a node.hostname constraint"
+                raise refuse(f"Cannot pin {listing(names)}: {reason}", "", fix) from None
             if compiled.request.pin_data or any(each.name in at_risk for each in group):
                 choice.obstacles.append(f"Cannot pin {listing(names)}: {reason}.")
             continue
@@ -183,8 +194,10 @@ async def _new_home(
 
     node = min(nodes, key=rank)
     unchecked = sorted(map(snapshot.node_name, unknown - {node.id}))
-    if unchecked and used & written:
-        raise _NoPin(f"no task shows where the data is, and it may be on {listing(unchecked)}")
+    new_stacks = {each.stack for each in group if each.stack} - {each.stack for each in snapshot.services.values()}
+    ran_before = used & written or any(v.labels.get(STACK_LABEL) in new_stacks for v in snapshot.volumes.values())
+    if unchecked and (ran_before or any(map(inspector.is_silent, unknown))):
+        raise _UnknownHome(f"no task shows where the data is, and it may be on {listing(unchecked)}")
     return node, unchecked
 
 

@@ -62,6 +62,10 @@ class Inspector:
         self._refreshed: set[str] = set()
         """IDs of the nodes and services that ``read_stores`` has read."""
 
+    def is_silent(self, node_id: str) -> bool:
+        """Returns whether a node did not answer in time, and so may answer the next attempt."""
+        return node_id in self._timed_out
+
     async def read_other_tasks(self) -> None:
         """Adds to ``self.snapshot`` the tasks that the user's docker command could affect indirectly.
 

@@ -10,6 +10,7 @@ import copy
 from backends.demo.engine_json import Obj, equivalent
 from backends.demo.http import HttpError
 from backends.demo.swarm.orchestrator import Orchestrator
+from backends.demo.swarm.placement import meets_constraints
 
 
 class Rollouts:
@@ -30,7 +31,11 @@ class Rollouts:
             raise HttpError(501, "rpc error: code = Unimplemented desc = service mode change is not allowed")
         if spec["Name"] != service["Spec"]["Name"]:
             raise HttpError(501, "rpc error: code = Unimplemented desc = renaming services is not supported")
-        differs = not equivalent(spec["TaskTemplate"], service["Spec"]["TaskTemplate"])
+        template = spec["TaskTemplate"]
+        live = [task for task in self.world.tasks_of(service["ID"]) if task["DesiredState"] in ("running", "ready")]
+        differs = not equivalent(template, service["Spec"]["TaskTemplate"]) and not (
+            live and all(_only_placement_differs(task, template, self.world.nodes) for task in live)
+        )
         attributes = self.orchestrator.store_spec(service, spec)
         self.world.changed("service", service)
         self.world.emit_swarm("service", "update", service["ID"], attributes)
@@ -149,3 +154,11 @@ class Rollouts:
         if status.get("State") in ("updating", "rollback_started"):
             operation = "rollback" if rollback else "update"
             self._status(service, status, "rollback_completed" if rollback else "completed", f"{operation} completed")
+
+
+def _only_placement_differs(task: Obj, template: Obj, nodes: dict[str, Obj]) -> bool:
+    """Swarm keeps such a task, provided that its node meets the new constraints."""
+    node = nodes.get(task.get("NodeID", ""))
+    if node is None or equivalent(task["Spec"], template) or not meets_constraints(node, template):
+        return False
+    return equivalent(task["Spec"] | {"Placement": {}}, template | {"Placement": {}})

@@ -100,6 +100,13 @@ async def test_a_wrong_pin_is_explained_instead(shop, flags, reason):
     assert reason in " ".join(plan.all_warnings)
 
 
+async def test_no_node_is_guessed_while_one_does_not_answer(shop):
+    # GIVEN a service without task history, and the demo's node that is down
+    await shop.send("docker service create --replicas 0 --name a --mount src=vx,dst=/x nginx")
+    [error] = await shop.try_plan("docker service scale --pin-data a=1")
+    assert "no task shows where the data is" in error.message
+
+
 async def test_a_pin_that_joins_two_writers_is_not_preselected(shop):
     await running(shop, "a", "x")
     assert (await shop.plan("docker service update --force a")).recommends_pins
