@@ -33,7 +33,7 @@ PLANS = {
     "docker service rm observe_node-exporter": ("down indefinitely",),  # has a task on a node that is down
     f"docker stack rm {STACK}": ("Permanently", "NOW AFTER", "2 services are down indefinitely"),
     f"dnet-tui stop {STACK}": ("NOW AFTER", "replicas 2 0", "y stop"),
-    "docker node update --availability drain worker-1": ("not move", "AFTER", "no node", "downtime", "y drain"),
+    "docker node update --availability drain worker-1": ("stays on", "AFTER", "no node", "downtime", "y drain"),
     "docker node demote manager-2": ("managers up 3 of 3 2 of 2", "role manager worker", "y demote"),
     "docker swarm leave --force": ("NOW AFTER managers up", "y leave"),
     "docker swarm init --force-new-cluster": ("✗ Changes that only", "permanently dropped", "becomes the only manager"),
@@ -44,6 +44,9 @@ PLANS = {
 async def first_screen(s: Stage, *lines: str) -> str:
     s.app.workspace.change(*lines, targets=())
     await s.see("details and command")
+    if "[x] Pin" in screen_text(s.app):  # without the pin, a plan has more to warn of
+        await s.pilot.press("space")
+        await s.see("[ ] Pin")
     return " ".join(screen_text(s.app).partition("╭")[2].replace("│", " ").split())
 
 
