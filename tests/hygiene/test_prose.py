@@ -20,7 +20,7 @@ ALLOWED = {
         timeline/deploys.py:_status_steps timeline/nodes.py:_add_current_state state/placement.py:_cluster_volumes
         pages/layers logs/feed""",
     "the kernel, firewalls and tools on a node": """
-        on_node/ diagnosis/firewall/ trace/suspects.py:length_filtered ip_routes_text
+        on_node/ diagnosis/firewall/ trace/suspects.py:length_filtered ip_routes_text nodes/volumes/container
         files/swarm_files joining/ports ssh/engine_access trace/pair.py:Pair""",
     "logs, and the labels of proxies": """
         timeline/host_logs timeline/log_messages timeline/failures url/gather url/logged url/scheme
