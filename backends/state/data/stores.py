@@ -239,6 +239,9 @@ def _strays(
         present = [use for use in uses if use.latest and use.writes and use.service_id == service.id]
         occupied = {use.node_id for use in present}
         vacant = [c for id, c in by_node.items() if id not in occupied and id in snapshot.nodes and c.first < math.inf]
+        if service.replicas == 1:  # a mark retires the copies that have not been used since
+            newest = max((copy.marked for copy in copies), default=0.0)
+            vacant = [c for c in vacant if max(c.marked, c.first, *(use.start for use in c.uses)) >= newest]
         for use in present if vacant else ():
             here = by_node.get(use.node_id) or DataCopy(node_id=use.node_id, exists=None)
             for there in vacant:

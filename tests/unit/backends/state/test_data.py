@@ -126,6 +126,11 @@ def test_the_manager_alone_says_what_is_unknown() -> None:
     assert (data.unknown, data.current) == (("c",), ("b",))
 
 
+def test_the_source_of_a_move_stays_an_old_copy() -> None:
+    data = store(marked(swarm("abc", volumes="abc"), "b", 90), "data")
+    assert [data.state_of(copy) for copy in data.copies] == ["old", "left behind", "in use"]
+
+
 def test_a_split_is_reported_once_until_it_is_accepted() -> None:
     # GIVEN two services that write to one volume on different nodes
     one, other = swarm("a"), swarm("b", id="web", name="web")
