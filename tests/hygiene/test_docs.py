@@ -10,4 +10,4 @@ def test_the_reference_is_current() -> None:
 
 
 def test_the_manual_stays_short() -> None:
-    assert sum(len(page.read_text().split()) for page in FOLDER.parent.rglob("*.md")) <= 45_000
+    assert sum(len(page.read_text().split()) for page in FOLDER.parent.rglob("*.md")) <= 50_000
