@@ -91,6 +91,8 @@ class Fix:
     """The service labels that ``Workload.relabel`` sets."""
     adds_group: bool = False
     """Whether it has ``--group-add``, which a stack file cannot express."""
+    keeps_data: bool = False
+    """Whether ``keeping_data`` has amended it."""
 
     @staticmethod
     def of(effect: FixEffect, start: LiteralString, *arguments: str | int, placeholders: tuple[str, ...] = ()) -> Fix:

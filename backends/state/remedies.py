@@ -104,6 +104,7 @@ class _RemedyFinder:
         self.placed = sum(map(is_replica, self.tasks))
         homes = data_nodes(self.service, snapshot) if self.service.replicas == 1 else set()
         self.homes = [one for one in self.nodes if {one.id, self.former.get(one.id, one).id} & homes]
+        self.elsewhere = "" if self.homes else ELSEWHERE
         self.shares_data = any("{{" not in mount.source for mount in local_data(self.service, snapshot))
         """True if replicas on one node would write to the same files."""
 
@@ -156,8 +157,7 @@ class _RemedyFinder:
         remedy = replace(parts[0], problem=merged("problem", "; "), text=merged("text", " and "))
         remedy = replace(remedy, warning=merged("warning", " "), advice=merged("advice", " "))
         if self.homes:
-            warning, advice = remedy.warning.replace(ELSEWHERE, ""), f"{remedy.advice} {move_advice(self.service)}"
-            remedy = replace(remedy, warning=warning.strip(), advice=advice.strip())
+            remedy = replace(remedy, advice=f"{remedy.advice} {move_advice(self.service)}".strip())
         if not all(part.flags or part.node_flags for part in parts):
             return replace(remedy, needs_pin=any(part.needs_pin for part in parts))
         if flags := [flag for part in parts for flag in part.node_flags]:
@@ -229,17 +229,17 @@ class _RemedyFinder:
             problem += f"; {'one' if key == 'node.hostname' else node.name} has the {subject}"
         if likeness and not rivals and re.fullmatch(r"[\w.-]+==[\w:./-]+", meant := f"{key}=={value}"):
             flags = (*remove, "--constraint-add", meant)
-            yield Remedy(node, "misspelt", problem, "correct the constraint", flags, warning=ELSEWHERE)
+            yield Remedy(node, "misspelt", problem, "correct the constraint", flags, warning=self.elsewhere)
         if is_label:
-            name, warning = wanted.key[len(_LABELS) :], ELSEWHERE
+            name, warning = wanted.key[len(_LABELS) :], self.elsewhere
             if old := node.labels.get(name):
                 warning += f" Tasks that need {name}={old} leave {node.name}."
             label = ("--label-add", f"{name}={wanted.value}")
-            yield Remedy(node, "label", problem, "add the label to a node", (), label, warning)
+            yield Remedy(node, "label", problem, "add the label to a node", (), label, warning.strip())
         if wanted in self.pins:
             yield Remedy(node, "constraint", problem, "pin it to the node that has its data", needs_pin=True)
         elif self.pins or not (is_label and local_data(self.service, self.snapshot)):
-            yield Remedy(node, "constraint", problem, "remove the constraint", remove, warning=ELSEWHERE)
+            yield Remedy(node, "constraint", problem, "remove the constraint", remove, warning=self.elsewhere)
 
     def _shortage(self, node: Node, total: int, amount: Callable[[Resources], int], show: Callable[[int], str]) -> str:
         if total < amount(self.service.resources):

@@ -17,7 +17,7 @@ from backends.change.compose.translate import translate, without_dots
 from backends.change.deploy.other_project import other_project_warnings
 from backends.change.deploy.requests import ComposeDeploy
 from backends.change.deploy.rotation import Rotation
-from backends.change.deploy.takeover import Takeover
+from backends.change.deploy.takeover import ComposeTakeover
 from backends.change.stack.compile import intercept, record_writes
 from backends.change.stack.compose_file import MISSING_DATA, Culprit, locate_cli_error
 from backends.change.stack.fingerprints import add_fingerprints
@@ -70,7 +70,7 @@ async def deploy(request: ComposeDeploy, recorder: Recorder, env: CommandEnviron
     responder.writes = await rotation.rewrite(responder.writes)
     # As with docker compose, a service whose profile is not active is left alone.
     responder.keep({f"{request.name}_{without_dots(name)}" for name in project.inactive})
-    takeover = Takeover(request, recorder, request.host or Snapshot())
+    takeover = ComposeTakeover(request, recorder, request.host or Snapshot())
     await takeover.plan(responder)
     await record_writes(request, responder, recorder, env, locate, state)
     recorder.steps = in_dependency_order(recorder.steps, file.depends_on, (HEALTHY, COMPLETED))

@@ -44,17 +44,19 @@ async def with_projects(
     request: ComposeDeploy, snapshot: Snapshot, engine: Lookup, env: CommandEnvironment
 ) -> tuple[ComposeDeploy, Snapshot]:
     """Fetches the connected node's Compose containers."""
-    found = {}
+    containers = {}
     with suppress(*() if request.options.flag("take-over") else (ApiError,)):  # a proxy may forbid the listing
         listed = await engine.call("GET", f"/containers/json{query(all='1', filters=filters(label=[PROJECT_LABEL]))}")
         decoded = decode.containers(json.dumps(listed).encode(), snapshot.node_id, time.time())
-        found = {each.id: each for each in decoded if not each.task_id}  # tasks inherit the labels of a Compose build
-    request = replace(request, host=replace(snapshot, containers=found))
-    return request, replace(snapshot, containers={**snapshot.containers, **found})
+        containers = {
+            each.id: each for each in decoded if not each.task_id
+        }  # tasks inherit the labels of a Compose build
+    request = replace(request, host=replace(snapshot, containers=containers))
+    return request, replace(snapshot, containers={**snapshot.containers, **containers})
 
 
 @dataclass
-class Takeover:
+class ComposeTakeover:
     """The part of one deploy's plan that concerns Compose."""
 
     request: ComposeDeploy

@@ -9,7 +9,6 @@ from itertools import pairwise
 
 from msgspec import structs
 
-from backends.change.service.pinning import constraint_for, names_node
 from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect, FixStep
 from backends.model import Service, Snapshot
@@ -19,8 +18,6 @@ from backends.state.data.stores import local_data
 from backends.util import quoting
 from backends.util.wording import listing
 
-_UPDATE = "docker service update"
-
 
 def fault_keeping_data(fault: NetworkFault, snapshot: Snapshot) -> NetworkFault:
     fix = keeping_data(fault.fix, snapshot)
@@ -29,32 +26,34 @@ def fault_keeping_data(fault: NetworkFault, snapshot: Snapshot) -> NetworkFault:
 
 def keeping_data(fix: Fix, snapshot: Snapshot) -> Fix:
     """Adds a constraint or a warning to a fix. If it would move a service off its data, only the warning remains."""
+    if fix.keeps_data:
+        return fix
     steps, notes = [], []
     for step in fix.steps:
         if (service := _restarted(step, snapshot)) is None or not local_data(service, snapshot):
             steps.append(step)
             continue
-        flags, note = _placement(shlex.split(step.command), service, snapshot)
+        words = shlex.split(step.command)
+        flags, note = _placement(words, service, snapshot)
         if flags is None:
             return NO_FIX.warned(note)
         notes.append(note)
         overlaps = service.running and service.update_config and service.update_config.order == "start-first"
-        if (
-            overlaps
-            and step.command.startswith(_UPDATE)
-            and not {"--update-order", "--replicas"} & {*step.command.split()}
-        ):
+        if overlaps and words[2] == "update" and not {"--update-order", "--replicas"} & {*words}:
             flags += ("--update-order", "stop-first")
             notes.append("With stop-first, two tasks do not write to its data at once.")
-        steps.append(replace(step, command=step.command.replace(_UPDATE, quoting.command_line(_UPDATE, *flags), 1)))
+        line = " ".join((quoting.join((*words[:3], *flags)), step.command.split(maxsplit=3)[3]))
+        steps.append(replace(step, command=line))
     if FixEffect.STOP_ENGINE in fix.effects:
         notes.append(_restart_note(fix.node, snapshot))
-    new = [note for note in notes if note not in fix.warning]
-    return replace(fix, steps=tuple(steps)).warned(" ".join((fix.warning, *new)).strip()) if new else fix
+    new = [note for note in notes if note]
+    return (
+        replace(fix, steps=tuple(steps), keeps_data=True).warned(" ".join((fix.warning, *new)).strip()) if new else fix
+    )
 
 
 def _restarted(step: FixStep, snapshot: Snapshot) -> Service | None:
-    if step.effects == (FixEffect.REPLACE_TASKS,) or step.command.startswith("docker service scale"):
+    if step.effects == (FixEffect.REPLACE_TASKS,) or step.command.split()[1:3] == ["service", "scale"]:
         with suppress(ValueError):
             name = shlex.split(step.command)[-1].partition("=")[0]
             return next((service for service in snapshot.services.values() if service.name == name), None)
@@ -63,6 +62,8 @@ def _restarted(step: FixStep, snapshot: Snapshot) -> Service | None:
 
 def _placement(words: list[str], service: Service, snapshot: Snapshot) -> tuple[tuple[str, ...] | None, str]:
     """Returns the flags that a command lacks, or ``None`` if it must not be offered, and a sentence that says why."""
+    from backends.change.service.pinning import constraint_for, names_node  # start-up loads no change module
+
     added, removed = ([b for a, b in pairwise(words) if a == f"--constraint-{verb}"] for verb in ("add", "rm"))
     if any(names_node(text) and "==" in text for text in added):
         return (), ""  # its rule chose that node for the data on it

@@ -24,9 +24,9 @@ def can_leave_data(service: Service, snapshot: Snapshot) -> bool:
     return len(matching_nodes(snapshot.nodes.values(), constraints)) > 1
 
 
-def advised(command: str, service: Service | None, snapshot: Snapshot) -> str:
+def advised(quoted_line: str, service: Service | None, snapshot: Snapshot) -> str:
     """Adds ``--pin-data`` to a docker command that replaces a service's tasks, if they could leave their data."""
-    return f"dnet-tui do --pin-data -- {command}" if service and can_leave_data(service, snapshot) else command
+    return f"dnet-tui do --pin-data -- {quoted_line}" if service and can_leave_data(service, snapshot) else quoted_line
 
 
 def move_advice(service: Service) -> str:
