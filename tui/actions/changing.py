@@ -174,6 +174,10 @@ def _pin(context: ActionContext) -> ChangeLines:
     return _service_lines(context, "pin", context.arguments, "update", "--pin-data")
 
 
+def _is_pinned(context: ActionContext) -> Applies:
+    return can_change_row(context) if PINNED_LABEL in getattr(selected(context), "labels", ()) else "it is not pinned"
+
+
 def _unpin(context: ActionContext) -> ChangeLines:
     from backends.change.service.pinning import unpin_command
 
@@ -382,9 +386,17 @@ CHANGING: tuple[ActionSpec, ...] = (
         "",
         _pin,
         keys=(),
+        minor=True,
     ),
     _service(
-        "unpin", "unpin", "Lets the service run on other nodes again; its data does not follow.", "", _unpin, keys=()
+        "unpin",
+        "unpin",
+        "Lets the service run on other nodes again; its data does not follow.",
+        "",
+        _unpin,
+        when=_is_pinned,
+        keys=(),
+        minor=True,
     ),
     _service(
         "remove",
