@@ -1,4 +1,4 @@
-"""Finds the times at which a task left its data behind, by judging each change of node as things stood then."""
+"""Finds the times at which a task left its data behind, by checking each change of node as things stood then."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from backends.model.wire import rfc3339
 from backends.state.data.marks import MARK_PREFIX, marked_at
 from backends.state.data.problems import DataProblem, data_problem, data_problems
 
-#: Only the last changes of node are judged, since a crash loop may have thousands.
+#: Only the last changes of node are checked, since a crash loop may have thousands.
 _MAX_MOVES = 20
 
 

@@ -40,7 +40,7 @@ class _RelayLabelWire(Wire):
     run: str | None = field(default=None, name=RUN_LABEL)
 
 
-class _MountWire(Wire):
+class _TaskMountWire(Wire):
     Type: str = "volume"
     Source: str = ""
     Target: str = ""
@@ -50,7 +50,7 @@ class _MountWire(Wire):
 class _ContainerImageWire(Wire):
     Image: str = ""
     Labels: _RelayLabelWire | None = None
-    Mounts: list[_MountWire] | None = None
+    Mounts: list[_TaskMountWire] | None = None
 
 
 class _AttachmentSpecWire(Wire):

@@ -25,7 +25,8 @@ _STORES: Memo[dict[str, DataStore]] = Memo()
 
 
 def store_named(snapshot: Snapshot, name: str) -> DataStore:
-    known = _STORES.get(snapshot, (snapshot,), dict)
+    s = snapshot
+    known = _STORES.get(s, (s.services, s.tasks, s.containers, s.volumes, s.nodes, s.listed_on, s.network_mounts), dict)
     return known.get(name) or known.setdefault(name, store(snapshot, name))
 
 

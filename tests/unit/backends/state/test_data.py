@@ -112,7 +112,7 @@ CASES = {
 def test_data_counts_as_left_behind(name: str) -> None:
     # GIVEN a history
     snapshot, expected = CASES[name]
-    # WHEN it is judged
+    # WHEN it is checked
     problems = data_problems(snapshot)
     # THEN the node with the data is named, and only a certain loss is an error
     assert "".join("".join(s.home for s in p.strays) + "?" * (not p.is_certain) for p in problems) == expected
