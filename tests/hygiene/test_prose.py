@@ -18,7 +18,7 @@ ALLOWED = {
     "messages of the engine": """
         engine/responses model/wire/ change/run/progress change/run/one_off.py operations/files/writing
         timeline/deploys.py:_status_steps timeline/nodes.py:_add_current_state state/placement.py:_cluster_volumes
-        pages/layers logs/feed""",
+        pages/layers logs/feed data/uses.py:_has_started""",
     "the kernel, firewalls and tools on a node": """
         on_node/ diagnosis/firewall/ trace/suspects.py:length_filtered ip_routes_text nodes/volumes/container
         files/swarm_files joining/ports ssh/engine_access trace/pair.py:Pair""",
