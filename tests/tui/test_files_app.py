@@ -193,4 +193,4 @@ async def test_volume_is_browsed_through_a_container_that_mounts_it() -> None:
         await s.line("volumes cache")
         await s.see("registry-cache")
         await s.pilot.press("f")
-        await s.see("the demo can browse only")
+        await s.see("The demo can browse only")

@@ -44,10 +44,10 @@ class FileSource:
             return Container(id=self._helper[0], name=name, node_id=node_id, labels={HELPER: "1"})
 
     async def folder(self, path: str) -> Folder:
-        found = await list_folder(self._cluster, await self.container(), self.root + path)
-        if not f"{found.path}/".startswith(f"{self.root}/"):
+        listed = await list_folder(self._cluster, await self.container(), self.root + path)
+        if not f"{listed.path}/".startswith(f"{self.root}/"):
             raise BackendError(f"{path} is a link that leads out of the volume.")
-        return replace(found, path=found.path.removeprefix(self.root) or "/")
+        return replace(listed, path=listed.path.removeprefix(self.root) or "/")
 
     async def close(self) -> None:
         async with self._lock:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import glob
 import os
 import re
 import socket
@@ -55,12 +54,13 @@ def paths(typed: str, file_type: YamlFileType | None = None) -> tuple[tuple[str,
 
 def backups(typed: str) -> dict[str, os.stat_result]:
     """Returns the tar files whose path starts with ``typed``: an exact match, then the newest first."""
-    found, start = {}, folders.expand(typed)
-    for path in glob.iglob(f"{glob.escape(start)}*"):
-        with contextlib.suppress(OSError):
-            if (path == start or path.endswith(".tar")) and os.path.isfile(path):
-                found[path] = os.stat(path)
-    return dict(sorted(found.items(), key=lambda item: (item[0] != start, -item[1].st_mtime)))
+    files, start = {}, folders.expand(typed)
+    folder = start[: start.rfind("/") + 1]
+    with contextlib.suppress(OSError, ValueError):
+        for path in (folder + name for name in os.listdir(folder or ".")):
+            if path.startswith(start) and (path == start or path.endswith(".tar")) and os.path.isfile(path):
+                files[path] = os.stat(path)
+    return dict(sorted(files.items(), key=lambda item: (item[0] != start, -item[1].st_mtime)))
 
 
 def _is_other_yaml(path: str, file_type: YamlFileType) -> bool:
