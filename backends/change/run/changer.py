@@ -44,7 +44,7 @@ from backends.change.run.left_data import new_network_mounts, with_left_data
 from backends.change.run.moves import move_watches
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import OverwriteCheck
-from backends.change.run.procedure import ProcedureVerb, Run
+from backends.change.run.procedure import ProcedureRun, ProcedureVerb
 from backends.change.run.progress import pull
 from backends.change.run.recording import WriteRecorder, record_of
 from backends.change.run.report import ChangeResult, target_noun
@@ -382,7 +382,8 @@ class Changer:
             node=snapshot.node_id if verb.is_node_local(planned.request, snapshot) else "",
             objects=tuple(f"{kind}/{id}" for (kind, _), id in bound.items()),
         )
-        return Prepared(planned, snapshot, entry, bound, planned.pinned and self._prepared(planned.pinned, snapshot))
+        pinned = self._prepared(planned.pinned, snapshot) if planned.pinned else None
+        return Prepared(planned, snapshot, entry, bound, pinned)
 
     def operation(self, title: str, parts: Sequence[Prepared], restores: Sequence[Request] = ()) -> Operation:
         """Creates an ``Operation``, which saves the progress of a sequence of docker commands to a file.
@@ -554,13 +555,13 @@ class Changer:
 
     def procedure(
         self, prepared: Prepared, operation: Operation, on_progress: ProgressCallback, on_waiting: AcceptedCallback
-    ) -> Run[Any]:
+    ) -> ProcedureRun[Any]:
         """Returns the run of a prepared procedure, without starting it. Raises ``ReadOnly``."""
         self.require_writable()
         verb = verb_of(prepared.compiled.request)
         assert isinstance(verb, ProcedureVerb)
         prepared = replace(prepared, entry=replace(prepared.entry, time=self.now()))
-        return Run(verb, prepared, operation, self.cluster, self.journal, self.clock, on_progress, on_waiting)
+        return ProcedureRun(verb, prepared, operation, self.cluster, self.journal, self.clock, on_progress, on_waiting)
 
     async def _rolled_back(
         self, prepared: Prepared, failed: ChangeResult, on_progress: ProgressCallback, on_accepted: AcceptedCallback

@@ -84,9 +84,9 @@ class ProcedureVerb(Verb[R], Generic[R, S]):
     """Returns the steps with their effects, and the first state as ``procedure``. Raises ``BadCommand`` or
     ``BackendError``.
     """
-    forward: Callable[[Run[S]], Awaitable[str]]
+    forward: Callable[[ProcedureRun[S]], Awaitable[str]]
     """Does whatever is left, and returns the success message. Raises ``BackendError`` or ``OSError``."""
-    back: Callable[[Run[S]], Awaitable[str]]
+    back: Callable[[ProcedureRun[S]], Awaitable[str]]
     """Undoes whatever was done, and returns a sentence on the result. If it raises, the record is kept."""
     remaining: Callable[[S, bool], Remaining | str]
     """Describes finishing or, given ``True``, undoing. A string says why that is impossible."""
@@ -134,7 +134,7 @@ def blocking_records(journal: Journal, cluster: Cluster, locks: Iterable[str]) -
 
 
 @dataclass
-class Run(Generic[S]):
+class ProcedureRun(Generic[S]):
     """One attempt to carry out, finish or undo a procedure."""
 
     verb: ProcedureVerb[Any, S]

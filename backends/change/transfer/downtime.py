@@ -8,11 +8,11 @@ from functools import partial
 from typing import Any
 
 from backends.change.run.identity import digest
-from backends.change.run.procedure import Run
+from backends.change.run.procedure import ProcedureRun
 from backends.change.stack.stopping import started, stopped
 from backends.change.steps import ApiCall, filters, inspect, query, segment
 from backends.change.transfer.holding import held, holder, released
-from backends.change.transfer.users import ServiceUser, Users, active_containers, is_reproducible, placed
+from backends.change.transfer.users import DataUsers, ServiceUser, active_containers, is_reproducible, placed
 from backends.model import Container, Kind, Node, Task
 from backends.model.spec import Spec, nested, replicas
 from backends.model.wire import rfc3339
@@ -27,7 +27,7 @@ _KILL_MARGIN = 5.0
 _KILLED = "137"
 
 
-async def stop(run: Run[Any], users: Users) -> None:
+async def stop(run: ProcedureRun[Any], users: DataUsers) -> None:
     """Stops the users, and waits until their containers have exited. Raises ``BackendError``."""
     for user in users.services:
         spec = (await run.service(user.id)).get("Spec")
@@ -54,13 +54,13 @@ async def stop(run: Run[Any], users: Users) -> None:
                 )
 
 
-async def hold(run: Run[Any], user: ServiceUser, change: Callable[[Spec], Spec] = lambda spec: spec) -> None:
+async def hold(run: ProcedureRun[Any], user: ServiceUser, change: Callable[[Spec], Spec] = lambda spec: spec) -> None:
     """In one update, applies ``change`` to a service, stops it and confines it to its homes."""
     title, nodes = run.operation.record.title, await _node_ids(run)
     await run.update_service(user.id, lambda spec: stopped(held(change(released(spec)), title, user.homes, nodes)))
 
 
-async def wait_for_exit(run: Run[Any], users: Users) -> None:
+async def wait_for_exit(run: ProcedureRun[Any], users: DataUsers) -> None:
     limit = max((user.grace for user in users.services), default=0) + _STOP_MARGIN
     deadline, nodes = run.clock.monotonic() + limit, {place.node for place in users.places}
     while True:
@@ -77,7 +77,7 @@ async def wait_for_exit(run: Run[Any], users: Users) -> None:
         await run.clock.sleep(_POLL)
 
 
-async def check_stopped(run: Run[Any], users: Users) -> None:
+async def check_stopped(run: ProcedureRun[Any], users: DataUsers) -> None:
     """Raises ``BackendError`` if someone has started or changed a user since ``stop``, or taken a lock."""
     await run.confirm_locks()
     names = {user.id: user.name for user in users.services} | {user.id: user.name for user in users.containers}
@@ -86,7 +86,7 @@ async def check_stopped(run: Run[Any], users: Users) -> None:
         raise BackendError(f"Someone started or changed {listing(changed)} during the copy.")
 
 
-async def start(run: Run[Any], users: Users, final: Callable[[Spec], Spec] | None = None) -> None:
+async def start(run: ProcedureRun[Any], users: DataUsers, final: Callable[[Spec], Spec] | None = None) -> None:
     """Starts the held services and the containers, and ends the hold. ``final`` changes the specs for good.
 
     Raises ``BackendError`` after trying all. A service that fails stays confined to its data.
@@ -100,7 +100,7 @@ async def start(run: Run[Any], users: Users, final: Callable[[Spec], Spec] | Non
         raise BackendError(" ".join(problems.values()))
 
 
-async def launch(run: Run[Any], users: Users) -> dict[str, str]:
+async def launch(run: ProcedureRun[Any], users: DataUsers) -> dict[str, str]:
     """Starts the users, and waits for those that ran before. Returns a sentence for each that failed, by ID."""
     problems, awaited = dict[str, str](), []
 
@@ -124,7 +124,9 @@ async def launch(run: Run[Any], users: Users) -> dict[str, str]:
     return problems | await run.wait(awaited)
 
 
-async def release(run: Run[Any], services: Sequence[ServiceUser], final: Callable[[Spec], Spec] | None = None) -> None:
+async def release(
+    run: ProcedureRun[Any], services: Sequence[ServiceUser], final: Callable[[Spec], Spec] | None = None
+) -> None:
     """Ends the hold. The spec is written twice, so that a rollback cannot restore a stopped or outdated one."""
     for user in services:
         for _ in range(2):
@@ -133,7 +135,7 @@ async def release(run: Run[Any], services: Sequence[ServiceUser], final: Callabl
                 await run.update_service(user.id, lambda now: (final or released)(released(now)), always=True)
 
 
-async def _scale_up(run: Run[Any], user: ServiceUser, spec: Spec) -> None:
+async def _scale_up(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> None:
     """Replicas on several nodes start one by one, each time with one more node allowed."""
     if stopped(spec) is spec:
         await _wait_for_old_tasks(run, user)
@@ -154,7 +156,7 @@ async def _scale_up(run: Run[Any], user: ServiceUser, spec: Spec) -> None:
             raise BackendError(f"Swarm did not place replica {count} on {run.cluster.snapshot.node_name(homes[-1])}.")
 
 
-async def _wait_for_old_tasks(run: Run[Any], user: ServiceUser) -> None:
+async def _wait_for_old_tasks(run: ProcedureRun[Any], user: ServiceUser) -> None:
     """Swarm would start a new task while the one that was scaled away still writes to the same data."""
     since = run.clock.monotonic()
     while nodes := {task.node_id for task in await tasks_of(run, user) if task.holds_resources}:
@@ -166,7 +168,7 @@ async def _wait_for_old_tasks(run: Run[Any], user: ServiceUser) -> None:
         await run.clock.sleep(_POLL)
 
 
-async def _assigned(run: Run[Any], user: ServiceUser, count: int) -> tuple[str, ...]:
+async def _assigned(run: ProcedureRun[Any], user: ServiceUser, count: int) -> tuple[str, ...]:
     deadline = run.clock.monotonic() + _ASSIGN_TIMEOUT
     while True:
         tasks = (task for task in await tasks_of(run, user) if task.node_id and task.desired_state != "remove")
@@ -176,18 +178,18 @@ async def _assigned(run: Run[Any], user: ServiceUser, count: int) -> tuple[str, 
         await run.clock.sleep(_POLL)
 
 
-async def tasks_of(run: Run[Any], user: ServiceUser) -> list[Task]:
+async def tasks_of(run: ProcedureRun[Any], user: ServiceUser) -> list[Task]:
     try:
         return [*(await fetch_tasks(run.cluster.engine, run.cluster.snapshot, {"service": [user.id]})).values()]
     except NotFound:
         return []
 
 
-async def _node_ids(run: Run[Any]) -> list[str]:
+async def _node_ids(run: ProcedureRun[Any]) -> list[str]:
     return [node.id for node in await run.cluster.engine.list(Kind.NODE) if isinstance(node, Node)]
 
 
-async def _active(run: Run[Any], users: Users) -> list[tuple[str, Container]]:
+async def _active(run: ProcedureRun[Any], users: DataUsers) -> list[tuple[str, Container]]:
     return [
         (node_id, container)
         for node_id in sorted({place.node for place in users.places})
@@ -195,7 +197,7 @@ async def _active(run: Run[Any], users: Users) -> list[tuple[str, Container]]:
     ]
 
 
-async def _digests(run: Run[Any], users: Users) -> dict[str, str]:
+async def _digests(run: ProcedureRun[Any], users: DataUsers) -> dict[str, str]:
     """The previous spec and the start time also reveal a user that was started and stopped again."""
     digests = {}
     for user in users.services:
@@ -206,7 +208,7 @@ async def _digests(run: Run[Any], users: Users) -> dict[str, str]:
     return digests
 
 
-async def _exit_code(run: Run[Any], node_id: str, container: Container) -> str:
+async def _exit_code(run: ProcedureRun[Any], node_id: str, container: Container) -> str:
     engine = await run.cluster.engine_at(node_id)
     if details := await inspect(engine, "containers", container.id):
         return str(nested(details, "State", "ExitCode"))

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from backends.change.effects import Action, PredictedEffect
-from backends.change.run.procedure import Run
+from backends.change.run.procedure import ProcedureRun
 from backends.change.steps import ApiCall, Recorder, inspect, segment
 from backends.model import Kind, Node
 from backends.model.spec import nested
@@ -22,7 +22,7 @@ def mark_step(node: Node, names: Iterable[str]) -> ApiCall:
     return ApiCall("POST", f"/nodes/{segment(node.id)}/update", effects=(effect,))
 
 
-async def mark_current(run: Run[Any], node_id: str, names: Iterable[str]) -> None:
+async def mark_current(run: ProcedureRun[Any], node_id: str, names: Iterable[str]) -> None:
     engine = run.cluster.engine
     nodes = {node.id: node for node in await engine.list(Kind.NODE) if isinstance(node, Node)}
     now = rfc3339.parse(nested(await engine.call("GET", "/info"), "SystemTime")) or run.clock.time()

@@ -69,7 +69,7 @@ class ContainerUser:
 
 
 @dataclass(frozen=True, slots=True)
-class Users:
+class DataUsers:
     services: tuple[ServiceUser, ...] = ()
     containers: tuple[ContainerUser, ...] = ()
     """The running standalone containers."""
@@ -87,7 +87,7 @@ class Users:
         return tuple(sorted(owners | {f"{place.kind} {place.name}" for place in self.places}))
 
 
-async def active_containers(engine: Engine, node_id: str, users: Users) -> list[Container]:
+async def active_containers(engine: Engine, node_id: str, users: DataUsers) -> list[Container]:
     """Returns the node's containers that use one of the places now, without dnet-tui's helpers."""
     places = [place for place in users.places if place.node == node_id]
     return [
@@ -112,12 +112,12 @@ async def find_users(
     *,
     writers_only: bool = False,
     returns: bool = True,
-) -> Users:
+) -> DataUsers:
     """Returns ``services`` without jobs, plus whatever else runs on the data. Fetches their tasks into ``inspector``.
 
     Raises ``BadCommand`` if one cannot be stopped or, with ``returns``, could not start again where it is.
     """
-    users = Users(places=tuple(sorted(set(places))), writers_only=writers_only)
+    users = DataUsers(places=tuple(sorted(set(places))), writers_only=writers_only)
     found, containers = {service.id: service for service in services if not service.is_job}, []
     engines = await reach(cluster, (place.node for place in users.places))
     for node_id, engine in engines.items():
@@ -208,14 +208,14 @@ def helper_step(*effects: PredictedEffect) -> ApiCall:
     return ApiCall("POST", "/containers/create", effects=effects)
 
 
-def restart_effects(users: Users) -> tuple[PredictedEffect, ...]:
+def restart_effects(users: DataUsers) -> tuple[PredictedEffect, ...]:
     """The effects of finishing or undoing a procedure, which depend on how far it got."""
     named = [*(("service", s.name) for s in users.services), *(("container", c.name) for c in users.containers)]
     return tuple(PredictedEffect(Action.RESTART, kind, name, certain=False) for kind, name in named)
 
 
 async def planned_steps(
-    request: Request, users: Users, inspector: Inspector, final: Callable[[Spec], Spec] | None = None
+    request: Request, users: DataUsers, inspector: Inspector, final: Callable[[Spec], Spec] | None = None
 ) -> tuple[list[ApiCall], list[ApiCall]]:
     """Returns the writes that stop the users and those that start them again, with their effects.
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import posixpath
+import secrets
 
 from backends.demo.engine_json import Obj, hex_id
 from backends.demo.make.service import service_networks
@@ -219,7 +220,8 @@ def _mounts(container_spec: Obj) -> list[Obj]:
     result = []
     for mount in container_spec.get("Mounts") or ():
         volume = mount["Type"] == "volume"
-        source = f"/var/lib/docker/volumes/{mount['Source']}/_data" if volume else mount.get("Source", "")
+        name = mount.get("Source") or (secrets.token_hex(32) if volume else "")
+        source = f"/var/lib/docker/volumes/{name}/_data" if volume else name
         result.append(
             {
                 "Type": mount["Type"],
@@ -229,7 +231,7 @@ def _mounts(container_spec: Obj) -> list[Obj]:
                 "RW": not mount.get("ReadOnly", False),
                 "Propagation": "" if volume else "rprivate",
             }
-            | ({"Name": mount["Source"], "Driver": "local"} if volume else {})
+            | ({"Name": name, "Driver": "local"} if volume else {})
         )
     for kind, folder in (("Configs", ""), ("Secrets", "/run/secrets")):
         for reference in container_spec.get(kind) or ():

@@ -21,7 +21,7 @@ class SavedNode(Struct, frozen=True):
     role: str = ""
 
 
-class Part(Struct, frozen=True, kw_only=True):
+class BackupPart(Struct, frozen=True, kw_only=True):
     """One node's copy of a volume or of a bind mount's source."""
 
     path: Annotated[str, Meta(pattern=r"\A(volumes|binds)/[A-Za-z0-9_][A-Za-z0-9_.@-]*\Z")]
@@ -71,7 +71,7 @@ class Manifest(Struct, frozen=True, kw_only=True):
     omitted: tuple[str, ...] = ()
     """The mounts that it lacks, each with the reason."""
     nodes: dict[str, SavedNode] = {}
-    parts: tuple[Part, ...] = ()
+    parts: tuple[BackupPart, ...] = ()
     services: dict[str, dict[str, Any]] = {}
     """Specs by name, with network names in place of IDs."""
     networks: dict[str, dict[str, Any]] = {}

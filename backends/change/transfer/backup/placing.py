@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from backends.change.cli.flag_error import FlagError, did_you_mean, refuse
 from backends.change.service.check import checked_service
 from backends.change.service.pinning import conflicts, constraint_for, constraints_of, names_node, pinned, unpinned
-from backends.change.transfer.archive.manifest import Manifest, Part
+from backends.change.transfer.archive.manifest import BackupPart, Manifest
 from backends.change.transfer.backup.selection import node_named
 from backends.change.transfer.holding import with_constraints
 from backends.change.transfer.users import is_reproducible
@@ -72,7 +72,7 @@ class Placing:
             result.setdefault(old, min(costs)[-1] if costs else self._snapshot.node_id)
         return result
 
-    def _present_nodes(self, part: Part) -> set[str]:
+    def _present_nodes(self, part: BackupPart) -> set[str]:
         """Returns where the data is now that must stay together with ``part``. It may have moved since the backup."""
         parts, group, nodes = self._manifest.parts, [part], set()
         for member in group:
@@ -85,7 +85,7 @@ class Placing:
             nodes |= {copy.node_id for copy in known if data.sharing != "shared"} & {*data.current}
         return nodes & self._usable.keys()
 
-    def _moved(self, part: Part) -> Part:
+    def _moved(self, part: BackupPart) -> BackupPart:
         node, present = self._successors[part.node], self._present_nodes(part)
         if len(present) == 1 and part.node not in self._chosen:
             node = present.pop()
@@ -99,7 +99,7 @@ class Placing:
         )
         return replace(part, node=node, name=next(names, part.name))
 
-    def _local_parts(self, spec: Spec) -> list[Part]:
+    def _local_parts(self, spec: Spec) -> list[BackupPart]:
         return [part for part in self.parts if spec["Name"] in part.users and not part.shared]
 
     def homes(self, spec: Spec) -> tuple[str, ...]:

@@ -21,7 +21,7 @@ from backends.change.stack.history import plan_revision
 from backends.change.stack.stopping import is_job
 from backends.change.steps import ApiCall, Compiled, Recorder
 from backends.change.transfer.archive.files import PIPE, reading, resolved
-from backends.change.transfer.archive.manifest import Manifest, Part
+from backends.change.transfer.archive.manifest import BackupPart, Manifest
 from backends.change.transfer.backup import objects
 from backends.change.transfer.backup.placing import Placing
 from backends.change.transfer.backup.restoring import RestoreState, RestoreTarget, marked_names
@@ -122,7 +122,7 @@ async def _creations(compiled: Compiled, inspector: Inspector) -> list[ApiCall]:
     return [replace(step, effects=tuple(e for e in step.effects if not e.wants_pin)) for step in steps]
 
 
-def _unknown_paths(parts: Sequence[Part], snapshot: Snapshot) -> Iterator[FlagError]:
+def _unknown_paths(parts: Sequence[BackupPart], snapshot: Snapshot) -> Iterator[FlagError]:
     """Yields an error for each place outside Docker's own volumes that only the backup names."""
     for part in parts:
         data, node = store(snapshot, part.name), snapshot.node_name(part.node)
@@ -137,13 +137,13 @@ def _unknown_paths(parts: Sequence[Part], snapshot: Snapshot) -> Iterator[FlagEr
         yield FlagError(message, "allow-paths", suggestion="if that is right, add --allow-paths")
 
 
-def _storage(part: Part) -> str:
+def _storage(part: BackupPart) -> str:
     options = redacted({"Options": part.options})["Options"]
     return f" ({', '.join([f'driver {part.driver}', *map('='.join, options.items())])})" * part.is_external
 
 
 async def _targets(
-    request: Restore, parts: Sequence[Part], engines: Mapping[str, Engine], snapshot: Snapshot
+    request: Restore, parts: Sequence[BackupPart], engines: Mapping[str, Engine], snapshot: Snapshot
 ) -> tuple[RestoreTarget, ...]:
     targets, checks = [], not request.options.flag("skip-checks")
     for part in parts:

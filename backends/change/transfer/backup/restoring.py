@@ -13,7 +13,7 @@ from functools import partial
 
 from backends.change.effects import Action, PredictedEffect
 from backends.change.run.outcome import id_of
-from backends.change.run.procedure import ProcedureState, Remaining, Run
+from backends.change.run.procedure import ProcedureRun, ProcedureState, Remaining
 from backends.change.stack import history
 from backends.change.stack.revisions import RevisionStatus, list_objects
 from backends.change.stack.stopping import stopped
@@ -26,7 +26,7 @@ from backends.change.transfer.downtime import check_stopped, hold, stop, wait_fo
 from backends.change.transfer.holding import held, holder
 from backends.change.transfer.marking import mark_current
 from backends.change.transfer.requests import Restore
-from backends.change.transfer.users import Place, ServiceUser, Users, restart_effects
+from backends.change.transfer.users import DataUsers, Place, ServiceUser, restart_effects
 from backends.model import Snapshot
 from backends.model.spec import Spec, as_object, nested
 from backends.nodes.volumes.data import NodeData
@@ -48,7 +48,7 @@ class RestoreTarget:
 class RestoreState(ProcedureState):
     name: str
     targets: tuple[RestoreTarget, ...]
-    users: Users
+    users: DataUsers
     """As they were or, once ``committed``, as they will be."""
     restored: tuple[ServiceUser, ...]
     """The services that get their spec from the backup, without IDs."""
@@ -64,7 +64,7 @@ def marked_names(targets: Iterable[RestoreTarget], snapshot: Snapshot) -> dict[s
     return {place.node: [other.name for other in places if other.node == place.node] for place in places}
 
 
-async def forward(run: Run[RestoreState]) -> str:
+async def forward(run: ProcedureRun[RestoreState]) -> str:
     if not run.state.committed:
         await _prepare(run)
     elif any(await _phases(run)):  # someone may have started a service since the interruption
@@ -81,7 +81,7 @@ async def forward(run: Run[RestoreState]) -> str:
     return f"{run.state.name} restored"
 
 
-async def _prepare(run: Run[RestoreState]) -> None:
+async def _prepare(run: ProcedureRun[RestoreState]) -> None:
     request, users = run.request, run.state.users
     assert isinstance(request, Restore)
     assert request.manifest is not None
@@ -105,20 +105,20 @@ async def _prepare(run: Run[RestoreState]) -> None:
     run.save(phase="replacing the data and starting its users", committed=True, users=users)
 
 
-async def _data(run: Run[RestoreState], target: RestoreTarget, like: Spec | None = None) -> NodeData:
+async def _data(run: ProcedureRun[RestoreState], target: RestoreTarget, like: Spec | None = None) -> NodeData:
     node = target.place.node
     return NodeData(await run.cluster.engine_at(node), target.place.name, run.cluster.snapshot.node_name(node), like)
 
 
-def _transfer(run: Run[RestoreState], target: RestoreTarget) -> str:
+def _transfer(run: ProcedureRun[RestoreState], target: RestoreTarget) -> str:
     return f"{run.id} {target.path}"
 
 
-async def _phases(run: Run[RestoreState]) -> set[str]:
+async def _phases(run: ProcedureRun[RestoreState]) -> set[str]:
     return {await (await _data(run, target)).phase(_transfer(run, target)) for target in run.state.targets}
 
 
-async def _stage(run: Run[RestoreState], archive: ArchiveReader, manifest: Manifest) -> None:
+async def _stage(run: ProcedureRun[RestoreState], archive: ArchiveReader, manifest: Manifest) -> None:
     targets = {target.path: target for target in run.state.targets}
     for part in manifest.parts:
         if (target := targets.get(part.path)) is None:
@@ -137,22 +137,22 @@ async def _stage(run: Run[RestoreState], archive: ArchiveReader, manifest: Manif
         await (await _data(run, target)).verify(_transfer(run, target))
 
 
-def _holder(run: Run[RestoreState]) -> str:
+def _holder(run: ProcedureRun[RestoreState]) -> str:
     """Tells the specs that come from the backup from those that were only stopped."""
     return f"{run.operation.record.title}, {run.id}"
 
 
-def _parked(run: Run[RestoreState], restored: Spec | None, spec: Spec) -> Spec:
+def _parked(run: ProcedureRun[RestoreState], restored: Spec | None, spec: Spec) -> Spec:
     homes = next(user.homes for user in run.state.restored if user.name == spec["Name"])
     return stopped(held(restored or spec, _holder(run), homes, run.prepared.snapshot.nodes))
 
 
-async def _ids(run: Run[RestoreState], collection: str) -> dict[str, str]:
+async def _ids(run: ProcedureRun[RestoreState], collection: str) -> dict[str, str]:
     listed = await list_objects(run.cluster.engine, collection) if run.prepared.snapshot.is_manager else ()
     return {each.get("Spec", each)["Name"]: each.get("ID") or each["Id"] for each in listed}
 
 
-async def _create(run: Run[RestoreState]) -> dict[str, str]:
+async def _create(run: ProcedureRun[RestoreState]) -> dict[str, str]:
     """Creates the missing networks, configs and stopped services. Returns their IDs by placeholder."""
     calls = [
         replace(call, body=_parked(run, None, as_object(call.body))) if call.parsed.collection == "services" else call
@@ -170,7 +170,7 @@ async def _create(run: Run[RestoreState]) -> dict[str, str]:
     }
 
 
-async def _record_revision(run: Run[RestoreState]) -> None:
+async def _record_revision(run: ProcedureRun[RestoreState]) -> None:
     if (change := run.compiled.stack) is None:
         return
     try:
@@ -182,7 +182,7 @@ async def _record_revision(run: Run[RestoreState]) -> None:
         run.warn(f"The revisions of {change.name} were not updated: {error}")
 
 
-async def back(run: Run[RestoreState]) -> str:
+async def back(run: ProcedureRun[RestoreState]) -> str:
     """Frees the disks before the services start, but starts them even if a node cannot be reached."""
     problems = []
     for target in run.state.targets:

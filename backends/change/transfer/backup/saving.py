@@ -14,18 +14,18 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
 from backends.change.plan_summary import PlanSummary
 from backends.change.predict.inspector import Inspector
-from backends.change.run.procedure import ProcedureState, Remaining, Run
+from backends.change.run.procedure import ProcedureRun, ProcedureState, Remaining
 from backends.change.service.check import checked_service
 from backends.change.stack.history import operator
 from backends.change.steps import Compiled
 from backends.change.transfer.archive.files import PIPE, check_output, remove_partial, resolved, writing
-from backends.change.transfer.archive.manifest import Manifest, Part, SavedNode
+from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
 from backends.change.transfer.backup import selection
 from backends.change.transfer.backup.objects import with_objects
 from backends.change.transfer.backup.starting import start_in_order
 from backends.change.transfer.downtime import check_stopped, stop
 from backends.change.transfer.requests import Backup
-from backends.change.transfer.users import Place, Users, helper_step, planned_steps, restart_effects
+from backends.change.transfer.users import DataUsers, Place, helper_step, planned_steps, restart_effects
 from backends.model import Service, Snapshot
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.volumes.data import NodeData
@@ -37,7 +37,7 @@ from backends.util.wording import duration, listing, plural, size
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BackupState(ProcedureState):
     file: str
-    users: Users
+    users: DataUsers
     depends_on: dict[str, dict[str, str]]
 
 
@@ -51,7 +51,7 @@ async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: Co
     await selection.read_tasks(inspector, cluster)
     manifest = await _with_parts(manifest, services, request.options.text("from"), inspector, cluster)
     check_output(file, sum(part.measurement.stream_bytes for part in manifest.parts))
-    users = Users(places=tuple(Place(part.node, part.kind, part.name) for part in manifest.parts))
+    users = DataUsers(places=tuple(Place(part.node, part.kind, part.name) for part in manifest.parts))
     if not manifest.live:
         users = await selection.users_of(users.places, inspector, cluster, writers_only=True)
     stops, starts = await planned_steps(request, users, inspector)
@@ -69,7 +69,7 @@ async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: Co
 async def _with_parts(
     manifest: Manifest, services: Sequence[Service], source: str, inspector: Inspector, cluster: Cluster
 ) -> Manifest:
-    snapshot, parts = inspector.snapshot, list[Part]()
+    snapshot, parts = inspector.snapshot, list[BackupPart]()
     chosen = selection.node_named(snapshot, source, "from") if source else None
     stores = selection.saved_stores(services, snapshot)
     stores = stores if services else {manifest.name: [*store(snapshot, manifest.name).services]}
@@ -88,12 +88,12 @@ async def _with_parts(
 
 async def _part(
     name: str, node: str, users: Sequence[Service], snapshot: Snapshot, cluster: Cluster, *, is_only: bool
-) -> Part:
+) -> BackupPart:
     data, known = NodeData(await cluster.engine_at(node), name, snapshot.node_name(node)), store(snapshot, name)
     if not (found := await data.measure()).exists:
         raise refuse(f"{name} was last used on {data.node}, but is gone", "from", "choose a copy with --from NODE")
     definition, label = await data.definition(), name.lstrip("/") + ("" if is_only else f"@{data.node}")
-    return Part(
+    return BackupPart(
         path=f"{known.kind}s/" + re.sub(r"^\W|[^\w.@-]", "_", label, flags=re.ASCII)[:240],
         kind="bind" if known.kind == "bind" else "volume",
         name=name,
@@ -110,7 +110,7 @@ async def _part(
     )
 
 
-def _add(parts: list[Part], new: Part) -> None:
+def _add(parts: list[BackupPart], new: BackupPart) -> None:
     """Adds a part under an unused path, unless it lies inside an earlier one."""
     for index, part in enumerate(parts):
         if (part.kind, part.node) == ("bind", new.node) and new.name.startswith(f"{part.name}/"):
@@ -142,7 +142,7 @@ def _name(file: str) -> str:
     return "standard output" if file == PIPE else file
 
 
-async def forward(run: Run[BackupState]) -> str:
+async def forward(run: ProcedureRun[BackupState]) -> str:
     if run.resumed:
         return f"{await back(run)} Run the backup again."
     assert isinstance(run.request, Backup)
@@ -167,7 +167,7 @@ async def forward(run: Run[BackupState]) -> str:
     return done
 
 
-async def back(run: Run[BackupState]) -> str:
+async def back(run: ProcedureRun[BackupState]) -> str:
     remove_partial(run.state.file, run.id)
     await start_in_order(run, users := run.state.users, run.state.depends_on)
     return f"No longer stopped: {listing(users.names)}." if users.names else "Nothing was stopped."

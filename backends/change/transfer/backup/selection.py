@@ -12,7 +12,7 @@ from backends.change.names import find_node
 from backends.change.predict.inspector import Inspector
 from backends.change.run.procedure import reach
 from backends.change.transfer.requests import Backup
-from backends.change.transfer.users import Place, Users, find_users
+from backends.change.transfer.users import DataUsers, Place, find_users
 from backends.model import Kind, Service, Snapshot
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.volumes.data import NodeData
@@ -145,7 +145,7 @@ async def source_nodes(
 
 async def users_of(
     places: Iterable[Place], inspector: Inspector, cluster: Cluster, *also: Service, writers_only: bool = False
-) -> Users:
+) -> DataUsers:
     """Like ``find_users``, but includes the other nodes of shared storage, and services that are between two tasks."""
     snapshot, everywhere, services = inspector.snapshot, set(places), [*also]
     for place in sorted(everywhere):

@@ -5,15 +5,15 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from backends.change.run.procedure import Run
+from backends.change.run.procedure import ProcedureRun
 from backends.change.stack.order import HEALTHY
 from backends.change.stack_change import DependsOn
 from backends.change.transfer.downtime import start
-from backends.change.transfer.users import Users
+from backends.change.transfer.users import DataUsers
 from backends.util.errors import BackendError
 
 
-async def start_in_order(run: Run[Any], users: Users, depends_on: DependsOn, so_far: str = "") -> None:
+async def start_in_order(run: ProcedureRun[Any], users: DataUsers, depends_on: DependsOn, so_far: str = "") -> None:
     """A service is started even if its dependency fails. Then raises ``BackendError``, starting with ``so_far``."""
     problems = []
     while left := users.services or users.containers:

@@ -9,20 +9,20 @@ from __future__ import annotations
 import contextlib
 
 from backends.change.effects import Action, PredictedEffect
-from backends.change.run.procedure import Remaining, Run, reach
+from backends.change.run.procedure import ProcedureRun, Remaining, reach
 from backends.change.service.pinning import compose_line, pin_of
 from backends.change.stack.stopping import stopped
 from backends.change.transfer.downtime import check_stopped, hold, launch, release, start, stop, tasks_of
 from backends.change.transfer.holding import holder, released
 from backends.change.transfer.marking import mark_current
 from backends.change.transfer.move.state import MovePhase, MoveState, kind_of
-from backends.change.transfer.users import Users, restart_effects
+from backends.change.transfer.users import DataUsers, restart_effects
 from backends.nodes.volumes.data import NodeData
 from backends.util.errors import BackendError
 from backends.util.wording import listing, size
 
 
-async def forward(run: Run[MoveState]) -> str:
+async def forward(run: ProcedureRun[MoveState]) -> str:
     if run.state.phase in (MovePhase.COPYING, MovePhase.RETURNING):
         await _copy(run)
     elif run.state.phase == MovePhase.SWITCHING and not run.state.committed:
@@ -44,7 +44,7 @@ async def forward(run: Run[MoveState]) -> str:
     return await _conclude(run)
 
 
-async def _copy(run: Run[MoveState]) -> None:
+async def _copy(run: ProcedureRun[MoveState]) -> None:
     state, name_of = run.state, run.cluster.snapshot.node_name
     engines = await reach(run.cluster, state.nodes)
     await _switch_back(run)
@@ -73,7 +73,7 @@ async def _copy(run: Run[MoveState]) -> None:
     run.save(phase=MovePhase.SWITCHING)
 
 
-async def _require_untouched(run: Run[MoveState]) -> None:
+async def _require_untouched(run: ProcedureRun[MoveState]) -> None:
     for user in run.state.movers:
         spec, previous = map((await run.service(user.id)).get, ("Spec", "PreviousSpec"))
         if any(each and stopped(each) is not each for each in (spec, previous if holder(previous) else None)):
@@ -81,7 +81,7 @@ async def _require_untouched(run: Run[MoveState]) -> None:
             raise BackendError(f"{user.name} has been started since its data was copied.")
 
 
-async def _switch(run: Run[MoveState]) -> None:
+async def _switch(run: ProcedureRun[MoveState]) -> None:
     """Pins all services before any of them starts, so that they never run on different copies."""
     state = run.state
     for user in state.arrived.services:
@@ -90,7 +90,7 @@ async def _switch(run: Run[MoveState]) -> None:
     run.save(phase=MovePhase.STARTING, started=True)
 
 
-async def _has_arrived(run: Run[MoveState]) -> bool:
+async def _has_arrived(run: ProcedureRun[MoveState]) -> bool:
     for user in run.state.movers:
         tasks = [task for task in await tasks_of(run, user) if task.node_id == run.state.destination]
         if user.replicas and not any(task.is_up for task in tasks):
@@ -98,18 +98,18 @@ async def _has_arrived(run: Run[MoveState]) -> bool:
     return any(user.replicas for user in run.state.movers)
 
 
-async def _conclude(run: Run[MoveState]) -> str:
+async def _conclude(run: ProcedureRun[MoveState]) -> str:
     run.try_save(committed=True)
     state = run.state
     await release(run, state.movers, state.moved)
-    await start(run, Users(tuple(user for user in state.users.services if user not in state.movers)))
+    await start(run, DataUsers(tuple(user for user in state.users.services if user not in state.movers)))
     text = f"{listing([*state.placements])} moved to {state.destination_name}"
     if sources := sorted({run.cluster.snapshot.node_name(store.source) for store in state.copied}):
         text += f" with {size(sum(store.size for store in state.copied))}; the old copy stays on {listing(sources)}"
     return f"{text}. For the Compose file: {compose_line(state.pin)}"
 
 
-async def back(run: Run[MoveState]) -> str:
+async def back(run: ProcedureRun[MoveState]) -> str:
     state, there = run.state, run.state.destination_name
     if state.phase == MovePhase.STARTING and await _has_arrived(run):
         run.warn(f"The move was finished instead of undone: the copy on {there} is in use, and may have new writes.")
@@ -132,7 +132,7 @@ async def back(run: Run[MoveState]) -> str:
     return done
 
 
-async def _switch_back(run: Run[MoveState]) -> None:
+async def _switch_back(run: ProcedureRun[MoveState]) -> None:
     """Stops the services that are pinned to the destination, and gives them their old placement."""
     state = run.state
     for user in state.movers:

@@ -8,7 +8,7 @@ from enum import StrEnum
 from backends.change.run.procedure import ProcedureState
 from backends.change.service.pinning import unpinned, with_pin
 from backends.change.transfer.holding import with_constraints
-from backends.change.transfer.users import ServiceUser, Users
+from backends.change.transfer.users import DataUsers, ServiceUser
 from backends.model.spec import Spec
 
 
@@ -45,7 +45,7 @@ class OldPlacement:
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MoveState(ProcedureState):
     phase: str = MovePhase.COPYING
-    users: Users
+    users: DataUsers
     placements: dict[str, OldPlacement]
     """By the name of each service that moves. Other users are only stopped meanwhile."""
     stores: tuple[MovedStore, ...]
@@ -68,9 +68,9 @@ class MoveState(ProcedureState):
         return [user for user in self.users.services if user.name in self.placements]
 
     @property
-    def arrived(self) -> Users:
+    def arrived(self) -> DataUsers:
         """The services that move, as they are on the destination."""
-        return Users(tuple(replace(user, homes=(self.destination,), was_up=True) for user in self.movers))
+        return DataUsers(tuple(replace(user, homes=(self.destination,), was_up=True) for user in self.movers))
 
     @property
     def replaces_own(self) -> bool:

@@ -16,13 +16,13 @@ from msgspec.structs import replace
 
 from backends.change.cli.flag_error import BadCommand
 from backends.change.transfer.archive.files import check_output, writing
-from backends.change.transfer.archive.manifest import Manifest, Part, SavedNode
+from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
 from backends.change.transfer.archive.members import BadMember, MemberScanner
 from backends.change.transfer.archive.tar import ArchiveReader, ArchiveWriter, BadArchive
 from backends.util.errors import BackendError
 
 ROOT = "volumes/db"
-PART = Part(path=ROOT, kind="volume", name="db", node="n1")
+PART = BackupPart(path=ROOT, kind="volume", name="db", node="n1")
 MANIFEST = Manifest(kind="volume", name="db", nodes={"n1": SavedNode("w1")}, parts=(PART,))
 LONG = "é" * 90
 CONTENT = bytes(1024) + b"rows"

@@ -6,7 +6,7 @@ import pytest
 
 from backends.change.cli.flag_error import BadCommand
 from backends.change.service.pinning import constraints_of
-from backends.change.transfer.archive.manifest import Manifest, Part, SavedNode
+from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
 from backends.change.transfer.backup.placing import Placing
 from backends.model import Node, Snapshot
 
@@ -22,7 +22,7 @@ def restore(source, copies, constraints=(), replicas=1, choices=()):
     task = {"ContainerSpec": container, "Placement": {"Constraints": [*constraints]}}
     mode = {"Replicated": {"Replicas": replicas}} if replicas else {"Global": {}}
     spec = {"Name": "db", "TaskTemplate": task, "Mode": mode}
-    parts = tuple(Part(path=name, kind="volume", name=name, node=node, users=("db",)) for name, node in copies)
+    parts = tuple(BackupPart(path=name, kind="volume", name=name, node=node, users=("db",)) for name, node in copies)
     nodes = {id: SavedNode(f"old-{id}", "worker") for id in "abc"}
     manifest = Manifest(kind="service", name="db", nodes=nodes, parts=parts, services={"db": spec})
     placing = Placing(manifest, Snapshot(nodes=NODES), choices)

@@ -17,7 +17,7 @@ from backends.change.effects import RiskLevel
 from backends.change.run import shutdown
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
-from backends.change.run.procedure import Run
+from backends.change.run.procedure import ProcedureRun
 from backends.change.run.recovery import find_unfinished, prepare_recovery
 from backends.change.run.unfinished import Operation
 from backends.change.transfer.users import is_reproducible
@@ -34,7 +34,7 @@ from tests.fake import FakeServer
 
 SOURCE, TARGET = "worker-1", "worker-2"
 MOVE, DATA = f"dnet-tui move db {TARGET}", {"table": b"rows"}
-STEPS = ((Run, "_send"), *((NodeData, name) for name in ("stage", "verify", "commit", "abort")))
+STEPS = ((ProcedureRun, "_send"), *((NodeData, name) for name in ("stage", "verify", "commit", "abort")))
 
 
 def sampled(numbers, *always):
