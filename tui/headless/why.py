@@ -55,12 +55,12 @@ async def run(connection: ConnectedCluster, args: WhyCommand) -> int:
         await _examine_exits(cluster, key.id, limit or CONNECT_LIMIT)
         snapshot = cluster.snapshot
     diagnosing = diagnosed(cluster, why_entries(snapshot, key, cluster.clock()), limit)
-    entries, found = await asyncio.gather(diagnosing, _with_nodes(cluster, key, kinds, limit))
+    entries, result = await asyncio.gather(diagnosing, _with_nodes(cluster, key, kinds, limit))
     known = {entry.key: entry for entry in entries if not entry.check}
     if key is None:
-        entries = worst_first([*known.values(), *(each for each in found if each.check)])
-    elif any(each.check == "data" for each in (*entries, *found)):
-        entries = [each if each.check else known.get(each.key, each) for each in found]
+        entries = worst_first([*known.values(), *(each for each in result if each.check)])
+    elif any(each.check == "data" for each in (*entries, *result)):
+        entries = [each if each.check else known.get(each.key, each) for each in result]
     if args.json:
         for entry in entries:
             plain.record(_record(entry))

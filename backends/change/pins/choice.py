@@ -184,13 +184,13 @@ async def _new_home(
         {node.id: {each.image for each in group if "@" not in each.image} for node in nodes},
         lambda image, id: inspector.read(f"/images/{image_segments(image)}/json", id),
     )
-    found = Counter(id for (id, _), answer in (*exists.items(), *images.items()) if answer)
+    scores = Counter(id for (id, _), answer in (*exists.items(), *images.items()) if answer)
     pins = Counter(each.labels.get(PINNED_LABEL) for each in snapshot.services.values() if each.name not in scope)
 
     def rank(node: Node) -> tuple[int, bool, int, str]:
         load = pins[constraint_for(node, snapshot)] + len(placed.get(node.id, ()))
         # The files beside a Compose file are on this node.
-        return -found[node.id], bool(binds & written) and node.id != snapshot.node_id, load, node.name
+        return -scores[node.id], bool(binds & written) and node.id != snapshot.node_id, load, node.name
 
     node = min(nodes, key=rank)
     unchecked = sorted(map(snapshot.node_name, unknown - {node.id}))

@@ -97,9 +97,9 @@ class Inspector:
         with suppress(BackendError):
             if (listed := await self.volumes(id)) is None:
                 return
-            found, now = await self.objects("/containers/json?all=1", id), time.time()
+            rows, now = await self.objects("/containers/json?all=1", id), time.time()
             volumes = wire_storage.volumes(json.encode({"Volumes": [*listed.values()]}), id)
-            containers = [each for each in wire_container.containers(json.encode(found), id, now) if each.mounts]
+            containers = [each for each in wire_container.containers(json.encode(rows), id, now) if each.mounts]
             old = self.snapshot
             volumes += [each for each in old.volumes.values() if each.node_id != id]
             containers += [each for each in old.containers.values() if each.node_id != id or not each.mounts]

@@ -102,15 +102,15 @@ async def reach(cluster: Cluster, node_ids: Iterable[str]) -> dict[str, Engine]:
     """Returns the nodes' engines by node ID. Raises ``NodesNeeded``."""
     ids = sorted(set(node_ids))
     results = await asyncio.gather(*(unprompted_engine(cluster, id) for id in ids), return_exceptions=True)
-    found = dict(zip(ids, results, strict=True))
-    failed = {id: each for id, each in found.items() if isinstance(each, BaseException)}
+    by_node = dict(zip(ids, results, strict=True))
+    failed = {id: each for id, each in by_node.items() if isinstance(each, BaseException)}
     for error in failed.values():
         if not isinstance(error, BackendError):
             raise error
         needed = NodesNeeded(str(error), hint=error.hint, nodes=sorted(map(cluster.snapshot.node_name, failed)))
         needed.ids = tuple(failed)
         raise needed
-    return {id: each for id, each in found.items() if not isinstance(each, BaseException)}
+    return {id: each for id, each in by_node.items() if not isinstance(each, BaseException)}
 
 
 async def uninterrupted(work: Awaitable[_T], on_cancel: Callable[[], object] = lambda: None) -> _T:
@@ -238,10 +238,10 @@ class ProcedureRun(Generic[S]):
 
     async def wait(self, service_ids: Iterable[str]) -> dict[str, str]:
         """Waits until services are healthy. Returns a sentence for each that is not, by ID."""
-        found = [service for id in service_ids if (service := await self.service(id))]
+        services = [service for id in service_ids if (service := await self.service(id))]
         goals = tuple(
             Watch(s["ID"], replaces=False, version=s["Version"]["Index"] - 1, name=s["Spec"]["Name"], written=False)
-            for s in found
+            for s in services
         )
         self.on_waiting(Outcome(self.request, OutcomeState.DONE, "", continues=True), goals)
         limit, until = self.request.value("wait-timeout", WAIT_TIMEOUT) / 1e9, self.operation.running.skip_waiting

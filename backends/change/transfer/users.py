@@ -118,21 +118,21 @@ async def find_users(
     Raises ``BadCommand`` if one cannot be stopped or, with ``returns``, could not start again where it is.
     """
     users = DataUsers(places=tuple(sorted(set(places))), writers_only=writers_only)
-    found, containers = {service.id: service for service in services if not service.is_job}, []
+    by_id, containers = {service.id: service for service in services if not service.is_job}, []
     engines = await reach(cluster, (place.node for place in users.places))
     for node_id, engine in engines.items():
         for container in await active_containers(engine, node_id, users):
             if not container.service_id:
                 containers.append(await _container_user(engine, node_id, container))
             elif (owner := inspector.snapshot.services.get(container.service_id)) and not owner.is_job:
-                found[owner.id] = owner
+                by_id[owner.id] = owner
             else:
                 raise refuse(f"{container.name} is using the data", "", "wait until it has ended")
-    if found:
-        inspector.snapshot = await with_fresh_tasks(cluster.engine, inspector.snapshot, found)
+    if by_id:
+        inspector.snapshot = await with_fresh_tasks(cluster.engine, inspector.snapshot, by_id)
     listed = [
         _service_user(service, nested(await inspector.service(service.id), "Spec"), inspector.snapshot, [*engines])
-        for service in sorted(found.values(), key=lambda service: service.name)
+        for service in sorted(by_id.values(), key=lambda service: service.name)
     ]
     for user in listed if returns else ():
         if problem := return_problem(user, inspector.snapshot):

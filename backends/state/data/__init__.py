@@ -1,6 +1,6 @@
 """Where data lives, derived from a snapshot.
 
 A *store* is a named volume or the source of a bind mount. Unless its storage is shared, each node has its own *copy*.
-``mounts`` names a service's stores, ``uses`` collects who used them where, and ``stores`` evaluates the copies. ``marks``
-records which copy the user chose. ``problems`` reports data that was left behind or split.
+``mounts`` names a service's stores, ``uses`` collects who used them where, and ``stores`` evaluates the copies.
+``marks`` records which copy the user chose. ``problems`` reports data that was left behind or split.
 """

@@ -38,13 +38,13 @@ async def of_services(
         await inspector.read_stores(names, {start.origin for start in starts} if stay else after.nodes)
     paths, before, ended = await _paths(starts, inspector), inspector.snapshot, _ended(effects)
     after = replace(before, services=after.services)
-    found = [effect for start in starts for effect in rejections(start, paths, before)]
+    hazards = [effect for start in starts for effect in rejections(start, paths, before)]
     for name in sorted(names & users.keys()):
         if (data := store(after, name)).at_risk:
-            found += Hazards(data, before, ended, paths).of_tasks(users[name])
-    found += [effect for pair in updates for effect in unpinned(*pair, before)]
-    found += [effect for pair in remounted for effect in unmounted(*pair, before)]
-    return [*dict.fromkeys(found)]
+            hazards += Hazards(data, before, ended, paths).of_tasks(users[name])
+    hazards += [effect for pair in updates for effect in unpinned(*pair, before)]
+    hazards += [effect for pair in remounted for effect in unmounted(*pair, before)]
+    return [*dict.fromkeys(hazards)]
 
 
 async def of_container(name: str, body: Spec, inspector: Inspector) -> list[PredictedEffect]:

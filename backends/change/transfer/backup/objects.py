@@ -42,13 +42,13 @@ async def with_objects(manifest: Manifest, names: Collection[str], engine: Looku
     state = await read_services(engine, manifest, names)
     specs = {name: released(spec) for name, spec in state.specs.items() if name in names}
     used, attached = {(n, e[f"{n}ID"]) for spec in specs.values() for n, e in references(spec)}, _attached(specs)
-    found = [(noun, nested(await inspect(engine, f"{noun.lower()}s", id), "Spec")) for noun, id in sorted(used)]
+    inspected = [(noun, nested(await inspect(engine, f"{noun.lower()}s", id), "Spec")) for noun, id in sorted(used)]
     return replace(
         manifest,
         services=specs,
         networks={each["Name"]: network_body(each) for each in state.networks if each["Name"] in attached},
-        configs={spec["Name"]: spec for noun, spec in found if noun == "Config"},
-        secrets={spec["Name"]: spec.get("Labels") or {} for noun, spec in found if noun == "Secret"},
+        configs={spec["Name"]: spec for noun, spec in inspected if noun == "Config"},
+        secrets={spec["Name"]: spec.get("Labels") or {} for noun, spec in inspected if noun == "Secret"},
         depends_on=state.data.depends_on,
         declared=state.data.declared,
     )

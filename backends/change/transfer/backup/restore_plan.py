@@ -148,12 +148,12 @@ async def _targets(
     targets, checks = [], not request.options.flag("skip-checks")
     for part in parts:
         data = NodeData(engines[part.node], part.name, snapshot.node_name(part.node), part.definition)
-        found, copy = await data.measure(), store(snapshot, part.name).copy_on(part.node)
-        if problem := obstacle(part.measurement, found if checks else replace(found, free=None)):
+        measurement, copy = await data.measure(), store(snapshot, part.name).copy_on(part.node)
+        if problem := obstacle(part.measurement, measurement if checks else replace(measurement, free=None)):
             raise refuse(f"{part.name} cannot be restored on {data.node}: {problem}", "node", "see --node OLD=NEW")
-        replaces = bool(found.entries or (copy and copy.in_use) or found.free is None)
+        replaces = bool(measurement.entries or (copy and copy.in_use) or measurement.free is None)
         place = Place(part.node, part.kind, part.name)
-        targets.append(RestoreTarget(part.path, place, found.exists, replaces, part.shared))
+        targets.append(RestoreTarget(part.path, place, measurement.exists, replaces, part.shared))
     return tuple(targets)
 
 

@@ -90,7 +90,7 @@ async def _part(
     name: str, node: str, users: Sequence[Service], snapshot: Snapshot, cluster: Cluster, *, is_only: bool
 ) -> BackupPart:
     data, known = NodeData(await cluster.engine_at(node), name, snapshot.node_name(node)), store(snapshot, name)
-    if not (found := await data.measure()).exists:
+    if not (measurement := await data.measure()).exists:
         raise refuse(f"{name} was last used on {data.node}, but is gone", "from", "choose a copy with --from NODE")
     definition, label = await data.definition(), name.lstrip("/") + ("" if is_only else f"@{data.node}")
     return BackupPart(
@@ -100,10 +100,10 @@ async def _part(
         node=node,
         shared=known.sharing == "shared",
         users=tuple(sorted({user.name for user in users})),
-        size=found.bytes,
-        entries=found.entries,
-        is_file=found.is_file,
-        remap=found.remap,
+        size=measurement.bytes,
+        entries=measurement.entries,
+        is_file=measurement.is_file,
+        remap=measurement.remap,
         driver=definition.get("Driver", "local"),
         options=definition.get("DriverOpts", {}),
         labels=definition.get("Labels", {}),

@@ -52,27 +52,27 @@ async def read_tasks(inspector: Inspector, cluster: Cluster) -> None:
 async def subject_of(request: Backup, inspector: Inspector, cluster: Cluster) -> tuple[Subject, list[Service]]:
     """Returns what the name means, and its services. A service or stack outranks a volume that it includes."""
     name, wanted, services = request.name, request.options.text("type"), inspector.snapshot.services.values()
-    found: dict[Subject, list[Service]] = {
+    matches: dict[Subject, list[Service]] = {
         "stack": [each for each in services if each.stack == name != "" and not each.is_one_off],
         "service": [each for each in services if each.name == name],
     }
-    found = {kind: members for kind, members in found.items() if members and wanted in ("", kind)}
+    matches = {kind: members for kind, members in matches.items() if members and wanted in ("", kind)}
     volumes, unread = {m.source for each in services for m in each.mounts if m.type == "volume"} - {""}, set[str]()
-    if not found and name not in volumes:
+    if not matches and name not in volumes:
         ids = [*inspector.snapshot.nodes] or [inspector.snapshot.node_id]
         errors = await asyncio.gather(*(read_nodes(inspector, cluster, [id]) for id in ids), return_exceptions=True)
         unread = {id for id, error in zip(ids, errors, strict=True) if error}
     volumes |= {volume.name for volume in inspector.snapshot.volumes.values()}
-    is_included = any(m.source == name for members in found.values() for each in members for m in each.mounts)
+    is_included = any(m.source == name for members in matches.values() for each in members for m in each.mounts)
     if (name in volumes or (wanted and unread)) and wanted in ("", "volume") and not is_included:
-        found["volume"] = []
-    if len(found) > 1:
-        raise refuse(f"{name} is a {' and a '.join(found)}", "type", f"add --type {' or --type '.join(found)}")
-    if not found:
+        matches["volume"] = []
+    if len(matches) > 1:
+        raise refuse(f"{name} is a {' and a '.join(matches)}", "type", f"add --type {' or --type '.join(matches)}")
+    if not matches:
         hint = did_you_mean(name, {*volumes, *(text for s in services for text in (s.name, s.stack))} - {"", name})
         doubt = f" ({listing(sorted(map(inspector.snapshot.node_name, unread)))} cannot be asked)" * bool(unread)
         raise refuse(f"There is no {wanted or 'stack, service or volume'} {name}{doubt}", "", hint)
-    return next(iter(found.items()))
+    return next(iter(matches.items()))
 
 
 def saved_stores(services: Iterable[Service], snapshot: Snapshot) -> dict[str, list[Service]]:

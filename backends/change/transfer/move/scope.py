@@ -53,13 +53,15 @@ def _check_movable(service: Service, snapshot: Snapshot) -> None:
 def _source(store: DataStore, service: Service, snapshot: Snapshot) -> str:
     own = nodes_of(service, snapshot) or _allowed(service, snapshot)
     # Unrelated services on other nodes may use the same path.
-    found = own if len(own) == 1 and (store.kind == "bind" or not store.current) else {*store.current}
-    found = found | {stray.home for stray in store.strays} | (own & {*store.unknown} if len(own) == 1 else set())
-    if len(found) == 1:
-        return found.pop()
+    candidates = own if len(own) == 1 and (store.kind == "bind" or not store.current) else {*store.current}
+    candidates = (
+        candidates | {stray.home for stray in store.strays} | (own & {*store.unknown} if len(own) == 1 else set())
+    )
+    if len(candidates) == 1:
+        return candidates.pop()
     states = {copy.node_id: store.state_of(copy) for copy in store.copies}
-    copies = listing(sorted(f"{snapshot.node_name(id)} ({states.get(id, 'in use')})" for id in found))
-    message = f"{store.name} has copies on {copies}" if found else f"It is unknown which node has {store.name}"
+    copies = listing(sorted(f"{snapshot.node_name(id)} ({states.get(id, 'in use')})" for id in candidates))
+    message = f"{store.name} has copies on {copies}" if candidates else f"It is unknown which node has {store.name}"
     raise refuse(message, "from", "name the node with the right data: --from NODE")
 
 
