@@ -25,7 +25,7 @@ from tests.walk.data_lab import DISK, finish, running, start, succeed, swarm
 pytestmark = pytest.mark.lab
 
 _ENGINE_DISK, _WITNESS, _FILE = "/var/lib/docker", "/dev/shm", f"{DISK}/backup.tar"
-_FILL = """for d in /a /b; do cd $d; head -c 60000000 /dev/urandom >big; echo 1 >generation; touch log
+_FILL = """for d in /a /b; do cd $d; head -c 15000000 /dev/urandom >big; echo 1 >generation; touch log
 for n in $(seq 300); do echo $n >small$n; done; md5sum big small* >sums; done"""
 _IS_COMPLETE = "cd /a && md5sum -sc sums && cd /b && md5sum -sc sums && cmp /a/generation /b/generation"
 #: Reports each start on incomplete data, and each write that succeeded, to a directory that all nodes share.
@@ -119,7 +119,7 @@ def test_the_service_runs_on_complete_data_after_recover(own_lab: Lab, seed: int
         # WHEN the command meets a fault
         process = start(lab, command, "--yes", *args)
         wait_for_record(lab, process)
-        time.sleep(moment := chance.uniform(0, duration))
+        time.sleep(moment := chance.uniform(0, duration * (1 if command == "backup" else 1.4)))
         print(f"{fault} after {moment:.1f} s; a backup takes {duration:.1f} s")
         if fault == "kill":
             with contextlib.suppress(ProcessLookupError):

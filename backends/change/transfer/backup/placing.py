@@ -18,7 +18,7 @@ from backends.model import Node, Snapshot
 from backends.model.spec import Spec, replicas
 from backends.state.constraints import matching_nodes, parse_constraint, satisfies
 from backends.state.data.mounts import store_name
-from backends.state.data.stores import store
+from backends.state.data.stores import store, stores_of
 from backends.util.quoting import command_line
 
 
@@ -123,9 +123,17 @@ class Placing:
         """Returns a spec that names the new nodes, and is pinned to its data unless its constraints keep it there."""
         spec, nodes = unpinned(spec), self._snapshot.nodes
         spec = with_constraints(spec, map(self._rewritten, constraints_of(spec)))
-        homes, constraints = [nodes[id] for id in self.homes(spec)], constraints_of(spec)
+        homes, constraints = [nodes[id] for id in self.homes(spec) or self._kept_nodes(spec)], constraints_of(spec)
         is_confined = constraints and matching_nodes(nodes.values(), constraints) == homes
         return pinned(spec, homes[0], self._snapshot) if len(homes) == 1 and not is_confined else spec
+
+    def _kept_nodes(self, spec: Spec) -> set[str]:
+        """Returns where an existing service has its local data. It must stay there if none is restored."""
+        snapshot = self._snapshot
+        services = (s for s in snapshot.services.values() if s.name == spec["Name"] and not s.mode.is_global)
+        stores = (pair for service in services for pair in stores_of(service, snapshot))
+        nodes = {id for mount, data in stores if data.at_risk and not mount.read_only for id in data.current}
+        return nodes & snapshot.nodes.keys()
 
     def _rewritten(self, text: str) -> str:
         if (parsed := parse_constraint(text)) and names_node(text) and (parsed.equal or len(self._usable) > 1):

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import re
 import time
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
 from msgspec import structs
@@ -18,7 +19,7 @@ from backends.change.run.procedure import ProcedureRun, ProcedureState, Remainin
 from backends.change.service.check import checked_service
 from backends.change.stack.history import operator
 from backends.change.steps import Compiled
-from backends.change.transfer.archive.files import PIPE, check_output, remove_partial, resolved, writing
+from backends.change.transfer.archive.files import PIPE, check_output, reading, remove_partial, resolved, writing
 from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
 from backends.change.transfer.backup import selection
 from backends.change.transfer.backup.objects import with_objects
@@ -31,6 +32,7 @@ from backends.nodes.cluster_api import Cluster
 from backends.nodes.volumes.data import NodeData
 from backends.nodes.volumes.measurement import estimate_seconds
 from backends.state.data.stores import store
+from backends.util.errors import BackendError
 from backends.util.wording import duration, listing, plural, size
 
 
@@ -50,6 +52,7 @@ async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: Co
     services = [checked_service(spec, ids[name]).service for name, spec in manifest.services.items()]
     await selection.read_tasks(inspector, cluster)
     manifest = await _with_parts(manifest, services, request.options.text("from"), inspector, cluster)
+    await _check_earlier(file, manifest, selection.saved_stores(services, inspector.snapshot))
     check_output(file, sum(part.measurement.stream_bytes for part in manifest.parts))
     users = DataUsers(places=tuple(Place(part.node, part.kind, part.name) for part in manifest.parts))
     if not manifest.live:
@@ -66,6 +69,23 @@ async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: Co
     return Compiled(replace(request, file=file, manifest=manifest), (*stops, helper_step(), *starts), procedure=state)
 
 
+async def _check_earlier(file: str, manifest: Manifest, mounted: Collection[str]) -> None:
+    """Refuses to replace a backup that may be the last copy of some data."""
+    if file == PIPE or not os.path.exists(file) or not os.path.getsize(file):
+        return
+    hint = "name another file, or remove it"
+    try:
+        with reading(file) as archive:
+            earlier = await archive.begin()
+    except BackendError as error:
+        raise refuse(str(error).rstrip("."), "FILE", hint) from error
+    if (earlier.kind, earlier.name) != (manifest.kind, manifest.name):
+        raise refuse(f"{file} is a backup of the {earlier.kind} {earlier.name}", "FILE", hint)
+    gone = {part.name for part in earlier.parts if part.name in mounted} - {part.name for part in manifest.parts}
+    if gone:
+        raise refuse(f"{file} holds {listing(sorted(gone))}, which this backup would lack", "FILE", hint)
+
+
 async def _with_parts(
     manifest: Manifest, services: Sequence[Service], source: str, inspector: Inspector, cluster: Cluster
 ) -> Manifest:
@@ -77,6 +97,9 @@ async def _with_parts(
     for name, users in stores.items():
         nodes = await selection.source_nodes(name, users, chosen, inspector, cluster)
         omitted += [] if nodes else [f"{name} (does not exist)"]
+        data = store(inspector.snapshot, name)
+        others = (copy.node_id for copy in data.copies if copy.in_use and data.at_risk and copy.node_id not in nodes)
+        omitted += [f"{name} on {snapshot.node_name(id)} (another copy in use)" for id in others]
         for node in nodes:
             _add(parts, await _part(name, node, users, inspector.snapshot, cluster, is_only=len(nodes) == 1))
     if (source or not services) and not any(chosen in (None, part.node) for part in parts):

@@ -90,6 +90,8 @@ def omissions(services: Iterable[Service], saved: Collection[str], snapshot: Sna
             if (data := stores.get(mount)) is None:
                 if mount.type == "volume" or "{{" in mount.source:
                     yield f"{mount.target} of {service.name} (no fixed name)"
+                elif mount.type == "bind" and not mount.read_only and not mount.source.endswith(".sock"):
+                    yield f"{mount.source} (system path)"
             elif data.name not in saved:
                 yield f"{data.name} ({'disposable' if data.disposable else 'read-only' if mount.read_only else 'CSI'})"
 

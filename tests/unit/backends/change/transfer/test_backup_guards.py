@@ -1,0 +1,34 @@
+"""Backups and restores that would lose the last copy of some data, or part a service from it."""
+
+from __future__ import annotations
+
+from tests.unit.backends.change.transfer import test_move
+from tests.unit.backends.change.transfer.test_backup import refusal, run
+from tests.unit.backends.change.transfer.test_move import SOURCE, TARGET
+
+swarm = test_move.swarm
+
+
+async def test_a_backup_replaces_only_one_that_it_supersedes(swarm, tmp_path):
+    # GIVEN a backup, which a newer one may replace
+    file = tmp_path / "db.tar"
+    for _ in range(2):
+        await run(swarm, f"backup --live db {file}")
+    # WHEN another service is backed up to it THEN that is refused
+    assert "is a backup of the service db" in await refusal(swarm, f"backup app {file}")
+    # WHEN the volume is gone THEN the file is kept too
+    await swarm.do("docker service scale db=0 app=0")
+    swarm.host(SOURCE).data.pop("tables")
+    swarm.host(SOURCE).volumes.pop("tables")
+    assert "holds tables, which this backup would lack" in await refusal(swarm, f"backup db {file}")
+
+
+async def test_a_service_whose_data_is_left_out_stays_with_its_present_data(swarm, tmp_path):
+    # GIVEN a pinned service and its backup
+    await run(swarm, f"move db {TARGET}")
+    await run(swarm, f"backup --live db {tmp_path}/db.tar")
+    await swarm.do("docker service update --env-add NEW=1 db")
+    # WHEN only its spec is restored THEN it is still pinned
+    await run(swarm, f"restore --node {TARGET}= {tmp_path}/db.tar")
+    assert f"node.hostname=={TARGET}" in swarm.spec("db")["TaskTemplate"]["Placement"]["Constraints"]
+    await swarm.assert_on(TARGET)
