@@ -344,7 +344,8 @@ class SwarmCluster(EngineCluster):
             except TimeoutError:
                 if self._is_pending(node_id):
                     continue  # the user may take hours; callers cancel if they do not want to wait
-                raise Unreachable(f"{name} has not responded yet.", hint="Press t to retry.", nodes=(name,)) from None
+                hint = "Check that it is up and reachable, then try again."
+                raise Unreachable(f"{name} has not responded yet.", hint=hint, nodes=(name,)) from None
         link = self.snapshot.links.get(node_id)
         if link is not None and link.state is not LinkState.LIVE:
             raise Unreachable(f"{name}: {link.problem}", hint=link.hint, nodes=(name,))

@@ -56,5 +56,7 @@ PINNED_LABEL = "dnet-tui.pinned"
 STOPPED_LABEL = "dnet-tui.stopped"
 #: On a service that is stopped for a move, backup or restore: the title of that change.
 HELD_LABEL = "dnet-tui.held"
+#: Lists the temporary constraints that keep such a service with its data.
+HELD_CONSTRAINTS_LABEL = f"{HELD_LABEL}.constraints"
 #: No node meets this constraint. It stops a global service, which has no replica count to set to 0.
 STOPPED_CONSTRAINT = "node.id==dnet-tui-stopped"

@@ -6,8 +6,10 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec import Struct
 
-from backends.model import Container, Key, Kind, NetworkCheckFault, Node, Snapshot, Task
+from backends.model import Container, Key, Kind, NetworkCheckFault, Node, Service, Snapshot, Task
+from backends.model.base import HELD_LABEL, LOCK_LABEL
 from backends.model.load import HEAVY_THROTTLING, ID_LENGTH
+from backends.model.own_configs import LOCK_EXPIRY
 from backends.model.service import ONE_OFF_LABEL
 from backends.state.evaluation import services_health
 from backends.state.grouping import Grouping, Memo
@@ -15,7 +17,7 @@ from backends.state.health import container_health, network_health, node_health,
 from backends.state.placement import why_pending
 from backends.state.ports import PublishedAt
 from backends.state.relations import FEW_NETWORKS, Relations, relations
-from backends.state.service_health import ServiceHealth
+from backends.state.service_health import ServiceHealth, stop_reason
 from backends.state.severity import Severity
 from backends.util.wording import count_of, duration, listing, plural, short_image, size
 
@@ -71,12 +73,14 @@ def findings(snapshot: Snapshot, now: float) -> tuple[Finding, ...]:
     health = services_health(snapshot, now)
     s = snapshot
     # Containers change with every event, so the findings that do not depend on them are cached separately.
+    locks = s.own_configs if Kind.CONFIG in s.listed else None
     slow = _SLOW.get(
         s,
-        (health, s.services, s.engine, s.nodes, s.networks, s.swarm, s.tasks, s.killed, s.diagnoses),
+        (health, s.services, s.engine, s.nodes, s.networks, s.swarm, s.tasks, s.killed, s.diagnoses, locks),
         lambda: (
             *_swarm_findings(snapshot, now),
             *_service_findings(snapshot, health, now),
+            *_hold_findings(snapshot, now),
             *_oom_findings(snapshot, health, now),
             *_node_findings(snapshot),
             *_network_findings(snapshot),
@@ -255,6 +259,28 @@ def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: flo
             brief if h.shown[0] >= h.shown[1] else "",
             service_cause(s, id, now) if s.diagnoses else "",
         )
+
+
+_HELD: Grouping[Service] = Grouping(
+    "services", lambda each: ("held",) if HELD_LABEL in each.labels and each.is_stopped else (), lambda each: each.name
+)
+
+
+def held_services(snapshot: Snapshot) -> Sequence[Service]:
+    """Returns the services that are stopped for a move, backup or restore. Configs show whether that still runs."""
+    return _HELD.of(snapshot, "held")
+
+
+def _hold_findings(s: Snapshot, now: float) -> Iterator[Finding]:
+    now += clock.significant if (clock := s.clocks.get(s.node_id)) else 0.0
+    for service in held_services(s) if Kind.CONFIG in s.listed else ():
+        owners = (service.stack, f"service {service.name}")
+        renewed = (each.updated for each in s.own_configs.values() if each.labels.get(LOCK_LABEL) in owners)
+        # The lock of a new hold may not have been read yet.
+        if all(now - (at or 0.0) >= LOCK_EXPIRY for at in (service.updated, *renewed)):
+            text = f"run dnet-tui recover: {stop_reason(service)}, which was interrupted"
+            key, since = service.key, service.updated
+            yield Finding("replicas", key, service.name, "err", "stuck", text, "", since, ("why", "open"), brief=text)
 
 
 def _oom_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: float) -> Iterator[Finding]:

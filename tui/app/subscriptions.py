@@ -9,6 +9,7 @@ from textual.timer import Timer
 
 from backends.model import Changes, Key, Kind
 from backends.model.api import Interest
+from backends.state.findings import held_services
 from tui.views.bridge import Frame
 from tui.views.tables.interest import ALWAYS
 
@@ -42,7 +43,7 @@ class Subscriptions:
         self._timer: Timer | None = None
         self._last_logs: LastLinesReader | None = None
         self._drift: DriftReader | None = None
-        self._reads_causes = False
+        self._reads_causes = self._needs_locks = False
 
     @property
     def last_logs(self) -> Mapping[str, LastLogLines]:
@@ -76,6 +77,7 @@ class Subscriptions:
         kinds = self.searched | self.compared | ({Kind.CONTAINER} if parts.forward_count else set())
         if workspace.stack_scope and workspace.stack_scope not in workspace.cluster.snapshot.stacks:
             kinds |= {Kind.CONTAINER}  # only they tell what a Compose project uses
+        kinds |= {Kind.CONFIG} if self._needs_locks else set()
         interest = interest.merged(Interest(kinds, frozenset(self.located))).merged(self.recorded)
         if parts.existing_alarms:
             interest = parts.alarms.with_needs(interest)
@@ -94,6 +96,9 @@ class Subscriptions:
 
     def read_details(self) -> None:
         """Starts reading the log lines and drift that the page shows, unless the cursor is still moving."""
+        if self._needs_locks != bool(held_services(self._workspace.cluster.snapshot)):
+            self._needs_locks = not self._needs_locks
+            self.watch_soon()
         if self._timer is None and not self._workspace.is_closed:
             self._read_last_logs()
             self.read_drift()

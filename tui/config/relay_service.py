@@ -114,6 +114,10 @@ def journal_recorder(
         return LinkJournal(Journal(path), context)
 
     def record(record: RelayRecord) -> None:
+        if record.action == "pull":
+            node, image = record.names
+            warn(f"{node} has no known image for the relay service, and may pull {image}; relay_image sets another.")
+            return
         try:
             journal().add(record, snapshot(), time.time())
         except OSError as error:

@@ -15,7 +15,7 @@ from backends.model import Kind, KnownCause, Snapshot
 from backends.model.api import Interest, Json
 from backends.state.data.problems import data_problems, with_data
 from backends.state.evaluation import services_health
-from backends.state.findings import Finding, findings
+from backends.state.findings import Finding, findings, held_services
 from backends.util.wording import listing
 from tui.config.options import UsageError
 from tui.headless import plain
@@ -104,6 +104,7 @@ async def run(connection: ConnectedCluster, args: CheckCommand) -> int:
     services = frozenset(id for id, h in services_health(initial, time.time()).items() if h.running < h.desired)
     has_data = "data" in names and bool(with_data(initial))
     kinds |= {Kind.VOLUME} if has_data else set()
+    kinds |= {Kind.CONFIG} if "replicas" in names and held_services(initial) else set()
     if has_data or _OF_SERVICES.intersection(names) or ("networks" in names and len(initial.services) <= MAX_SERVICES):
         kinds |= {Kind.TASK}
     cluster.watch(Interest(kinds=kinds, services=services, load=needs_metrics, all_load=True))

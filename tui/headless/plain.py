@@ -258,6 +258,10 @@ def _skipped_messages(nodes: Sequence[SkippedNode], cluster: Cluster, *, fix_onl
                 f"add {options}, which starts a temporary service with root rights on these nodes "
                 '(options go before any "--" separator)'
             )
+            known = (cluster.snapshot.nodes.get(each.node_id) for each in nodes)
+            if idle := [each.name for each in known if each and each.availability in ("drain", "pause")]:
+                command = command_line("docker node update --availability active", "NODE" if idle[1:] else idle[0])
+                alternatives[0] = f"let {listing(idle, MAX_NAMES)} accept tasks ({command}) and {alternatives[0]}"
         if cluster.nodes.local:
             manager = cluster.snapshot.node_name(cluster.snapshot.node_id)
             alternatives.append(f"run dnet-tui on a machine that has your SSH keys, with -H ssh://USER@{manager}")

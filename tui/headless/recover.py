@@ -12,6 +12,8 @@ from backends.change.run.recovery import RecoveryPlan, Unfinished, discard, find
 from backends.change.run.unfinished import InUse, abandoned, folder_of
 from backends.model import Kind
 from backends.model.api import Json
+from backends.state.findings import held_services
+from backends.util.quoting import command_line
 from backends.util.wording import listing
 from tui.config.options import UsageError
 from tui.headless import do, plain
@@ -68,6 +70,9 @@ async def run(connection: ConnectedCluster, args: RecoverCommand) -> int:
             plain.print_message(str(error))
             return do.FAILED
         plain.print_message(f"{chosen[0].record.title}: recovery record discarded; applied steps were not undone.")
+        for service in held_services(connection.cluster.snapshot) if chosen[0].record.procedure else ():
+            why = command_line("dnet-tui why", service.name)
+            plain.print_message(f"{service.name} stays stopped; {why} shows how to start it on its data.")
         return 0
     planned = await plan_recovery(changer, chosen[0], undo=action == "undo")
     if isinstance(planned, str):

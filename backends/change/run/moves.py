@@ -17,6 +17,8 @@ from backends.util.wording import count_of
 _STEADY = 5.0
 #: A replica has not survived its move once this many new tasks have ended.
 _MAX_ENDED = 2
+#: A task created this many seconds after the node changed is not the first, even if the history shows no other.
+_RETRY = 30.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,14 +66,17 @@ def evaluate_move(watch: MoveWatch, snapshot: Snapshot, steady: float) -> Conver
     left_at = {old.slot: old.created or 0.0 for old in watch.leaving}
     new = [task for task in tasks if task.slot in left_at and (task.created or 0.0) > left_at[task.slot]]
     is_tolerated = not watch.was_healthy or service.restart.condition == "none"
-    keeps_ending = health.state == "failing" and sum(task.is_over for task in new) >= _MAX_ENDED
+    ended, node = [task for task in new if task.is_over], snapshot.nodes.get(watch.leaving[0].node_id)
+    is_retry = node and node.updated and any((task.created or 0.0) > node.updated + _RETRY for task in ended)
+    keeps_ending = health.state == "failing" and (len(ended) >= _MAX_ENDED or is_retry)
     if keeps_ending or health.state == "stuck":
         state = ConvergenceState.CONVERGED if is_tolerated else ConvergenceState.FAILED
         return Convergence(state, f"{watch.name} is {health.state}: {health.reason}.", *counts)
     starting = [task for task in new if task.is_active and not task.is_up and not task.is_unschedulable]
     if service.restart.delay >= SCHEDULE_DELAY and health.severity != "chg":
         starting = [task for task in starting if not task.is_delayed]
-    if starting:
+    # A rejected task stays desired until Swarm creates the next one.
+    if starting or (not is_tolerated and any(task.failed and task.is_desired for task in ended)):
         return Convergence(ConvergenceState.WORKING, message, *counts, wait=_STEADY)
     if 0 < health.running == health.desired and steady < _STEADY:
         return Convergence(ConvergenceState.WORKING, message, *counts, wait=_STEADY - steady)

@@ -147,6 +147,8 @@ class ProcedureRun(Generic[S]):
     on_waiting: Callable[[Outcome, tuple[Goal, ...]], None]
     observed: dict[str, str] = field(default_factory=dict)
     """Digests of objects by ID, with which steps detect other people's changes."""
+    failures: list[str] = field(default_factory=list)
+    """Sentences on services that stay unhealthy. They fail the procedure, but leave nothing to recover."""
     _warnings: list[str] = field(default_factory=list)
     _updated: set[str] = field(default_factory=set)
     _locks: list[StackLock] = field(default_factory=list)
@@ -279,6 +281,9 @@ class ProcedureRun(Generic[S]):
             status, message = await self._locked(undo)
         finally:
             await asyncio.gather(*(lock.release() for lock in self._locks))
+        if self.failures:
+            status = ChangeStatus.FAILING if status is ChangeStatus.DONE else status
+            message = "".join(f"{text.rstrip('.')}. " for text in (message, *self.failures)) + "See dnet-tui why."
         state = OutcomeState.DONE if status in (ChangeStatus.DONE, ChangeStatus.FAILING) else OutcomeState(status.value)
         outcome = Outcome(self.request, state, message, warnings=tuple(dict.fromkeys(self._warnings)))
         seconds = self.clock.monotonic() - started

@@ -9,13 +9,16 @@ from typing import Any
 
 from backends.change.run.identity import digest
 from backends.change.run.procedure import ProcedureRun
+from backends.change.service.check import checked_service
+from backends.change.service.pinning import constraints_of, pinned
 from backends.change.stack.stopping import started, stopped
 from backends.change.steps import ApiCall, filters, inspect, query, segment
-from backends.change.transfer.holding import held, holder, released
+from backends.change.transfer.holding import held, holder, released, with_constraints
 from backends.change.transfer.users import DataUsers, ServiceUser, active_containers, is_reproducible, placed
 from backends.model import Container, Kind, Node, Task
 from backends.model.spec import Spec, nested, replicas
 from backends.model.wire import rfc3339
+from backends.state.data.advice import can_leave_data
 from backends.state.fresh_tasks import fetch_tasks
 from backends.util.errors import BackendError, NotFound
 from backends.util.wording import duration, listing
@@ -86,22 +89,37 @@ async def check_stopped(run: ProcedureRun[Any], users: DataUsers) -> None:
         raise BackendError(f"Someone started or changed {listing(changed)} during the copy.")
 
 
-async def start(run: ProcedureRun[Any], users: DataUsers, final: Callable[[Spec], Spec] | None = None) -> None:
-    """Starts the held services and the containers, and ends the hold. ``final`` changes the specs for good.
+async def start(run: ProcedureRun[Any], users: DataUsers) -> None:
+    """Starts the held services and the containers, and ends the hold, even of a service that stays unhealthy.
 
-    Raises ``BackendError`` after trying all. A service that fails stays confined to its data.
+    Raises ``BackendError`` after trying all. A service that could not be started stays held.
     """
-    for user in users.services if final else ():
-        if final and holder(spec := (await run.service(user.id)).get("Spec")) and spec and stopped(spec) is spec:
-            await hold(run, user, final)
-    problems = await launch(run, users)
-    await release(run, [user for user in users.services if user.id not in problems], final)
+    problems, unhealthy = await launch(run, users)
+    run.failures += unhealthy.values()
+    for user in users.services:
+        if user.id not in problems:
+            await release(run, [user], partial(_confined, run, user) if user.id in unhealthy else None)
     if problems:
         raise BackendError(" ".join(problems.values()))
 
 
-async def launch(run: ProcedureRun[Any], users: DataUsers) -> dict[str, str]:
-    """Starts the users, and waits for those that ran before. Returns a sentence for each that failed, by ID."""
+def _confined(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> Spec:
+    """Swarm would retry a failing task on other nodes, where it may well start on an empty volume."""
+    snapshot = run.cluster.snapshot
+    homes = [node for node in snapshot.nodes.values() if node.id in user.homes]
+    if not homes or not can_leave_data(checked_service(spec, user.id).service, snapshot):
+        return spec
+    run.warn(f"{user.name} is now constrained to {listing([node.name for node in homes])}, to keep it with its data.")
+    if homes[1:]:
+        return with_constraints(spec, constraints_of(held(spec, "", user.homes, snapshot.nodes)))
+    return pinned(spec, homes[0], snapshot)
+
+
+async def launch(run: ProcedureRun[Any], users: DataUsers) -> tuple[dict[str, str], dict[str, str]]:
+    """Starts the users, and waits for those that ran before.
+
+    Returns a sentence by ID for each that was not started, and for each that did not become healthy.
+    """
     problems, awaited = dict[str, str](), []
 
     @contextlib.contextmanager
@@ -121,7 +139,7 @@ async def launch(run: ProcedureRun[Any], users: DataUsers) -> dict[str, str]:
     for each in users.containers:
         with trying(each.id, each.name):
             await run.send(ApiCall("POST", f"/containers/{segment(each.id)}/start", missing_ok=True), node=each.node)
-    return problems | await run.wait(awaited)
+    return problems, await run.wait(awaited)
 
 
 async def release(

@@ -10,11 +10,8 @@ import copy
 from collections.abc import Collection, Iterable
 
 from backends.change.service.pinning import constraints_of
-from backends.model.base import HELD_LABEL
+from backends.model.base import HELD_CONSTRAINTS_LABEL, HELD_LABEL
 from backends.model.spec import Spec, assign, ensure_dict, nested
-
-#: Lists the temporary constraints.
-_ADDED = f"{HELD_LABEL}.constraints"
 
 
 def holder(spec: Spec | None) -> str:
@@ -30,15 +27,15 @@ def held(spec: Spec, title: str, homes: Collection[str], node_ids: Iterable[str]
     else:
         wanted = [f"node.id=={id}" for id in set(homes)]
     added = [text for text in wanted if text not in constraints_of(result)]
-    ensure_dict(result, "Labels").update({HELD_LABEL: title, _ADDED: ",".join(added)})
+    ensure_dict(result, "Labels").update({HELD_LABEL: title, HELD_CONSTRAINTS_LABEL: ",".join(added)})
     return with_constraints(result, [*constraints_of(result), *added])
 
 
 def released(spec: Spec) -> Spec:
     """The inverse of ``held``."""
-    added = str(nested(spec, "Labels", _ADDED) or "").split(",")
+    added = str(nested(spec, "Labels", HELD_CONSTRAINTS_LABEL) or "").split(",")
     result = with_constraints(spec, [text for text in constraints_of(spec) if text not in added])
-    for label in (HELD_LABEL, _ADDED):
+    for label in (HELD_LABEL, HELD_CONSTRAINTS_LABEL):
         (result.get("Labels") or {}).pop(label, None)
     return result
 

@@ -24,6 +24,7 @@ from backends.model.spec import Spec, nested, replicas
 from backends.nodes.cluster_api import Cluster
 from backends.state.fresh_tasks import with_fresh_tasks
 from backends.state.relations import relations
+from backends.util.quoting import command_line
 
 #: Docker's default for the seconds between SIGTERM and SIGKILL.
 _GRACE = 10.0
@@ -156,7 +157,8 @@ def placed(tasks: Iterable[Task]) -> list[Task]:
 
 def refuse_if_held(service: Service) -> None:
     if (title := holder({"Labels": service.labels})) and service.is_stopped:
-        hint = "wait for it, or run dnet-tui recover where it was interrupted"
+        why = command_line("dnet-tui why", service.name)
+        hint = f"wait for it, run dnet-tui recover where it was interrupted, or see {why}"
         raise refuse(f"{service.name} is stopped for another operation ({title})", "", hint)
 
 

@@ -96,7 +96,7 @@ class Orchestrator:
         if "Replicated" in mode:
             replicas = mode["Replicated"].get("Replicas", 1)
             slots = {t["Slot"] for t in live}
-            for task in live:
+            for task in live if replicas else world.tasks_of(service["ID"]):  # at 0, the history goes too
                 if task["Slot"] > replicas:
                     self.end(task, "remove")
             for slot in range(1, replicas + 1):

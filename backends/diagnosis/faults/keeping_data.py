@@ -12,6 +12,7 @@ from msgspec import structs
 from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect, FixStep
 from backends.model import Service, Snapshot
+from backends.model.base import PINNED_LABEL
 from backends.state.constraints import matching_nodes
 from backends.state.data.advice import can_leave_data, data_nodes, move_advice
 from backends.state.data.stores import local_data
@@ -65,8 +66,9 @@ def _placement(words: list[str], service: Service, snapshot: Snapshot) -> tuple[
     from backends.change.service.pinning import constraint_for, names_node  # start-up loads no change module
 
     added, removed = ([b for a, b in pairwise(words) if a == f"--constraint-{verb}"] for verb in ("add", "rm"))
-    if any(names_node(text) and "==" in text for text in added):
-        return (), ""  # its rule chose that node for the data on it
+    if pin := next((text for text in added if names_node(text) and "==" in text), ""):  # its rule chose that node
+        label = f"{PINNED_LABEL}={pin}"
+        return ((), "") if label in words else (("--label-add", label), "The label makes later deploys keep the node.")
     after = structs.replace(
         service, constraints=(*(text for text in service.constraints if text not in removed), *added)
     )
@@ -80,10 +82,9 @@ def _placement(words: list[str], service: Service, snapshot: Snapshot) -> tuple[
         return (), ""
     if len(homes) == 1 and allowed and words[2] == "update" and (service.replicas or 0) <= 1:
         waits = "" if homes[0].takes_tasks else ", so its task waits for that node"
-        return (
-            "--constraint-add",
-            constraint_for(homes[0], snapshot),
-        ), f"{where}: the constraint keeps it there{waits}."
+        pin = constraint_for(homes[0], snapshot)
+        flags = ("--constraint-add", pin, "--label-add", f"{PINNED_LABEL}={pin}")
+        return flags, f"{where}: the constraint keeps it there{waits}."
     return (), f"{where}, and a new task may start without it. Run this with dnet-tui do --pin-data."
 
 

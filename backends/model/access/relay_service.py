@@ -44,6 +44,8 @@ class RelayPlan(Struct, frozen=True):
     """Why the node cannot run a relay task, as a phrase that follows its name, such as ``is drained``."""
     hint: str = ""
     """A sentence that tells the user how to fix ``problem``."""
+    is_spare: bool = False
+    """True if the node has no known image, so that of the service whose data is copied is used."""
 
 
 class RelayStatus(Struct, frozen=True):
@@ -66,13 +68,14 @@ class RelayStatus(Struct, frozen=True):
 class RelayRecord(Struct, frozen=True):
     """An event of dnet-tui's relay service, such as its start, to be written to the journal."""
 
-    action: Literal["start", "connection", "end", "sweep"]
+    action: Literal["start", "connection", "end", "sweep", "pull"]
     """The type of event.
 
     - ``start``: the relay is about to create its first swarm objects for these nodes.
     - ``connection``: a node's relay task has responded.
     - ``end``: the relay has stopped.
     - ``sweep``: objects that an earlier relay had left behind were removed.
+    - ``pull``: a node may pull a spare image. ``names`` holds the node and the image. This is only shown.
     """
     names: tuple[str, ...]
     """The names of the nodes, or of the removed swarm objects if ``action`` is ``sweep``."""

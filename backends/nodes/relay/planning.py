@@ -77,11 +77,11 @@ def plan(
     if pinned := [image for image in running if _is_pinned(image)]:
         return RelayPlan(node.id, min(pinned))
     images = [*filter(None, [relay_image]), *sorted(running), *sorted({task.image for task in own})]
-    if not (images := images or [*filter(None, [spare])]):
+    if not (images or spare):
         hint = "Set relay_image to any small image that the node has or can pull."
         return RelayPlan(node.id, problem="has no known image to run the relay task from", hint=hint)
-    image = min(images, key=lambda image: image not in prefer)
-    return RelayPlan(node.id, image, may_pull=not image.startswith("sha256:"))
+    image = min(images, key=lambda image: image not in prefer, default=spare)
+    return RelayPlan(node.id, image, may_pull=not image.startswith("sha256:"), is_spare=not images)
 
 
 def _is_pinned(image: str) -> bool:

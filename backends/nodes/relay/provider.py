@@ -206,6 +206,8 @@ class RelayProvider(LinkProvider):
             raise RelayFailed("has left the swarm")
         node = self._cluster.snapshot.nodes[node_id]
         if image := self._consent.image_for(plans[0], node, self._image_ids.get(node_id, "")):
+            if plans[0].is_spare and plans[0].may_pull and image == plans[0].image and self.automatic:
+                self.policy.record(RelayRecord("pull", (node.name, image)))  # no dialog has named it
             return image
         if plans[0].problem:
             raise RelayFailed(plans[0].problem, plans[0].hint)
@@ -296,7 +298,7 @@ class RelayProvider(LinkProvider):
         nodes = self._cluster.snapshot.nodes
         # Stopping a service to copy its data deletes its tasks, which may have been the only ones on their node.
         held = (each.image for each in self._cluster.snapshot.services.values() if HELD_LABEL in each.labels)
-        spare = min(held, default=self.spare_image)
+        spare = self.spare_image or min(held, default="")
         return tuple(
             planning.plan(nodes[id], by_node[id], self.policy.image, prefer, spare) for id in ids if id in nodes
         )

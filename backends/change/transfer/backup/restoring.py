@@ -176,7 +176,7 @@ async def _record_revision(run: ProcedureRun[RestoreState]) -> None:
     try:
         await history.record_baseline(engine := run.cluster.engine, change, after_crash=False)
         id = await history.record(engine, change, run.prepared.plan.redacted_command, None)
-        await history.set_status(engine, id, RevisionStatus.DEPLOYED)
+        await history.set_status(engine, id, RevisionStatus.FAILED if run.failures else RevisionStatus.DEPLOYED)
         await run.send(*(call for call in run.compiled.housekeeping if call.method == "DELETE"))
     except BackendError as error:
         run.warn(f"The revisions of {change.name} were not updated: {error}")

@@ -12,7 +12,7 @@ from backends.change.names import find_node
 from backends.change.predict.inspector import Inspector
 from backends.change.run.procedure import reach
 from backends.change.transfer.requests import Backup
-from backends.change.transfer.users import DataUsers, Place, find_users
+from backends.change.transfer.users import DataUsers, Place, find_users, refuse_if_held
 from backends.model import Kind, Service, Snapshot
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.volumes.data import NodeData
@@ -152,6 +152,8 @@ async def users_of(
     snapshot, everywhere, services = inspector.snapshot, set(places), [*also]
     for place in sorted(everywhere):
         data = store(snapshot, place.name)
+        for service in data.services:  # a held one has no task, and its data may be half restored
+            refuse_if_held(service)
         for use in (use for copy in data.copies for use in copy.uses if use.writes or not writers_only):
             if (use.running or use.latest) and (use.node_id == place.node or data.sharing == "shared"):
                 services += [each for each in data.services if each.id == use.service_id]

@@ -14,7 +14,7 @@ from backends.util.errors import BackendError
 
 
 async def start_in_order(run: ProcedureRun[Any], users: DataUsers, depends_on: DependsOn, so_far: str = "") -> None:
-    """A service is started even if its dependency fails. Then raises ``BackendError``, starting with ``so_far``."""
+    """A service is started even if its dependency fails. Any ``BackendError`` starts with ``so_far``."""
     problems = []
     while left := users.services or users.containers:
         waits = {(user.name, HEALTHY) for user in left}
@@ -25,5 +25,4 @@ async def start_in_order(run: ProcedureRun[Any], users: DataUsers, depends_on: D
             problems.append(str(error))
         users = replace(users, services=tuple(user for user in users.services if user not in ready), containers=())
     if problems:
-        hint = "To stop trying, as before another restore, run dnet-tui recover discard."
-        raise BackendError(" ".join((so_far, *problems)).lstrip(), hint=hint)
+        raise BackendError(" ".join((so_far, *problems)).lstrip())

@@ -10,9 +10,9 @@ from backends.change.predict.inspector import Inspector
 from backends.change.predict.probes import has_bind_source
 from backends.change.service.registry import LookupFailure, failure_reason, look_up
 from backends.change.steps import Recorder, inspect_path
-from backends.model import Node, Service
+from backends.model import Node, Service, Task
 from backends.state.placement import capacity
-from backends.util.wording import short_image
+from backends.util.wording import listing, short_image
 
 ANYWAY = "or add --skip-checks"
 
@@ -28,7 +28,11 @@ async def check_destination(
         room = capacity(service, alone)
         if room.more is not None and room.more < (service.replicas or 1):
             reason = room.reason or f"it has room for {room.more} of {service.replicas} replicas"
-            raise refuse(f"{node.name} cannot run {service.name}: {reason}", "NODE", f"choose another node, {ANYWAY}")
+            names = listing([each.name for each in services[: services.index(service) + 1]])
+            raise refuse(f"{node.name} cannot run {names}: {reason}", "NODE", f"choose another node, {ANYWAY}")
+        for id in (f"{service.id}.{slot}" for slot in range(service.replicas or 0)):  # the next service gets the rest
+            task = Task(id=id, service_id=service.id, node_id=node.id, state="running", desired_state="running")
+            alone = replace(alone, tasks={**alone.tasks, id: task})
         for path in (mount.source for mount in service.mounts if mount.type == "bind" and "{{" not in mount.source):
             is_copied = any(f"{path}/".startswith(f"{name}/") for name in copied)
             if not is_copied and await has_bind_source(inspector, path, "") is False:

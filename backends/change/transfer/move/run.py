@@ -37,10 +37,12 @@ async def forward(run: ProcedureRun[MoveState]) -> str:
                 raise BackendError(f"{user.name} has been changed or removed since its data was copied.")
         if run.resumed and await _has_arrived(run):
             run.try_save(committed=True)
-    if problems := await launch(run, state.arrived):
+    problems, unhealthy = await launch(run, state.arrived)
+    if problems or (unhealthy and not run.state.committed):
         if not run.state.committed:
             run.try_save(phase=MovePhase.RETURNING)
-        raise BackendError(" ".join(problems.values()))
+        raise BackendError(" ".join((problems | unhealthy).values()))
+    run.failures += unhealthy.values()
     return await _conclude(run)
 
 

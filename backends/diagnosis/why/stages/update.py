@@ -13,7 +13,7 @@ from backends.diagnosis.why.fixes import stop_first
 from backends.diagnosis.why.process import rivals
 from backends.diagnosis.why.stages import program
 from backends.model import STOPPED_LABEL, Task
-from backends.model.base import HELD_LABEL, STOPPED_CONSTRAINT
+from backends.model.base import HELD_CONSTRAINTS_LABEL, HELD_LABEL, PINNED_LABEL, STOPPED_CONSTRAINT
 from backends.state.exits import CANCELLED, SCHEDULE_DELAY, keeps_running
 from backends.state.health_checks import has_health_check
 from backends.state.placement import placement, taken_ports
@@ -42,14 +42,28 @@ def _stopped(case: Case) -> Explanation | None:
         return None
     if not service.is_stopped:
         return Explanation(Cause.STOPPED, "it is scaled to 0", (), case.update("--replicas", 1), confirmed=True)
-    if HELD_LABEL in service.labels:
-        advice = "It starts again when that ends. After an interruption, run dnet-tui recover where it was started."
-        return Explanation(Cause.STOPPED, stop_reason(service), advice=advice, confirmed=True)
     count = service.labels[STOPPED_LABEL] if service.labels[STOPPED_LABEL].isdecimal() else "1"
     flags = ("--constraint-rm", STOPPED_CONSTRAINT) if service.mode.is_global else ("--replicas", count)
+    if HELD_LABEL in service.labels:
+        return _held(case, *flags)
     advice = service.stack and f"To start the whole stack: {command_line('dnet-tui start', service.stack)}"
     fix = case.update(*flags, "--label-rm", STOPPED_LABEL)
     return Explanation(Cause.STOPPED, "its stack was stopped", (), fix, advice, confirmed=True)
+
+
+def _held(case: Case, *flags: str) -> Explanation:
+    """The fix ends a hold without its record. The hold's constraint becomes a pin, unless there is one."""
+    labels = case.service.labels
+    if (constraint := labels.get(HELD_CONSTRAINTS_LABEL, "")).startswith("node.id=="):
+        is_pinned = labels.get(PINNED_LABEL) in case.service.constraints
+        flags += ("--constraint-rm", constraint) if is_pinned else ("--label-add", f"{PINNED_LABEL}={constraint}")
+    for label in (STOPPED_LABEL, HELD_LABEL, HELD_CONSTRAINTS_LABEL):
+        flags += ("--label-rm", label)
+    fix = case.update(*flags).warned(
+        "Only if that change was interrupted and its record is gone. A restore or move may be half done: repeat it."
+    )
+    advice = "It starts again when that ends. After an interruption, run dnet-tui recover where it was started."
+    return Explanation(Cause.STOPPED, stop_reason(case.service), (), fix, advice, confirmed=True)
 
 
 def _held_by(case: Case, old: Task) -> str:

@@ -48,6 +48,8 @@ def database(tasks, **restart):
         ([STOPPED, new("running")], {}, 1, "working"),
         ([STOPPED, new("running")], {}, 5, "converged"),
         ([STOPPED, new("pending", error="no suitable node")], {}, 0, "converged"),
+        ([STOPPED, new("rejected", error="bind source path does not exist")], {}, 0, "working"),
+        ([STOPPED, CRASHES[0], new("rejected", desired_state="ready")], {}, 0, "failed"),
         ([STOPPED], {"condition": "none"}, 0, "converged"),
         ([EARLIER, STOPPED], {"max_attempts": 1}, 0, "failed"),
         ([STOPPED, *CRASHES, new("ready", desired_state="ready")], {}, 0, "failed"),

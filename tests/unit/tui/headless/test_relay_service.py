@@ -157,6 +157,13 @@ def test_one_hint_for_all_nodes(refusal: str, capfd: pytest.CaptureFixture[str])
     assert error.hint == ""
 
 
+@pytest.mark.parametrize("availability", ["drain", "pause"])
+def test_the_relay_is_offered_only_with_an_active_node(availability: str) -> None:
+    cluster = cluster_with({"n4": NodeAccessStatus(obstacle=NO_KEY)})
+    cluster.snapshot.nodes["n4"] = Node(id="n4", hostname="w3", state="ready", availability=availability)
+    assert "--availability active w3) and add --via-swarm" in plain.access_hint(cluster, ["w3"])
+
+
 async def test_starting_link_is_awaited_although_ssh_has_failed() -> None:
     # GIVEN a node whose SSH login was refused, and whose relay service comes up while the command waits
     statuses = {"n2": NodeAccessStatus(obstacle=NO_KEY, relay=RelayStatus())}

@@ -4,14 +4,19 @@ from __future__ import annotations
 
 import copy
 import itertools
+from dataclasses import replace
 
 import pytest
 
 from backends.change.effects import RiskLevel
-from backends.change.run.recovery import find_unfinished
+from backends.change.run.recovery import discard, find_unfinished
+from backends.diagnosis.why.conclude import diagnose
+from backends.model import LOCK_LABEL, Config, Kind
 from backends.nodes.volumes.data import NodeData
+from backends.state.findings import findings, held_services
 from tests.unit.backends.change.transfer import test_move
 from tests.unit.backends.change.transfer.test_move import DATA, SOURCE, TARGET, Killed, after, killed_after
+from tests.unit.backends.diagnosis.why.cases import case_of
 
 swarm = test_move.swarm
 NEWER = {"other": b"new rows"}
@@ -99,6 +104,49 @@ async def test_a_backup_killed_after_any_step_is_recovered(swarm, file):
         # THEN the service runs, and no partial file remains
         await swarm.assert_on(SOURCE)
         assert not [*file.parent.glob(".*.partial")]
+
+
+@pytest.mark.parametrize("verb", ["backup db", "restore"])
+async def test_a_service_that_stays_unhealthy_blocks_nothing(swarm, file, verb):
+    # GIVEN a service that may run anywhere, and will not start again
+    await update(swarm, f"--constraint-rm node.hostname=={SOURCE}")
+    await run(swarm, f"backup --live db {file}")
+    swarm.server.world.failing.append(("nginx", 1, "corrupt"))
+    # WHEN it is backed up or restored THEN that fails, but ends with the service pinned
+    result, _ = await swarm.do(f"dnet-tui {verb} {file}")
+    assert (result.status, "recover" in result.text) == ("failing", False)
+    assert swarm.spec("db")["Labels"] == {"dnet-tui.pinned": f"node.hostname=={SOURCE}"}
+    # AND the next backup and restore work
+    await run(swarm, f"backup db {file}.next")
+    swarm.server.world.failing.pop()
+    await run(swarm, f"restore {file}")
+    await swarm.until(lambda: swarm.nodes("app"))
+    await swarm.assert_on(SOURCE)
+
+
+async def test_an_abandoned_hold_is_reported_and_ends_without_its_record(swarm, file):
+    def alarms(after, **own_configs):
+        seen = swarm.cluster.snapshot
+        seen = replace(seen, own_configs=own_configs, listed={**seen.listed, Kind.CONFIG: 1.0})
+        return [f.message for f in findings(seen, db.updated + after) if f.key == db.key]
+
+    # GIVEN a killed backup
+    with killed_after(2):
+        await run(swarm, f"backup db {file}")
+    await swarm.until(lambda: held_services(swarm.cluster.snapshot))
+    (db,) = held_services(swarm.cluster.snapshot)
+    # THEN it is a problem once no lock is renewed
+    lock = Config(id="lock", name="lock", labels={LOCK_LABEL: "service db"}, updated=db.updated + 90)
+    assert alarms(1) == alarms(100, lock=lock) == []
+    assert "dnet-tui recover" in alarms(200, lock=lock)[0]
+    # WHEN its record is discarded THEN the fix of why ends the hold
+    discard(swarm.changer, (await find_unfinished(swarm.changer))[0][0])
+    assert "dnet-tui why db" in await refusal(swarm, f"backup db {file}")
+    ended = {"state": "shutdown", "error": "", "exit_code": 0}
+    case = case_of(name="db", labels=db.labels, constraints=db.constraints, replicas=0, desired=0, task=ended)
+    assert (await swarm.do(str(diagnose(case).explanation.fix)))[0].ok
+    assert (swarm.nodes("db"), [*swarm.spec("db")["Labels"]]) == ([SOURCE], ["dnet-tui.pinned"])
+    await run(swarm, f"backup db {file}")
 
 
 async def two_changed_volumes(swarm, file):

@@ -286,6 +286,19 @@ async def test_what_cannot_work_is_refused_in_the_plan(swarm):
         await refusal()
 
 
+async def test_the_reservations_of_all_services_must_fit(swarm):
+    # GIVEN two services that fit on the destination only one at a time
+    for name, gibibytes in ((SOURCE, 4000), (TARGET, 1000)):
+        swarm.server.world.find("node", name)["Description"]["Resources"]["MemoryBytes"] = gibibytes << 30
+        await swarm.docker(f"node update --label-add size=large {name}")
+    await swarm.until(lambda: sum(node.memory >= 1000 << 30 for node in swarm.cluster.snapshot.nodes.values()) == 2)
+    for name in ("db", "app"):
+        assert (await swarm.prepare(MOVE)).changes
+        assert (await swarm.do(f"docker service update --reserve-memory 600G {name}"))[0].ok
+    # WHEN they are moved THEN the plan refuses
+    assert "cannot run db and app" in (await swarm.try_prepare(MOVE))[0].message
+
+
 @pytest.mark.parametrize(("homes", "expected"), [("abc", True), ("aab", True), ("aba", False)])
 def test_slots_return_to_their_nodes_only_if_the_scheduler_has_no_choice(homes, expected):
     assert is_reproducible(homes) is expected

@@ -50,6 +50,7 @@ def test_a_restart_stays_with_the_data(mount, flags):
     # THEN the new one starts on the same node, after the old one has stopped
     assert nodes_after(case, fix) == ["w1"]
     assert parse_line(str(fix)).options.text("update-order") == "stop-first"
+    assert "--label-add dnet-tui.pinned=node.hostname==w1" in str(fix)
     assert keeping_data(fix, case.snapshot) == fix
 
 
@@ -75,6 +76,11 @@ def test_replicas_are_not_doubled_up_on_a_volume():
 def test_why_applies_the_check():
     case = with_data(replicas=0, desired=0, task={"state": "shutdown", "error": "", "exit_code": 0})
     assert nodes_after(case, diagnose(case).explanation.fix) == ["w1"]
+
+
+def test_the_node_that_a_rule_chose_becomes_a_pin():
+    fix = checked(with_data(), "update --constraint-add node.hostname==w1 app")
+    assert "--label-add dnet-tui.pinned=node.hostname==w1" in str(fix)
 
 
 def test_a_move_is_left_to_the_move_command():

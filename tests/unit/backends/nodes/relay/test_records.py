@@ -7,9 +7,10 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from backends.model import Node
-from backends.model.access.relay_service import RelayPolicy, RelayRecord, Route
+from backends.model.access.relay_service import RelayPolicy, RelayRecord, Route, ViaSwarm
 from backends.nodes.relay.planning import RouteFailed
 from backends.nodes.relay.provider import RelayProvider
+from tui.config.relay_service import journal_recorder
 
 
 async def test_a_connection_is_recorded_only_after_the_login(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -24,3 +25,19 @@ async def test_a_connection_is_recorded_only_after_the_login(monkeypatch: pytest
         await provider.connect("n1", "web", Route.HOST, Mock())
     await provider.connect("n1", "web", Route.OVERLAY, Mock())
     assert records == [RelayRecord("connection", ("w1",))]
+
+
+@pytest.mark.parametrize("configured", ["", "small"])
+async def test_the_spare_image_comes_last_and_is_announced(configured: str) -> None:
+    # GIVEN a node without tasks
+    node = Node(id="n1", hostname="w1", state="ready", availability="active", os="linux", architecture="x86_64")
+    cluster = Mock(snapshot=Mock(nodes={"n1": node}, services={}), engine=Mock(list=AsyncMock(return_value=[])))
+    warnings: list[str] = []
+    record = journal_recorder(Mock(), "", Mock(), warnings.append)
+    provider = RelayProvider(
+        cluster, Mock(), Mock(), RelayPolicy(mode=ViaSwarm.ALWAYS, image=configured, record=record)
+    )
+    provider.spare_image = "db"
+    # WHEN its image is chosen THEN only the spare one causes a warning
+    assert await provider.image_for("n1") == (configured or "db")
+    assert ["may pull db" in text for text in warnings] == ([] if configured else [True])
