@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
@@ -145,11 +146,14 @@ def _storage(part: BackupPart) -> str:
 async def _targets(
     request: Restore, parts: Sequence[BackupPart], engines: Mapping[str, Engine], snapshot: Snapshot
 ) -> tuple[RestoreTarget, ...]:
-    targets, checks = [], not request.options.flag("skip-checks")
+    targets, taken, checks = [], Counter[tuple[str, str]](), not request.options.flag("skip-checks")
     for part in parts:
         data = NodeData(engines[part.node], part.name, snapshot.node_name(part.node), part.definition)
         measurement, copy = await data.measure(), store(snapshot, part.name).copy_on(part.node)
-        if problem := obstacle(part.measurement, measurement if checks else replace(measurement, free=None)):
+        disk = part.node, measurement.file_system
+        free = max(0, measurement.free - taken[disk]) if checks and measurement.free is not None else None
+        taken[disk] += part.measurement.needed
+        if problem := obstacle(part.measurement, replace(measurement, free=free)):
             raise refuse(f"{part.name} cannot be restored on {data.node}: {problem}", "node", "see --node OLD=NEW")
         replaces = bool(measurement.entries or (copy and copy.in_use) or measurement.free is None)
         place = Place(part.node, part.kind, part.name)
@@ -206,6 +210,8 @@ def _cautions(manifest: Manifest, state: RestoreState, snapshot: Snapshot) -> It
     if jobs := [name for name, spec in manifest.services.items() if is_job(spec)]:
         yield f"Jobs are not restored, because that would run them: {listing(jobs)}."
     for user in state.restored:
+        if user.replicas == 0 and user.name in state.users.names:
+            yield f"{user.name} had 0 replicas when it was backed up, so it will stay stopped."
         if not user.was_up:
             yield f"No node meets the constraints of {user.name}, so it will not run."
         if len(set(user.homes)) > 1:

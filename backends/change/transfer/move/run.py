@@ -142,7 +142,10 @@ async def _switch_back(run: ProcedureRun[MoveState]) -> None:
         if holder(spec) and (released(spec) != old.restore(released(spec))):
             await hold(run, user, old.restore)
     for source in {store.source for store in state.copied if state.installed}:
-        await mark_current(run, source, [store.name for store in state.copied if store.source == source])
+        try:
+            await mark_current(run, source, [store.name for store in state.copied if store.source == source])
+        except BackendError as error:  # the services must start all the same
+            run.warn(f"The original data may be shown as an old copy: {error}")
 
 
 def remaining(state: MoveState, undo: bool) -> Remaining:
