@@ -173,6 +173,10 @@ class NodeLink(Protocol):
         """Opens a login shell on the host, or starts ``request.command`` there. Raises ``BackendError``."""
         raise Unreachable("There is no shell access to this node, only its Docker API.")
 
+    async def bulk_pipe(self, command: str) -> TcpPipe:
+        """Starts a shell command for a large transfer, and returns its stdin and stdout. Raises ``BackendError``."""
+        raise Unreachable("This node is not reached over SSH.")
+
     async def connect(self, host: str, port: int) -> TcpPipe:
         """Opens a TCP connection from the node to ``host:port``. Raises ``BackendError``."""
         raise Unreachable("Connections cannot be opened from this node; only its Docker API is reachable.")

@@ -10,21 +10,29 @@ import secrets
 import sys
 import tarfile
 from collections.abc import AsyncIterator, Callable
+from unittest.mock import AsyncMock
 
 import pytest
 
 from backends.engine.client import SdkEngine
 from backends.engine.contexts import EndpointSpec
+from backends.nodes.ssh import dial
+from backends.nodes.ssh.pool import SshPool
+from backends.nodes.ssh.resolve import Resolution
 from backends.nodes.transport.base import transport_for
-from backends.nodes.volumes import container
+from backends.nodes.transport.ssh import SshNodeLink
+from backends.nodes.volumes import bypass, container
 from backends.nodes.volumes.data import MissingData, NodeData
 from backends.nodes.volumes.measurement import obstacle
 from backends.util.errors import BackendError, TimedOut
 from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.lab import Lab
 from tests.lab.node import LabNode
+from tests.lab.ssh import login, sockets_in
 
 slow = pytest.mark.slow
+over_ssh = pytest.mark.parametrize("ends", ["ssh"], indirect=True)
+both_ways = pytest.mark.parametrize("ends", ["socket", "ssh"], indirect=True)
 
 _FILL = r"""
 import os, socket, struct
@@ -62,9 +70,10 @@ class End:
         self.node, self.name = node, f"stream-{secrets.token_hex(4)}"
         self.path = str(node.folder / self.name)
         self.engine = SdkEngine(transport_for(EndpointSpec(f"unix://{node.socket}")))
+        self._data: dict[str, NodeData] = {}
 
     def at(self, name: str) -> NodeData:
-        return NodeData(self.engine, f"{self.path}/{name}", self.node.name)
+        return self._data.setdefault(name, NodeData(self.engine, f"{self.path}/{name}", self.node.name))
 
     def volume(self, like: dict[str, object] | None = None) -> NodeData:
         return NodeData(self.engine, self.name, self.node.name, like)
@@ -80,10 +89,14 @@ class End:
 
 
 @pytest.fixture
-async def ends(lab: Lab) -> AsyncIterator[list[End]]:
+async def ends(lab: Lab, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[list[End]]:
     """An old engine and a current one."""
-    both = [End(node) for node in sorted(lab.engines[1:3], key=lambda node: node.current)]
+    both, pool = [End(node) for node in sorted(lab.engines[1:3], key=lambda node: node.current)], SshPool()
+    monkeypatch.setattr(dial, "make_socket", sockets_in(lab.manager.pid))
     for end in both:
+        if getattr(request, "param", "") == "ssh":
+            resolve = AsyncMock(return_value=Resolution((await login(lab, end.node.name),)))
+            end.engine = SdkEngine(SshNodeLink(resolve, pool, endpoint=f"ssh://{end.node.name}"))
         end.node.run("mkdir", "-p", f"{end.path}/a")
         await end.engine.connect()
     yield both
@@ -91,6 +104,7 @@ async def ends(lab: Lab) -> AsyncIterator[list[End]]:
         await end.engine.aclose()
         await until(lambda end=end: not end.helpers())
         end.sh(f"docker volume rm -f {end.name}; umount a || true; rm -r {end.path}")
+    await pool.close()
 
 
 async def until(condition: Callable[[], object]) -> None:
@@ -123,6 +137,7 @@ async def archive(*members: str, keep: int | None = None, hang: bool = False) ->
         await asyncio.Event().wait()
 
 
+@both_ways
 async def test_everything_but_sockets_survives_a_round_trip(ends: list[End]) -> None:
     # GIVEN all kinds of files, and a volume definition that binds a missing directory
     old, new = ends
@@ -146,6 +161,7 @@ async def test_everything_but_sockets_survives_a_round_trip(ends: list[End]) -> 
     assert b"user:33:rw-" in b"".join([chunk async for chunk in source.read()])
 
 
+@both_ways
 async def test_a_cut_stream_leaves_no_volume(ends: list[End]) -> None:
     # GIVEN a stream that ends between entries, after a file of zeros
     volume = ends[0].volume()
@@ -232,6 +248,7 @@ async def test_an_archive_stays_inside_the_staging_directory(ends: list[End]) ->
 
 
 @slow
+@both_ways
 async def test_a_full_disk_is_predicted_and_named(ends: list[End]) -> None:
     # GIVEN a destination that is too small
     for source, end in (ends, ends[::-1]):
@@ -302,6 +319,7 @@ async def test_only_a_live_read_tolerates_changes(ends: list[End], live: bool) -
 
 @slow
 @pytest.mark.parametrize("index", [0, 1])
+@both_ways
 async def test_orphans_end(ends: list[End], index: int, monkeypatch: pytest.MonkeyPatch) -> None:
     # GIVEN a writer whose client has gone silent
     end = ends[index]
@@ -340,3 +358,60 @@ async def test_a_silent_node_is_an_error(ends: list[End], monkeypatch: pytest.Mo
             _ = [chunk async for chunk in chunks]
     finally:
         end.node.cont_engine()
+
+
+@slow
+async def test_a_huge_sparse_file_is_verified_without_its_holes(ends: list[End]) -> None:
+    # GIVEN a terabyte of holes
+    old, new = ends
+    old.sh("echo a >a/f; truncate -s 1T a/f; echo b >>a/f; touch -d @0 a/f")
+    await copy(old.at("a"), new.at("a"), "id")
+    overwrite = "cd a/.dnet*/new/data; dd if=/dev/{} of=f seek=9999 count=99 conv=notrunc; touch -d @0 f"
+    # WHEN the copy stores a part of a hole as zeros
+    new.sh(overwrite.format("zero"))
+    # THEN it is accepted, but not with anything else there
+    await new.at("a").verify("id")
+    new.sh(overwrite.format("urandom"))
+    with pytest.raises(BackendError, match="differs from the source"):
+        await new.at("a").verify("id")
+
+
+@slow
+@over_ssh
+@pytest.mark.parametrize("script", ["echo restricted", "printf +; cat", "mkdir $0; printf +; cat; rmdir $0"])
+async def test_a_copy_works_without_the_fifo(ends: list[End], script: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    # GIVEN a login that runs no commands, has a private /tmp, or makes a FIFO that the helper cannot open
+    old, new = ends
+    old.sh("echo one >a/f")
+    monkeypatch.setattr(bypass, "_SCRIPT", script)
+    # WHEN data is copied
+    await copy(old.at("a"), new.at("a"), "id")
+    # THEN it arrives
+    assert new.sh("cat a/.dnet*/new/data/f") == "one"
+
+
+@slow
+@over_ssh
+@pytest.mark.parametrize("index", [0, 1])
+async def test_a_lost_ssh_connection_leaves_no_fifo(ends: list[End], index: int) -> None:
+    # GIVEN a copy through FIFOs, and a FIFO whose helper has not started yet
+    (old, new), link = ends, ends[index].engine.link
+    old.sh("head -c 30M /dev/zero >a/f")
+    directory, _ = await bypass.open_fifo(link, writes=True)
+
+    def fifos(end: End) -> str:
+        return end.sh("find /proc/[0-9]*/fd -lname '/tmp/dnet-tui-data-*/fifo (deleted)' 2>/dev/null || true")
+
+    async def cut(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
+        yield await anext(chunks)
+        await until(lambda: fifos(old) and fifos(new))
+        (await link.link.connect()).abort()
+        async for chunk in chunks:
+            yield chunk
+
+    # WHEN the connection ends without notice
+    async with contextlib.aclosing(old.at("a").read()) as chunks:
+        with pytest.raises(BackendError, match="lost"):
+            await new.at("a").stage("id", cut(chunks))
+    # THEN no process or directory stays
+    await until(lambda: not any(end.helpers() or fifos(end) or end.sh(f"ls -d {directory} || true") for end in ends))

@@ -2,6 +2,10 @@
 
 Each run is a new process on the manager, and the ways alternate. Copy times include the SSH logins, but not the start
 of the relay service. Verifying includes syncing and the commit. The data is on disk, and needs twice its size.
+``backup`` and then ``restore`` run those commands, with a third copy in a file. Growth is that beyond ``--plan``.
+
+- Speed: ``--data 500MB --ways tar ssh``
+- Memory: ``--data 500MB --ways ssh backup restore --runs 1``, and likewise for the other data
 """
 
 from __future__ import annotations
@@ -16,6 +20,7 @@ import subprocess
 import sys
 import time
 from collections.abc import AsyncIterator
+from pathlib import Path
 
 from backends.cluster.swarm import open_swarm
 from backends.engine.client import SdkEngine
@@ -31,11 +36,12 @@ from tests.lab.spec import REPOSITORY, LabSpec
 
 _PATH, _LIMIT = "/run/volume-bench", 1800
 _DATA = {
+    "200MB": "head -c 200MB /dev/urandom >file",
     "500MB": "head -c 500MB /dev/urandom >file",
     "5GB": "head -c 5GB /dev/urandom >file",
     "100k-files": "for n in $(seq 100); do mkdir $n; head -c 1MB /dev/urandom | split -b 1000 - $n/; done",
 }
-_WAYS = ("tar", "docker-tar", "ssh", "relay", "ssh-slow", "relay-slow")
+_WAYS = ("tar", "docker-tar", "ssh", "relay", "ssh-slow", "relay-slow", "backup", "restore")
 _SERVICE = ("--name=bench", "--mode=global", "lab/box:1", "sleep", "99999")
 _COLUMNS = ("copy, s", "verify, s", "CPU of dnet-tui, s", "memory growth, MB")
 
@@ -93,6 +99,19 @@ def _tar(way: str, names: list[str]) -> list[float]:
     return [time.perf_counter() - began]
 
 
+def _archive(way: str, names: list[str]) -> list[float]:
+    words = ("--type=volume", f"--from={names[0]}", "bench")
+    if way == "restore":
+        words = ("--allow-paths", f"--node={'='.join(names)}")
+    command = (str(Path(sys.executable).with_name("dnet-tui")), way, *words, f"{_PATH}/backup.tar")
+    subprocess.run((*command, "--plan"), stdout=sys.stderr, check=False)
+    before, began = resource.getrusage(resource.RUSAGE_CHILDREN), time.perf_counter()
+    subprocess.run((*command, "--yes"), stdout=sys.stderr, check=True)
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    cpu = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
+    return [time.perf_counter() - began, 0, cpu, (after.ru_maxrss - before.ru_maxrss) * 1024 / 1e6]
+
+
 def _run(lab: Lab, way: str) -> list[float]:
     source, destination = lab.engines[1:3]
     destination.run("find", _PATH, "-mindepth", "1", "-delete", timeout=_LIMIT)
@@ -116,17 +135,18 @@ def main() -> None:
     """Measures and prints."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--name", default=f"bench-{os.getpid()}")
-    parser.add_argument("--data", nargs="+", choices=_DATA, default=list(_DATA))
+    parser.add_argument("--data", nargs="+", choices=_DATA, default=["500MB", "5GB", "100k-files"])
     parser.add_argument("--ways", nargs="+", choices=_WAYS, default=_WAYS)
     parser.add_argument("--runs", type=int, default=3)
     parser.add_argument("--measure", nargs=3, help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.measure:
         way, *names = options.measure
-        print(json.dumps(_tar(way, names) if way.endswith("tar") else asyncio.run(_stream(way, names))))
+        measure = {"tar": _tar, "docker-tar": _tar, "backup": _archive, "restore": _archive}.get(way)
+        print(json.dumps(measure(way, names) if measure else asyncio.run(_stream(way, names))))
         return
     with labs.borrowed(LabSpec(options.name, sample=False)) as lab:
-        for node in lab.engines[1:3]:
+        for node in lab.engines[:3]:
             node.run("mkdir", "-p", _PATH, on_disk := str(node.folder / "volume-bench"))
             node.run("mount", "--bind", on_disk, _PATH)
             node.docker("volume", "create", "-o", "type=none", "-o", "o=bind", "-o", f"device={_PATH}", "bench")
@@ -136,7 +156,7 @@ def main() -> None:
             _table(lab, options)
         finally:
             lab.manager.docker("service", "rm", "bench")
-            for node in lab.engines[1:3]:
+            for node in lab.engines[:3]:
                 node.run("sh", "-c", f"find {_PATH} -mindepth 1 -delete; umount {_PATH}", timeout=_LIMIT)
 
 

@@ -159,6 +159,9 @@ class SwitchingLink(NodeLink):
     async def shell(self, request: ExecRequest) -> ExecSession:
         return await self._link.shell(request)
 
+    async def bulk_pipe(self, command: str) -> TcpPipe:
+        return await self._link.bulk_pipe(command)
+
     async def connect(self, host: str, port: int) -> TcpPipe:
         return await self._link.connect(host, port)
 

@@ -149,6 +149,18 @@ class SshNodeLink(NodeLink):
         command, term = " ".join(request.command), "xterm-256color" if request.tty else ""
         return await open_shell(self._pool, self._target(), command=command, size=request.size, term=term)
 
+    async def bulk_pipe(self, command: str) -> TcpPipe:
+        import asyncssh
+
+        if self._link is None or self._limited_sessions is not None:
+            raise Unreachable("No SSH session can be spared.")
+        try:
+            stream = await open_stream(self._link, StreamUse.BULK, command=command)
+        except asyncssh.ChannelOpenError as error:
+            raise Unreachable(f"The SSH server refused a session: {error.reason}.") from error
+        self._streams.add(stream)
+        return stream
+
     async def connect(self, host: str, port: int) -> TcpPipe:
         async with self._pool.lease(self._target()) as link:
             return await open_tcp(link, host, port)

@@ -14,7 +14,9 @@ from backends.model.api import Engine, EngineSession, Json, StreamUse
 from backends.model.relay import HELPER, NAME_PREFIX
 from backends.nodes.probe import helper
 from backends.nodes.volumes import script
-from backends.util.errors import BackendError, Conflict, Disconnected, NotFound, TimedOut
+from backends.nodes.volumes.bypass import BypassedSession, open_fifo
+from backends.nodes.volumes.checksum import ContentChecksum
+from backends.util.errors import ApiError, BackendError, Conflict, Disconnected, NotFound, TimedOut
 
 #: Seconds without a heartbeat after which the connection counts as lost.
 STALL_LIMIT = 45.0
@@ -31,6 +33,8 @@ _DISK_FULL = (b": No space left on device", b": Disk quota exceeded")
 #: Without ACL support, tar warns about every file. A real ACL is also reported as a lost extended attribute.
 _REDUNDANT = re.compile(r"acl_\w+: .*: Operation not supported$|Exiting with failure status")
 _PARTICULARS = re.compile(r"^data/.*?: | for file '.*'|\d+")
+
+StepSession = EngineSession | BypassedSession
 
 
 class StepFailed(BackendError):
@@ -69,17 +73,38 @@ class HelperStep:
         """The first warning or error of each kind, with the number of others like it."""
         return [f"{text} (and {more:,} more)" if more else text for text, more in self._messages.values()]
 
-    async def start(self, mounts: Mapping[str, Json]) -> EngineSession:
+    async def start(self, mounts: Mapping[str, list[Json]]) -> StepSession:
+        writes = self._name == "stage"
+        if self._name in ("read", "stage") and (fifo := await open_fifo(self._engine.link, writes=writes)):
+            directory, pipe = fifo
+            mount: Json = {"Type": "bind", "Source": directory, "Target": "/run", "ReadOnly": True}
+            # The engine may have another /tmp than the SSH user, or the helper may not be allowed to open the FIFO.
+            with contextlib.suppress(ApiError, TimeoutError):
+                async with contextlib.AsyncExitStack() as stack:
+                    stack.callback(pipe.close)
+                    attached = await self._attach({"Mounts": [mount, *mounts["Mounts"]]}, fifo="/run/fifo")
+                    session = BypassedSession(attached, pipe, writes=writes)
+                    stack.push_async_callback(session.close)
+                    async with asyncio.timeout(STALL_LIMIT):
+                        _, first = await session.read_stream()
+                    if first.startswith(b"\0"):
+                        self._take_messages(first)
+                        await session.write(b"\n")
+                        stack.pop_all()
+                        return session
+        return await self._attach(mounts)
+
+    async def _attach(self, mounts: Mapping[str, Json], **more: str) -> EngineSession:
         writes = self._name in WRITING_STEPS
         host = {**isolation(writes=writes), **mounts}
-        values = (f"{name}={value}" for name, value in self._values.items())
+        values = (f"{name}={value}" for name, value in {**self._values, **more}.items())
         command = ("sh", "-c", script.SCRIPT, script.NAME, self._name, self._marker.decode(), str(IDLE_LIMIT), *values)
         name = f"{NAME_PREFIX}data-{secrets.token_hex(4)}"  # the prefix hides it from dnet-tui's event log
         labels = {STAGING_LABEL: self._values["staging"]} if writes else {}
-        use = StreamUse.BULK if self._name == "read" else StreamUse.LONG
+        use = StreamUse.BULK if self._name in ("read", "reread") else StreamUse.LONG
         return (await helper.run(self._engine, command, host, name=name, labels=labels, kill=False, use=use))[1]
 
-    async def output(self, session: EngineSession) -> AsyncGenerator[bytes]:
+    async def output(self, session: StepSession) -> AsyncGenerator[bytes]:
         """Yields stdout. If the step fails, raises instead of yielding the last chunk."""
         pending: list[bytes] = []
         size, tail, kept = 0, b"", len(self._marker)
@@ -129,9 +154,10 @@ class HelperStep:
         return "; ".join([*self.messages, *more][-4:])
 
 
-async def feed(started: asyncio.Future[EngineSession], chunks: AsyncIterable[bytes]) -> None:
+async def feed(started: asyncio.Future[StepSession], chunks: AsyncIterable[bytes], checksum: ContentChecksum) -> None:
     """Sends ``chunks`` to a step once it has started. If the step ends early, its output has the cause."""
     async for chunk in chunks:
+        checksum.update(chunk)
         try:
             await (await started).write(chunk)
         except Disconnected:
@@ -144,10 +170,10 @@ async def remove_writers(engine: Engine, staging: str) -> None:
     params = {"all": "1", "filters": json.dumps({"label": [f"{STAGING_LABEL}={staging}"]})}
     try:
         async with asyncio.timeout(STALL_LIMIT):
-            while found := cast("Any", await engine.call("GET", "/containers/json", params=params)):
+            while writers := cast("Any", await engine.call("GET", "/containers/json", params=params)):
                 try:
                     with contextlib.suppress(NotFound):
-                        await engine.call("DELETE", f"/containers/{found[0]['Id']}", params={"force": "1"})
+                        await engine.call("DELETE", f"/containers/{writers[0]['Id']}", params={"force": "1"})
                 except Conflict:  # the engine is already removing it
                     await asyncio.sleep(0.05)
     except TimeoutError:

@@ -12,8 +12,9 @@ from collections.abc import AsyncGenerator, AsyncIterable, Iterator, Mapping
 from typing import Any
 
 from backends.engine.paths import segment
-from backends.model.api import Engine, EngineSession, Json
-from backends.nodes.volumes.container import WRITING_STEPS, HelperStep, IsFile, feed, remove_writers
+from backends.model.api import Engine, Json
+from backends.nodes.volumes.checksum import ContentChecksum
+from backends.nodes.volumes.container import WRITING_STEPS, HelperStep, IsFile, StepSession, feed, remove_writers
 from backends.nodes.volumes.measurement import Measurement
 from backends.nodes.volumes.script import MOUNT, STAGING_PREFIX
 from backends.util.errors import ApiError, BackendError, Conflict, NotFound
@@ -36,6 +37,7 @@ class NodeData:
         self._engine, self.node, self._like = engine, node, like or {}
         self._is_bind = source.startswith("/")
         self.source = posixpath.normpath(source) if self._is_bind else source
+        self._checksums: dict[str, ContentChecksum] = {}
         self.warnings: list[str] = []
         """What tar skipped or could not preserve in ``read`` and ``stage``."""
 
@@ -56,10 +58,10 @@ class NodeData:
             root = info["DockerRootDir"]
             remap = posixpath.basename(root) if "name=userns" in (info.get("SecurityOptions") or ()) else ""
             try:
-                found = _measurement(await self._run("measure", self.source))
+                measured = _measurement(await self._run("measure", self.source))
             except MissingData:
-                found = await self._measure_missing(f"{root}/volumes")
-            return dataclasses.replace(found, remap=remap)
+                measured = await self._measure_missing(f"{root}/volumes")
+            return dataclasses.replace(measured, remap=remap)
 
     async def read(self, *, prefix: str = "data", live: bool = False) -> AsyncGenerator[bytes]:
         """Yields a tar archive whose first entry, the root directory or the single file, is named ``prefix``.
@@ -83,13 +85,14 @@ class NodeData:
         Refuses a destination that holds data, unless ``replace`` is set. Errors of ``chunks`` pass through.
         """
         values = {"prefix": _checked(prefix), "replace": "1" * replace, "staging": self._staging(id)}
-        started: asyncio.Future[EngineSession] = asyncio.Future()
+        started: asyncio.Future[StepSession] = asyncio.Future()
 
         async def finish() -> None:
             with self._explained("write"):
                 await anext(step.output(session), None)
 
-        tasks = [asyncio.create_task(feed(started, chunks))]  # the source starts at the same time
+        checksum = self._checksums[id] = ContentChecksum()
+        tasks = [asyncio.create_task(feed(started, chunks, checksum))]  # the source starts at the same time
         async with contextlib.AsyncExitStack() as stack:
             stack.push_async_callback(_cancel, tasks)
             with self._explained("write"):
@@ -103,9 +106,12 @@ class NodeData:
         self.warnings += step.messages
 
     async def verify(self, id: str) -> None:
-        """Syncs the staged copy, reads it back, and compares it with the stream that ``stage`` received."""
+        """Syncs the staged copy, reads it back, and compares it with the stream that this object has staged."""
         with self._explained("verify"):
-            await self._run_staged("verify", id)
+            if (checksum := self._checksums.get(id)) is None:
+                raise BackendError("no complete copy is staged")
+            reread = await self._run_staged("reread", id) if checksum.is_mostly_holes else ""
+            await self._run_staged("verify", id, sum=checksum.text, reread=reread)
 
     async def commit(self, id: str) -> None:
         """Replaces the data with the verified copy. Resumes if interrupted; does nothing if nothing is staged."""
@@ -132,10 +138,10 @@ class NodeData:
 
     async def _inspect(self) -> dict[str, Any]:
         try:
-            found: Any = await self._engine.call("GET", f"/volumes/{segment(self.source)}")
+            volume: Any = await self._engine.call("GET", f"/volumes/{segment(self.source)}")
         except NotFound:
             raise MissingData("it does not exist") from None
-        return {"Driver": found["Driver"], "DriverOpts": found.get("Options") or {}, "Labels": found["Labels"] or {}}
+        return {"Driver": volume["Driver"], "DriverOpts": volume.get("Options") or {}, "Labels": volume["Labels"] or {}}
 
     async def _measure_missing(self, volumes: str) -> Measurement:
         if device := _bound_directory(self._like):
@@ -143,13 +149,13 @@ class NodeData:
         path = posixpath.dirname(self.source) if self._is_bind else volumes
         while True:
             try:
-                found = _measurement(await self._run("measure", path, child="."))
+                measured = _measurement(await self._run("measure", path, child="."))
                 break
             except MissingData:
                 if path == (path := posixpath.dirname(path)):
                     raise
         is_elsewhere = self._like.get("DriverOpts") or self._like.get("Driver", "local") != "local"
-        return Measurement(exists=False) if is_elsewhere else found
+        return Measurement(exists=False) if is_elsewhere else measured
 
     async def _prepare(self) -> tuple[str, str]:
         """Creates what will hold the staging directory. Returns it, and the data's name if it is the parent."""
@@ -174,22 +180,27 @@ class NodeData:
             session = await HelperStep(self._engine, "phase", {"child": ""}).start({"Binds": [f"{path}:{MOUNT}:ro"]})
             await session.close()
 
-    async def _run_staged(self, name: str, id: str) -> str:
+    async def _run_staged(self, name: str, id: str, **values: str) -> str:
         staging = self._staging(id)
         if name in WRITING_STEPS:
             await remove_writers(self._engine, staging)
         if not self._is_bind:
-            return await self._run(name, self.source, staging=staging)
+            return await self._run(name, self.source, staging=staging, **values)
         parent, child = posixpath.split(self.source)
         # A directory that was missing is staged in its parent, and may have been created since.
         if not await self._run("phase", parent, staging=staging, child=child):
             with contextlib.suppress(MissingData, IsFile):
-                return await self._run(name, self.source, staging=staging)
-        return await self._run(name, parent, staging=staging, child=child)
+                return await self._run(name, self.source, staging=staging, **values)
+        return await self._run(name, parent, staging=staging, child=child, **values)
 
     async def _run(self, name: str, source: str, **values: str) -> str:
         step, session = await self._start(name, source, **values)
         try:
+            if name == "reread":
+                checksum = ContentChecksum()
+                async for chunk in step.output(session):
+                    checksum.update(chunk)
+                return checksum.text
             return b"".join([chunk async for chunk in step.output(session)]).decode().strip()
         finally:
             await session.close()
@@ -204,7 +215,7 @@ class NodeData:
             mount |= {"Type": "volume", "VolumeOptions": options}
         return mount
 
-    async def _start(self, name: str, source: str, **values: str) -> tuple[HelperStep, EngineSession]:
+    async def _start(self, name: str, source: str, **values: str) -> tuple[HelperStep, StepSession]:
         mount = await self._mount(source)
         step = HelperStep(self._engine, name, {"child": "", **values})
         try:

@@ -6,6 +6,8 @@ Its arguments are a step, an end marker and an idle limit in seconds, followed b
 - ``staging``: the name of the staging directory
 - ``child``: the data's name, if its parent directory is mounted instead
 - ``live``, ``replace``: options of ``read`` and ``stage``
+- ``fifo``: a FIFO that replaces the stdout of ``read`` or the stdin of ``stage``; a heartbeat says that it is open
+- ``sum``, ``reread``: the checksums of the source's contents and, if the client has computed it, of the copy's
 
 Both output streams end with the marker, and stderr adds the exit status. The script then waits for the end of its
 input, because the engine discards the unread output of a container that has exited.
@@ -22,7 +24,7 @@ IS_FILE = 64
 
 SCRIPT = r"""
 step=$1 marker=$2 idle_limit=$3; shift 3
-export LC_ALL=C TZ=UTC0 "$@"
+export LC_ALL=C TZ=UTC0 prefix=data "$@"
 ln -s /node/etc/alternatives /node/etc/ld.so.cache /etc
 D=/v/data; S=$D/$staging; hidden='.dnet-tui-staging-*'
 
@@ -34,12 +36,12 @@ pack() {
     exact_tar -cf - --format=posix --sparse --sort=name --anchored --exclude="data/$hidden" \
         --pax-option='exthdr.name=%d/PaxHeaders/%f,delete=atime,delete=ctime' --transform="s,^data,$prefix,S" "$@" data
 }
-# Checksums of an archive's contents and listing. Unlike its bytes, they do not depend on the file system.
-digest() {
-    { { tar -b 128 -xOBRvvf - --numeric-owner --index-file=/dev/fd/4 || fail; cat >/dev/null; } | cksum >/tmp/sum; } \
-        4>&1 | sed -e 's/^block [0-9]*: //' -e '/^\*\* Block of NULs/w /tmp/complete' | cksum
-    cat /tmp/sum
-}
+# Checksum of a tar command's listing, without what depends on the file system: positions and the marks for xattrs.
+listing() {
+    { "$@" -Rvv --show-transformed-names --index-file=/dev/fd/4 4>&1 >&5 || fail; cat >/dev/null; } |
+        sed -e 's/^block [0-9]*: //' -e '/^\*\* Block of NULs/w /tmp/complete' -e 's/[*+.]*  */ /' |
+        cksum >/tmp/listing
+} 5>&1
 entries() { from=$1; shift; find "$from" -mindepth 1 -maxdepth 1 ! -name "$hidden" "$@"; }
 content() { entries $D ! \( -name lost+found -empty \) -printf x -quit; }
 move_all() { entries "$1" -exec mv -t "$2" {} +; }
@@ -69,26 +71,30 @@ do_stage() {
     [ ! -L "$D/$child" ] || fail 'it is a symbolic link'
     if [ -n "$child" ]; then [ ! -e "$D/$child" ] || found=x; else found=$(content); fi
     [ -n "$replace" ] || [ -z "$found" ] || fail 'it already holds data'
-    rm -rf "$S"; mkdir -m 700 "$S" "$S/new" "$S/old"; mkfifo /tmp/copy
-    digest </tmp/copy >/tmp/digest &
+    rm -rf "$S"; mkdir -m 700 "$S" "$S/new" "$S/old"
     pattern=$(echo "$prefix" | sed 's/\./\\./g')
-    tee /tmp/copy | { unpack -C "$S/new" --transform="s,^$pattern,data,S" || fail; cat >/dev/null; }
-    wait $!; check
+    listing unpack -C "$S/new" --transform="s,^$pattern,data,S"; check
     [ -s /tmp/complete ] || fail 'the stream ended before the end of the archive'
     [ "$(ls -A "$S/new")" = data ] && [ ! -L "$S/new/data" ] || fail "the archive has entries outside $prefix"
     if [ -d "$S/new/data" ]; then [ ! -f "$D/$child" ] || fail 'it is a file, but the archive holds a directory'
     else [ -n "$child" ] || fail 'it is a directory, but the archive holds a single file'; fi
-    cat /tmp/digest >"$S/digest"; printf %s "$prefix" | cat >"$S/prefix"; touch "$S/staged"
+    cat /tmp/listing >"$S/listing"; touch "$S/staged"
+}
+do_reread() {
+    at staged || at verified || fail 'no complete copy is staged'
+    sync -f "$S" || fail
+    # Large files are dropped from the page cache. For small ones, a process each would take too long.
+    find "$S/new" -type f -size +8M -exec dd if={} iflag=nocache count=0 status=none \; || fail
+    pack -C "$S/new" || fail
 }
 do_verify() {
     if at verified; then mv "$S/verified" "$S/staged"; fi
     at staged || fail 'no complete copy is staged'
-    sync -f "$S"
-    # Large files are dropped from the page cache. For small ones, a process each would take too long.
-    find "$S/new" -type f -size +8M -exec dd if={} iflag=nocache count=0 status=none \;
-    prefix=$(cat "$S/prefix"); found=$({ pack -C "$S/new" || fail; } | digest); check
-    [ "$found" = "$(cat "$S/digest")" ] || fail 'the copy differs from the source in contents, names, owners or modes'
-    prefix=data; [ -n "$child" ] || pack -C "$S/new" --no-recursion >"$S/root.tar"
+    if [ -n "$reread" ]; then mode=-t; else mode=-xO; fi
+    found=$(do_reread | listing tar $mode -b 128 -Bf - --numeric-owner | cksum); check
+    [ "${reread:-$found} $(cat /tmp/listing)" = "$sum $(cat "$S/listing")" ] ||
+        fail 'the copy differs from the source in contents, names, owners or modes'
+    [ -n "$child" ] || pack -C "$S/new" --no-recursion >"$S/root.tar"
     advance staged verified
 }
 do_phase() {
@@ -125,7 +131,7 @@ watchdog() {
         if [ "$now" = "$before" ]; then idle=$((idle + 2)); else idle=0; fi
         [ $idle -ge "$idle_limit" ] || continue
         idle=0; echo "no data moved for $idle_limit s${marker}1" >&2
-        [ "$step" = read ] || kill 1
+        case $step in read | reread) ;; *) kill 1 ;; esac
     done
 }
 main() {
@@ -137,6 +143,10 @@ main() {
 }
 
 trap 'exit 1' TERM
+if [ -n "$fifo" ]; then
+    if [ "$step" = read ]; then exec 3<>"$fifo" >"$fifo"; else exec 3<>"$fifo" <"$fifo"; fi
+    printf '\0' >&2
+fi
 exec 3<&0
 watchdog &
 { (set -e; main) <&3; echo "$marker$?" >&2; printf %s "$marker"; } &

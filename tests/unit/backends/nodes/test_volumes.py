@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import random
+import subprocess
+import sys
 from dataclasses import replace
+from pathlib import Path
 from unittest.mock import AsyncMock
 
 import pytest
@@ -11,6 +15,7 @@ import pytest
 from backends.engine.client import SdkEngine
 from backends.engine.contexts import EndpointSpec
 from backends.nodes.transport.base import transport_for
+from backends.nodes.volumes.checksum import ContentChecksum
 from backends.nodes.volumes.container import HelperStep
 from backends.nodes.volumes.data import NodeData
 from backends.nodes.volumes.measurement import Measurement, obstacle
@@ -65,3 +70,28 @@ def test_an_unfit_destination_is_an_obstacle(change: dict[str, object]) -> None:
     source = Measurement(exists=True, bytes=100, entries=2)
     assert obstacle(source, replace(source, **change))
     assert not obstacle(source, source)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs GNU tar")
+@pytest.mark.parametrize("step", [333, 512, 1 << 20])
+def test_the_checksum_is_that_of_cksum(tmp_path: Path, step: int) -> None:
+    # GIVEN empty, plain and sparse files, and a name that looks like a header's record
+    seeded = random.Random(step)
+    for name, regions, gap in (("empty", 0, 1), ("é\n9 size=1", 3, 1), ("hole", 0, 9999999), ("sparse", 90, 300000)):
+        with (tmp_path / name).open("wb") as file:
+            for _ in range(regions):
+                file.seek(seeded.randrange(gap), 1)
+                file.write(seeded.randbytes(777))
+            file.truncate(file.tell() + gap - 1)
+    archive = subprocess.check_output(["tar", "-cS", "--format=posix", "."], cwd=tmp_path)
+    # WHEN their archive arrives in pieces
+    checksum = ContentChecksum()
+    for start in range(0, len(archive), step):
+        checksum.update(archive[start : start + step])
+    # THEN the checksum is that of the expanded contents
+    assert checksum.text == subprocess.check_output(["sh", "-c", "tar -xO | cksum"], input=archive).decode().strip()
+
+
+def test_the_checksum_refuses_other_data() -> None:
+    with pytest.raises(BackendError, match="not a valid POSIX tar"):
+        ContentChecksum().update(b"text" * 200)
