@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import struct
 from typing import Any
 
 from asyncssh.channel import SSHChannel
@@ -65,7 +67,34 @@ def _flush_at_once(self: Any) -> None:
     packets: list[bytes] = []
     connection._send = packets.append
     try:
+        is_plain_gcm = isinstance(connection._send_encryption, GCMEncryption) and not connection._compressor
+        if is_plain_gcm and connection._auth_complete and connection._kex_complete and self._send_chan is not None:
+            _send_full_packets(self, connection)
         _flush(self)
     finally:
         del connection._send
         connection._send(b"".join(packets))
+
+
+def _send_full_packets(channel: Any, connection: Any) -> None:
+    """Sends the first buffer except for its last packet, with which asyncssh starts a key exchange if one is due."""
+    (buffer, datatype), size = channel._send_buf[0], channel._send_pktsize
+    if datatype is not None or not size:
+        return
+    count = max(min(len(buffer), channel._send_window) - 1, 0) // size
+    padding = 4 + -(10 + size + 4) % 16
+    length = (10 + size + padding).to_bytes(4)
+    header = struct.pack(">BBLL", padding, MSG_CHANNEL_DATA, channel._send_chan, size)
+    cipher, noise = connection._send_encryption._cipher, os.urandom(count * padding)
+    encrypt = AESGCM(cipher._key).encrypt
+    with memoryview(buffer) as view:
+        for n in range(count):
+            packet = b"".join((header, view[n * size : (n + 1) * size], noise[n * padding : (n + 1) * padding]))
+            connection._send(length)
+            connection._send(encrypt(cipher._iv, packet, length))
+            cipher._update_iv()
+    del buffer[: count * size]
+    channel._send_buf_len -= count * size
+    channel._send_window -= count * size
+    connection._send_seq = (connection._send_seq + count) & 0xFFFFFFFF
+    connection._rekey_bytes_sent += count * int.from_bytes(length)

@@ -120,12 +120,13 @@ async def _phases(run: ProcedureRun[RestoreState]) -> set[str]:
 
 async def _stage(run: ProcedureRun[RestoreState], archive: ArchiveReader, manifest: Manifest) -> None:
     targets = {target.path: target for target in run.state.targets}
+    staged: dict[str, NodeData] = {}
     for part in manifest.parts:
         if (target := targets.get(part.path)) is None:
             async for _ in archive.part(part.path):
                 pass
             continue
-        data = await _data(run, target, part.definition)
+        data = staged[target.path] = await _data(run, target, part.definition)
         label = f"copying {data.source} to {data.node}"
         chunks = run.metered(archive.part(part.path), label, part.measurement.stream_bytes)
         await data.stage(_transfer(run, target), chunks, prefix=part.path, replace=target.replaces)
@@ -134,7 +135,7 @@ async def _stage(run: ProcedureRun[RestoreState], archive: ArchiveReader, manife
     await archive.end()
     for target in targets.values():
         run.progress(f"verifying {target.place.name}")
-        await (await _data(run, target)).verify(_transfer(run, target))
+        await staged[target.path].verify(_transfer(run, target))
 
 
 def _holder(run: ProcedureRun[RestoreState]) -> str:
