@@ -55,6 +55,8 @@ class RestoreState(ProcedureState):
     depends_on: dict[str, dict[str, str]]
     created: tuple[tuple[str, str], ...] = ()
     """The collection and name of each swarm object that may have been created."""
+    begun: int = 0
+    """Number of targets whose replacement has begun. The others must still have their staged copy."""
 
 
 def marked_names(targets: Iterable[RestoreTarget], snapshot: Snapshot) -> dict[str, list[str]]:
@@ -71,7 +73,12 @@ async def forward(run: ProcedureRun[RestoreState]) -> str:
         for user in run.state.users.services:
             await hold(run, user)
         await wait_for_exit(run, run.state.users)
-    for target in run.state.targets:
+    for target in run.state.targets[run.state.begun :] if run.resumed else ():
+        if not await (await _data(run, target)).phase(_transfer(run, target)):
+            message = f"{target.place.name} is not restored: its new copy has been removed."
+            raise BackendError(message, hint="Run dnet-tui recover discard, then restore again.")
+    for number, target in enumerate(run.state.targets, 1):
+        run.try_save(begun=max(number, run.state.begun))
         run.progress(f"putting {target.place.name} in place")
         await (await _data(run, target)).commit(_transfer(run, target))
     for node, names in marked_names(run.state.targets, run.cluster.snapshot).items():

@@ -159,6 +159,19 @@ async def two_changed_volumes(swarm, file):
     swarm.host(SOURCE).data.update(tables=dict(NEWER), log=dict(NEWER))
 
 
+async def test_a_restore_warns_of_0_replicas_and_needs_room_for_all_parts(swarm, file):
+    # GIVEN a backup of two volumes, from a time without replicas
+    await two_changed_volumes(swarm, file)
+    await update(swarm, "--replicas 0")
+    await run(swarm, f"backup db {file}")
+    await update(swarm, "--replicas 1")
+    # WHEN a restore is planned THEN it warns, and refuses a disk that takes only one
+    prepared = await swarm.prepare(f"dnet-tui restore {file}")
+    assert "db had 0 replicas" in " ".join(prepared.plan.cautions)
+    swarm.host(SOURCE).free_bytes = sum(p.measurement.needed for p in prepared.compiled.request.manifest.parts) - 1
+    assert "are free" in await refusal(swarm, f"restore {file}")
+
+
 async def test_a_kill_between_two_commits_is_finished_without_the_backup(swarm, file):
     # GIVEN a restore that replaced one of two volumes
     await two_changed_volumes(swarm, file)
@@ -170,6 +183,10 @@ async def test_a_kill_between_two_commits_is_finished_without_the_backup(swarm, 
         await run(swarm, f"restore {file}")
     file.unlink()
     assert not swarm.nodes("db")
+    # WHEN the other's new copy is missing, THEN the restore does not claim success
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(swarm.host(SOURCE), "staged", {})
+        assert "is not restored" in (await swarm.recover(undo=False)).text
     # WHEN it is recovered, THEN both are restored
     assert (await swarm.recover(undo=False)).ok
     await swarm.assert_on(SOURCE)
