@@ -50,6 +50,10 @@ def check_output(path: str, needed: int = 0) -> None:
         raise refuse(message, "FILE", "free some space, or choose another directory")
 
 
+def has_content(path: str) -> bool:
+    return path != PIPE and os.path.exists(path) and os.path.getsize(path) > 0
+
+
 def _is_replaceable(path: str) -> bool:
     if not os.path.isfile(path) or not os.access(path, os.R_OK):
         return False

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import re
 import time
 from collections.abc import Collection, Sequence
@@ -19,7 +18,15 @@ from backends.change.run.procedure import ProcedureRun, ProcedureState, Remainin
 from backends.change.service.check import checked_service
 from backends.change.stack.history import operator
 from backends.change.steps import Compiled
-from backends.change.transfer.archive.files import PIPE, check_output, reading, remove_partial, resolved, writing
+from backends.change.transfer.archive.files import (
+    PIPE,
+    check_output,
+    has_content,
+    reading,
+    remove_partial,
+    resolved,
+    writing,
+)
 from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
 from backends.change.transfer.backup import selection
 from backends.change.transfer.backup.objects import with_objects
@@ -71,7 +78,7 @@ async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: Co
 
 async def _check_earlier(file: str, manifest: Manifest, mounted: Collection[str]) -> None:
     """Refuses to replace a backup that may be the last copy of some data."""
-    if file == PIPE or not os.path.exists(file) or not os.path.getsize(file):
+    if not has_content(file):
         return
     hint = "name another file, or remove it"
     try:
