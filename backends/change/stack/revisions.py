@@ -21,10 +21,10 @@ from backends.change.plan_summary import DeployAction, ServiceChange
 from backends.change.service.changes import ServiceFieldChange, changed_values, changes
 from backends.change.service.defaults import normalized
 from backends.change.service.pinning import restored
+from backends.change.stack.holding import holder, released
 from backends.change.stack.last_deploy import LastDeploy, deploy_record
 from backends.change.stack.stopping import started
 from backends.change.steps import Lookup, filters, inspect, query
-from backends.change.transfer.holding import holder, released
 from backends.model import REVISION_LABEL, STACK_LABEL
 from backends.model.own_configs import STATUS_LABEL
 from backends.model.spec import Spec, as_object, mount_path, nested

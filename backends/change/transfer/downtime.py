@@ -11,9 +11,9 @@ from backends.change.run.identity import digest
 from backends.change.run.procedure import ProcedureRun
 from backends.change.service.check import checked_service
 from backends.change.service.pinning import constraints_of, pinned
+from backends.change.stack.holding import held, holder, released, with_constraints
 from backends.change.stack.stopping import started, stopped
 from backends.change.steps import ApiCall, filters, inspect, query, segment
-from backends.change.transfer.holding import held, holder, released, with_constraints
 from backends.change.transfer.users import DataUsers, ServiceUser, active_containers, is_reproducible, placed
 from backends.model import Container, Kind, Node, Task
 from backends.model.spec import Spec, nested, replicas

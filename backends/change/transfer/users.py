@@ -15,9 +15,9 @@ from backends.change.prediction import predicted
 from backends.change.request import Request
 from backends.change.run.identity import digest
 from backends.change.run.procedure import reach
+from backends.change.stack.holding import held, holder, released
 from backends.change.stack.stopping import stopped
 from backends.change.steps import ApiCall, Recorder, inspect, segment
-from backends.change.transfer.holding import held, holder, released
 from backends.model import STACK_LABEL, Container, Kind, Service, Snapshot, Task
 from backends.model.api import Engine
 from backends.model.spec import Spec, nested, replicas

@@ -11,12 +11,12 @@ from msgspec.structs import replace
 from backends.change.cli.environment import Credentials
 from backends.change.cli.flag_error import FlagError, refuse
 from backends.change.stack.history import network_body
+from backends.change.stack.holding import released
 from backends.change.stack.reconcile import reconciled_spec
 from backends.change.stack.remains import is_removed
 from backends.change.stack.revisions import StackState, list_objects, read_stack, references
 from backends.change.steps import Lookup, Recorder, inspect
 from backends.change.transfer.archive.manifest import Manifest
-from backends.change.transfer.holding import released
 from backends.model import STACK_LABEL
 from backends.model.spec import Spec, assign, image_of, nested
 from backends.util.quoting import command_line

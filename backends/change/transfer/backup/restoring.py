@@ -15,6 +15,7 @@ from backends.change.effects import Action, PredictedEffect
 from backends.change.run.outcome import id_of
 from backends.change.run.procedure import ProcedureRun, ProcedureState, Remaining
 from backends.change.stack import history
+from backends.change.stack.holding import held, holder
 from backends.change.stack.revisions import RevisionStatus, list_objects
 from backends.change.stack.stopping import stopped
 from backends.change.steps import ApiCall, segment
@@ -23,7 +24,6 @@ from backends.change.transfer.archive.manifest import Manifest
 from backends.change.transfer.archive.tar import ArchiveReader
 from backends.change.transfer.backup.starting import start_in_order
 from backends.change.transfer.downtime import check_stopped, hold, stop, wait_for_exit
-from backends.change.transfer.holding import held, holder
 from backends.change.transfer.marking import mark_current
 from backends.change.transfer.requests import Restore
 from backends.change.transfer.users import DataUsers, Place, ServiceUser, restart_effects

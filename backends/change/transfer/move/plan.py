@@ -16,8 +16,8 @@ from backends.change.predict.inspector import Inspector
 from backends.change.run.procedure import ProcedureVerb, reach
 from backends.change.service import pinning
 from backends.change.service.check import checked_service
+from backends.change.stack.holding import released
 from backends.change.steps import Compiled
-from backends.change.transfer.holding import released
 from backends.change.transfer.marking import mark_step
 from backends.change.transfer.move import run
 from backends.change.transfer.move.checks import check_destination

@@ -11,9 +11,9 @@ import contextlib
 from backends.change.effects import Action, PredictedEffect
 from backends.change.run.procedure import ProcedureRun, Remaining, reach
 from backends.change.service.pinning import compose_line, pin_of
+from backends.change.stack.holding import holder, released
 from backends.change.stack.stopping import stopped
 from backends.change.transfer.downtime import check_stopped, hold, launch, release, start, stop, tasks_of
-from backends.change.transfer.holding import holder, released
 from backends.change.transfer.marking import mark_current
 from backends.change.transfer.move.state import MovePhase, MoveState, kind_of
 from backends.change.transfer.users import DataUsers, restart_effects

@@ -7,7 +7,7 @@ from enum import StrEnum
 
 from backends.change.run.procedure import ProcedureState
 from backends.change.service.pinning import unpinned, with_pin
-from backends.change.transfer.holding import with_constraints
+from backends.change.stack.holding import with_constraints
 from backends.change.transfer.users import DataUsers, ServiceUser
 from backends.model.spec import Spec
 
