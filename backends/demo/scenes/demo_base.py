@@ -103,7 +103,7 @@ def _volumes(world: World) -> None:
     add_volume(world, hosts["manager-3"], "shop_pgdata", age=34 * DAY, labels={stack: "shop"})
     add_volume(world, hosts["manager-3"], "observe_grafana", age=20 * DAY, labels={stack: "observe"})
     add_volume(world, hosts["worker-5"], "loki-data", age=20 * DAY, labels={stack: "observe"})
-    add_volume(world, hosts["worker-5"], "shop_redis", age=34 * DAY, labels={stack: "shop"})  # left behind
+    add_volume(world, hosts["worker-1"], "shop_redis", age=34 * DAY, labels={stack: "shop"})  # left behind
     add_volume(world, hosts["worker-3"], "shop_redis", age=6 * MINUTE, labels={stack: "shop"})
     nfs = {"type": "nfs", "o": "addr=10.20.0.5,rw,nfsvers=4", "device": ":/export/prometheus"}
     add_volume(world, hosts["worker-1"], "observe_prometheus", age=20 * DAY, labels={stack: "observe"}, options=nfs)

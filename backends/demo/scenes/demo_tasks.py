@@ -38,7 +38,7 @@ _RUNNING: list[tuple[str, int, str, float, str]] = [
     ("shop_web", 6, "worker-2", 9 * DAY, ""),
 ]
 #: (service, slot) of the tasks that are still listed as running on worker-5, which is down and so cannot stop them.
-_LOST = [("observe_node-exporter", 0), ("shop_redis", 1), ("shop_web", 2), ("shop_web", 5), ("webapp1", 3)]
+_LOST = [("observe_node-exporter", 0), ("shop_web", 2), ("shop_web", 5), ("webapp1", 3)]
 _FIXED = {("webapp1", 1): "10.0.9.5", ("webapp1", 2): "10.0.9.6", ("webapp1", 3): "10.0.9.8", ("mysql", 1): "10.0.9.4"}
 #: Default desired state for each task state. For states that are not listed, it is ``running``.
 _DESIRED = {"ready": "ready", "complete": "complete", "shutdown": "shutdown", "failed": "shutdown"}
@@ -66,6 +66,8 @@ def populate(world: World) -> None:
         task = _task(world, name, slot, "worker-5", "running", 9 * DAY, desired="shutdown", key=key)
         task_container(world, task, since=9 * DAY)
         _keep_to_metrics(world, task)
+    left = _task(world, "shop_redis", 1, "worker-1", "shutdown", 9 * DAY, since=371.0, key=swarm_id("left/shop_redis"))
+    task_container(world, left, state="exited", since=371.0)
     _task(world, "observe_loki", 1, "", "pending", 368.0, error=NO_NODE)
     key = swarm_id("lost/observe_loki/1")
     _task(world, "observe_loki", 1, "worker-5", "shutdown", 20 * DAY, since=WORKER_5_DOWN, key=key)
