@@ -156,6 +156,10 @@ class PredictedEffect:
     """True for a hazard to data that is often intended. The UI asks first, but a script is only warned."""
     on_copy: bool = False
     """True if a task that leaves its data can start on another copy."""
+    returns_to: str = ""
+    """The node with the data that the task once left behind, if a pin takes it back there."""
+    replaced: bool = False
+    """True if a removal only replaces the contents of a store. The plan words that loss itself."""
 
     @property
     def service(self) -> str:
@@ -178,7 +182,7 @@ class PredictedEffect:
         if self.action is Action.STOP and self.kind == "service":
             return RiskLevel.LOSES
         if self.action is Action.ABANDON:
-            return RiskLevel.LOSES if self.certain else RiskLevel.STOPS
+            return RiskLevel.LOSES if self.certain and not self.returns_to else RiskLevel.STOPS
         if self.action is Action.UNKNOWN:
             return RiskLevel.STOPS if self.kind == "volume" else RiskLevel.LOSES
         if self.action is Action.CHANGE:

@@ -188,11 +188,12 @@ def _moves(plan: Plan, snapshot: Snapshot, full: bool) -> Iterator[Row]:
 def _objects(plan: Plan, snapshot: Snapshot) -> Iterator[Row]:
     """Yields the objects that are removed or stopped."""
     effects = [e for e in plan.effects if e.action in _AFTER and e.kind != "task" and not (e.housekeeping or e.missing)]
+    networks = {e.name for e in plan.effects if (e.action, e.kind) == (Action.CREATE, "network")}
     sizes = {image.image_id: size(image.size) for image in snapshot.images.values()}
     for effect in {(e.kind, e.name, e.node, e.owner, e.path): e for e in effects}.values():
         name, now, after = effect.name, sizes.get(effect.id, "exists"), _AFTER[effect.action]
         moves = plan.drain and effect.kind == "container" and effect.recoverable and not effect.certain
-        if moves or (effect.kind == "service" and effect.action is Action.STOP):
+        if moves or effect.replaced or (effect.kind == "service" and effect.action is Action.STOP):
             continue
         if effect.kind == "service" and effect.id in snapshot.services:
             now = f"{snapshot.services[effect.id].running} running"
@@ -201,6 +202,12 @@ def _objects(plan: Plan, snapshot: Snapshot) -> Iterator[Row]:
         note = _LOST.get(effect.kind, "") if effect.risk_level is RiskLevel.LOSES else ""
         if anonymous := summary.lost_volumes((effect,)):
             name, now, after, note = name[:12], summary.mounted_at(effect), summary.when_deleted(effect), ""
+        elif effect.kind == "network" and name in networks:
+            yield Row(f"network {name}", now, "recreated", risk=RiskLevel.STOPS)
+            continue
+        elif effect.action is Action.RESTART and not (effect.certain or effect.id):  # a recovery
+            service = next((each for each in snapshot.services.values() if each.name == name), None)
+            now, after = (f"{service.running} running", "started again") if service else ("", "may be started")
         elif not effect.certain:
             after = f"may be {after}"
         removes = effect if effect.action is Action.REMOVE and not anonymous else None  # those have a warning

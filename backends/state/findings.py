@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from backends.model import Container, Key, Kind, NetworkCheckFault, Node, Service, Snapshot, Task
 from backends.model.base import HELD_LABEL, LOCK_LABEL
@@ -92,8 +93,7 @@ def findings(snapshot: Snapshot, now: float) -> tuple[Finding, ...]:
     # Metrics change constantly, but ``_LOAD`` returns the same tuple object until the problems in them change.
     load_inputs = (s.load, s.containers, s.tasks, s.services, s.nodes, s.engine, s.killed)
     load_findings = _LOAD.get(s, load_inputs, lambda: tuple(_load_findings(s)))
-    data_inputs = (s.services, s.tasks, s.volumes, s.nodes, s.listed_on, s.network_mounts)
-    data = _DATA.get(s, data_inputs, lambda: tuple(_data_findings(s)))
+    data = data_findings(s)
 
     def worst_first() -> tuple[Finding, ...]:
         quick = (*_port_findings(ports), *_container_findings(troubled, relations(s)), *data)
@@ -106,6 +106,22 @@ def _from_doctor(fault: NetworkCheckFault) -> Finding:
     severity: Severity = "err" if fault.severe else "warn"
     state = "failing" if fault.severe else "degraded"
     return Finding("doctor", DOCTOR, fault.name, severity, state, fault.message, "", fault.since, ("doctor",))
+
+
+def shown_health(snapshot: Snapshot, now: float) -> Mapping[str, ServiceHealth]:
+    """Like ``services_health``, but a service that runs without its data is ``displaced``, not ``healthy``."""
+    health, data = services_health(snapshot, now), data_findings(snapshot)
+
+    def build() -> Mapping[str, ServiceHealth]:
+        lost = {f.key.id: f for f in data if f.state == "displaced" and health[f.key.id].state == "healthy"}
+        return {**health, **{id: replace(health[id], state=f.state, reason=f.message) for id, f in lost.items()}}
+
+    return _SHOWN.get(snapshot, (health, data), build) if data else health
+
+
+def data_findings(s: Snapshot) -> tuple[Finding, ...]:
+    inputs = (s.services, s.tasks, s.volumes, s.nodes, s.listed_on, s.network_mounts)
+    return _DATA.get(s, inputs, lambda: tuple(_data_findings(s)))
 
 
 def _data_findings(s: Snapshot) -> Iterator[Finding]:
@@ -374,5 +390,6 @@ def _container_problem(container: Container) -> tuple[str, ...]:
 _TROUBLE: Grouping[Container] = Grouping("containers", _container_problem, lambda c: (c.name, c.id))
 _SLOW: Memo[tuple[Finding, ...]] = Memo()
 _LOAD: Memo[tuple[Finding, ...]] = Memo(stable=True)
+_SHOWN: Memo[Mapping[str, ServiceHealth]] = Memo()
 _DATA: Memo[tuple[Finding, ...]] = Memo(stable=True)
 _SORTED: Memo[tuple[Finding, ...]] = Memo()

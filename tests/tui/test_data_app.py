@@ -11,15 +11,15 @@ from tui.actions.line.paths import backups
 
 async def test_a_copy_from_task_history_is_listed_but_cannot_be_removed() -> None:
     async with stage("volumes") as s:
-        # GIVEN a copy on a node that is down
+        # GIVEN a copy on a node that is not connected
         await s.line("volumes state=left")
-        await s.see("left behind? on worker-5")
+        await s.see("left behind? on worker-1")
         # WHEN it is removed THEN no other node's copy is offered instead
         await s.pilot.press("ctrl+d")
-        await s.see("worker-5 is not connected")
+        await s.see("worker-1 is not connected")
         # WHEN its service is moved THEN the copy on screen is the source
         await s.line("move")
-        await s.see("Move shop_redis from worker-5")
+        await s.see("Move shop_redis from worker-1")
         await s.see("no: drained")
 
 
@@ -27,8 +27,18 @@ async def test_why_opens_for_a_running_service_that_left_its_data() -> None:
     async with stage() as s:
         await s.line("services shop_redis")
         await s.see("left behind")
+        await s.see("✗ displaced")
         await s.pilot.press("w")
         await s.until(lambda: s.app.workspace.location.view == "why", "the Why page")
+
+
+async def test_why_opens_for_a_copy_that_was_left_behind() -> None:
+    async with stage("volumes") as s:
+        await s.line("volumes state=left")
+        await s.see("left behind? on worker-1")
+        await s.see("f files")
+        await s.pilot.press("w")
+        await s.see("The fix returns shop_redis to worker-1")
 
 
 async def test_a_read_only_session_starts_no_container_to_browse() -> None:

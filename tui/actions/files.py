@@ -87,6 +87,7 @@ FILES: tuple[ActionSpec, ...] = (
         keys=("f",),
         kinds=EXEC_KINDS | {Kind.VOLUME},
         views=LIST_IDS | {"describe"},
+        footer_kinds=frozenset({Kind.VOLUME}),
         verb="files",
         arguments="[NAME]",
         when=_BROWSE.applies,

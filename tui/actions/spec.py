@@ -212,6 +212,8 @@ class ActionSpec:
     """Syntax of the ``:`` command's arguments, such as ``SERVICE=N``, for completion and help."""
     footer: int = 0
     """Position in the footer, starting at 1; 0 hides the action."""
+    footer_kinds: frozenset[Kind] = frozenset()
+    """Kinds of object for which the action leads the footer, although ``footer`` is 0."""
     searching: bool = False
     """Whether the action is in the footer only while a search is active, and then first."""
     short: str = ""

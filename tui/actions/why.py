@@ -6,19 +6,24 @@ from functools import partial
 
 from backends.model import Key, Kind
 from backends.state.evaluation import services_health
-from backends.state.findings import findings
+from backends.state.findings import data_findings, findings
 from backends.state.known_causes import has_problem
 from backends.state.relations import relations
 from tui.actions.handlers import GoToFound, OpenHandler, needs_manager, page_key
 from tui.actions.opening import scope_with
 from tui.actions.spec import ActionContext, ActionSpec
 from tui.actions.views import LIST_IDS
+from tui.views.details.data import store_named
 from tui.views.details.objects import get
 from tui.views.locations import Location
 
 
 def _locate(context: ActionContext, key: Key) -> Location | str:
     snapshot = context.snapshot
+    if key.kind is Kind.VOLUME:
+        users = {service.key for service in store_named(snapshot, key.id.partition("/")[2]).services}
+        troubled = [f.key for f in (*data_findings(snapshot), *findings(snapshot, snapshot.taken)) if f.key in users]
+        return Location("why", (troubled[0],)) if troubled else "no service that uses it has a problem"
     if get(snapshot, key) is None:
         return f"the {key.kind.value} no longer exists"
     if (container := snapshot.containers.get(key.id)) is not None:
@@ -30,7 +35,7 @@ def _locate(context: ActionContext, key: Key) -> Location | str:
     if (service := snapshot.services.get(key.id)) is not None:
         health = services_health(snapshot, snapshot.taken)[key.id]
         has_failed = any(task.failed for task in relations(snapshot).tasks_of(key.id))
-        lacks_data = any((f.check, f.key) == ("data", key) for f in findings(snapshot, snapshot.taken))
+        lacks_data = any(f.key == key for f in data_findings(snapshot))
         if service.running >= health.desired > 0 and not (
             has_failed or lacks_data or has_problem(health) or health.state == "updating"
         ):
@@ -49,9 +54,9 @@ def _why(kind: Kind, help: str, *, is_new: bool = False) -> ActionSpec:
         low_priority=is_new,
         kinds=frozenset({kind}),
         views=LIST_IDS | {"describe"},
-        # By name, a container would hide a node or stack. Its task can be named instead.
-        verb="" if kind is Kind.CONTAINER else "why",
-        arguments="" if kind is Kind.CONTAINER else "[NAME]",
+        # By name, a container or volume would hide a node or stack. Its service can be named instead.
+        verb="" if kind in (Kind.CONTAINER, Kind.VOLUME) else "why",
+        arguments="" if kind in (Kind.CONTAINER, Kind.VOLUME) else "[NAME]",
         footer=1 if kind in (Kind.SERVICE, Kind.TASK) else 4,
         when=handler.applies,
         run=handler,
@@ -66,6 +71,7 @@ WHY: tuple[ActionSpec, ...] = (
     _why(Kind.NODE, "Explains what is wrong with the node, and with the services on it."),
     _why(Kind.STACK, "Explains what is wrong with the stack's services.", is_new=True),
     _why(Kind.CONTAINER, "Explains why the container's task fails.", is_new=True),
+    _why(Kind.VOLUME, "Explains why a copy was left behind, and how to return to it.", is_new=True),
     ActionSpec(
         id="cause.all",
         title="why",

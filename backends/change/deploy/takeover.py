@@ -175,6 +175,9 @@ class ComposeTakeover:
             ""
         }:
             self.cautions.append(f"Compose started the project from another directory: {listing(sorted(folders))}.")
+        kept = {source for each in containers for source in _data(each).values()} & _sources(specs)
+        if named := sorted(source for source in kept if not _ANONYMOUS.fullmatch(source)):
+            self.facts.insert(0, ("keeps", f"the data in {listing(named, 8)}"))
         if pins := {name: pin for name, spec in sorted(specs.items()) if (pin := pinning.pin_of(spec))}:
             line = pinning.compose_line(min(pins.values()))
             self.facts.append(("pins", f"{listing([*pins], 8)} to {self._node}; for the file: {line}"))

@@ -23,7 +23,7 @@ from backends.model.base import PINNED_LABEL
 from backends.model.spec import as_object
 from backends.state.constraints import matching_nodes, platform_fits
 from backends.state.data.mounts import named_mounts
-from backends.state.data.stores import DataStore, stores_of
+from backends.state.data.stores import DataStore, has_pin, stores_of
 from backends.state.placement import placement_after_update, reserved
 from backends.state.relations import relations
 from backends.util.wording import listing
@@ -72,7 +72,7 @@ async def choose_pins(
             if compiled.request.pin_data and isinstance(reason, _UnknownHome):
                 fix = "try again once all nodes can be reached (SSH or --via-swarm), or add a node.hostname constraint"
                 raise refuse(f"Cannot pin {listing(names)}: {reason}", "", fix) from None
-            if compiled.request.pin_data or any(each.name in at_risk for each in group):
+            if compiled.request.pin_data or any(each.name in at_risk and not has_pin(each) for each in group):
                 choice.obstacles.append(f"Cannot pin {listing(names)}: {reason}.")
             continue
         placed.setdefault(node.id, []).extend(group)

@@ -22,6 +22,8 @@ def data_warnings(effects: Sequence[PredictedEffect], stop_first: str) -> Iterat
 
 
 def _topic(effect: PredictedEffect) -> Hashable:
+    if effect.returns_to:
+        return effect.node, effect.returns_to
     if effect.action is Action.ABANDON and effect.node:
         return (effect.node, effect.note) if effect.certain else None
     return effect.name if effect.action is Action.REJECT else effect.note
@@ -39,6 +41,9 @@ def _sentence(group: Sequence[PredictedEffect], stop_first: str) -> str:
         case Action.UNMOUNT:
             lost = first.note or f"tasks run without the data that was in {_listed(effect.path for effect in group)}"
             return f"{who} no longer mount{s} {data}: {lost}.{' No data is copied.' * bool(first.note)}"
+        case Action.ABANDON if first.returns_to:
+            left = f"the data {'it' if s else 'they'} left in {data} on {first.returns_to}"
+            return f"{who} return{s} to {left}. What was written on {nodes} since then stays there."
         case Action.ABANDON if first.certain:
             return f"The data in {data} stays on {nodes}{first.note and f': {who} start{s} {first.note}'}."
         case Action.ABANDON:

@@ -12,6 +12,7 @@ from backends.diagnosis.why.diagnosis import Diagnosis, Explanation, joined_advi
 from backends.model import Snapshot
 from backends.model.storage import DISPOSABLE_LABEL, SHARED_LABEL
 from backends.state.data.problems import DataProblem
+from backends.state.data.stores import is_pinned_to
 from backends.util.wording import duration, listing
 
 
@@ -35,12 +36,16 @@ def diagnose_data(problem: DataProblem, snapshot: Snapshot, now: float) -> Diagn
     )
 
 
+def _is_returning(problem: DataProblem, snapshot: Snapshot) -> bool:
+    return all(is_pinned_to(problem.service, stray.home, snapshot) for stray in problem.strays)
+
+
 def _fix(problem: DataProblem, snapshot: Snapshot) -> Fix:
-    if not (commands := return_commands(problem, snapshot)):
+    if _is_returning(problem, snapshot) or not (commands := return_commands(problem, snapshot)):
         return NO_FIX
     stray = problem.strays[0]
     home = snapshot.nodes[stray.home]
-    warning = f"What was written on {snapshot.node_name(stray.use.node_id)} stays in the copy there."
+    warning = f"The copies on {home.name} and {snapshot.node_name(stray.use.node_id)} are not merged."
     if not stray.witnessed:
         warning += f" Look at both copies first: the one on {home.name} is only known to be older."
     if home.state != "ready":
@@ -51,11 +56,17 @@ def _fix(problem: DataProblem, snapshot: Snapshot) -> Fix:
 def _advice(problem: DataProblem, fix: Fix, snapshot: Snapshot) -> Iterator[str]:
     if not problem.strays:
         yield "Constrain these services to the node with the copy that you need, or use shared storage."
+    elif _is_returning(problem, snapshot):
+        yield f"It is already pinned, and returns once {snapshot.node_name(problem.strays[0].home)} can run its task."
     elif not fix:
         yield "No constraint can bring each replica to its data. Use one pinned service per replica, or shared storage."
-    elif problem.service.stack:
-        pin = constraint_for(snapshot.nodes[problem.strays[0].home], snapshot)
-        yield f"docker stack deploy drops the pin, unless the file has {compose_line(pin)}."
+    else:
+        home, here = snapshot.nodes[problem.strays[0].home], snapshot.node_name(problem.strays[0].use.node_id)
+        yield f"The fix returns {problem.service.name} to {home.name}, and pins it there."
+        yield f"The node label marks that copy as the current one. What was written on {here} stays on that node."
+        if problem.service.stack:
+            pin = constraint_for(home, snapshot)
+            yield f"docker stack deploy drops the pin, unless the file has {compose_line(pin)}."
     if unknown := [data.name for data in problem.stores if data.sharing == "unknown"]:
         yield f"If the storage is shared, give the service the label {SHARED_LABEL}={','.join(unknown)}."
     else:

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 from backends.model import Service, Snapshot, Value
 from backends.state.data.marks import marked_nodes
 from backends.state.data.mounts import named_mounts
-from backends.state.data.stores import DataStore, Stray, follows_data, store
+from backends.state.data.stores import DataStore, Stray, follows_data, is_pinned_to, store
 from backends.state.data.uses import SERVICES, VOLUMES
 from backends.state.grouping import Grouping, Memo
 from backends.state.relations import relations
@@ -79,6 +79,8 @@ def data_problem(service: Service, snapshot: Snapshot) -> DataProblem | None:
         return None
     if left := [(data, own) for data in stores if (own := [*_first_strays(data, service)])]:
         strays = tuple(stray for _, own in left for stray in own)
+        if all(not stray.use.running and is_pinned_to(service, stray.home, snapshot) for stray in strays):
+            return None  # it uses no copy, and its own health says what it waits for
         return DataProblem(service=service, stores=tuple(data for data, _ in left), strays=strays)
     split = tuple(data for data in stores if not data.strays and _reports_split(data, service))
     return DataProblem(service=service, stores=split) if split else None

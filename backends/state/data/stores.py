@@ -279,5 +279,13 @@ def _has_left(snapshot: Snapshot, service: Service, use: DataUse, here: DataCopy
     return away > _ESTABLISHED and not _only(node, service.constraints, snapshot)
 
 
+def has_pin(service: Service) -> bool:
+    return service.labels.get(PINNED_LABEL) in service.constraints
+
+
+def is_pinned_to(service: Service, node_id: str, snapshot: Snapshot) -> bool:
+    return has_pin(service) and _only(snapshot.nodes[node_id], service.constraints, snapshot)
+
+
 def _only(node: Node, constraints: Sequence[str], snapshot: Snapshot) -> bool:
     return [one.id for one in matching_nodes(snapshot.nodes.values(), constraints)] == [node.id]

@@ -29,7 +29,8 @@ def footer_actions(
 ) -> tuple[ActionSpec, ...]:
     """Returns the actions whose shortcuts the footer may show, most important first; one action per shortcut."""
     by_key: dict[str, ActionSpec] = {}
-    ranked = [action for action in keymap.actions_in(view=context.location.view, kind=kind, pane=pane) if action.footer]
+    actions = keymap.actions_in(view=context.location.view, kind=kind, pane=pane)
+    ranked = [action for action in actions if action.footer or kind in action.footer_kinds]
     searched = bool(context.location.filter)
     # A page's own keys come before the actions on its object.
     ranked.sort(key=lambda action: not action.needs_page)

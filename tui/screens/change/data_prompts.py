@@ -128,7 +128,7 @@ class BackupPrompt(_FilePrompt):
         self._key, self._name = key, name_of(snapshot, key)
         node = snapshot.nodes.get(node_of(snapshot, key))
         self._nodes = [_unique_name(node, snapshot)] if node else []
-        self._file = f"{os.path.basename(self._name)}-{time.strftime('%Y%m%d-%H%M%S')}.tar"
+        self._file = f"{'demo-' * ui.session.demo}{os.path.basename(self._name)}-{time.strftime('%Y%m%d-%H%M%S')}.tar"
         self._edit = LineEdit.selecting(self._file)
 
     def title(self) -> str:

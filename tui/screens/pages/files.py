@@ -39,6 +39,7 @@ from tui.text.fit import cut_line, wrap
 from tui.text.span import BLANK, Line, line
 from tui.text.symbols import sym
 from tui.views.details.container import host_name
+from tui.views.details.data import copy_note
 from tui.views.details.objects import short_name
 from tui.views.locations import Location
 from tui.views.render import RenderContext
@@ -105,7 +106,7 @@ class FilesPage(ListPage):
 
         A note says, for example, which volume the current directory is on.
         """
-        rows = [((text, "muted"),) for text in self._notes(ctx)]
+        rows = [((text, "muted"),) for text in self._notes(ctx) if text]
         return (*(cut_line(row, cells) for row in rows), *self.ui.parts.copies.rows(ctx.now, cells))
 
     def _notes(self, ctx: RenderContext) -> list[str]:
@@ -115,8 +116,9 @@ class FilesPage(ListPage):
             notes.append("Waiting: the engine cannot list a container's files during a copy.")
         container = ctx.snapshot.containers.get(self.location.scope[0].id) if self.location.scope else None
         if self._is_volume:
-            node = host_name(node_of(ctx.snapshot, self.location.scope[0]), ctx.snapshot)
-            notes.append(f"Read-only, through a temporary container on {node}.")
+            node_id, _, name = self.location.scope[0].id.partition("/")
+            notes.append(copy_note(name, node_id, ctx.snapshot))
+            notes.append(f"Read-only, through a temporary container on {host_name(node_id, ctx.snapshot)}.")
         if container is None:
             return notes
         path = f"{self.location.argument.rstrip('/')}/"
@@ -125,7 +127,9 @@ class FilesPage(ListPage):
         ]
         mount = max(mounts, key=lambda candidate: len(candidate.destination), default=None)
         if mount is not None:
-            source = f"volume {mount.name}" if mount.name else f"{mount.source} on the node"
+            name = mount.name or mount.source
+            notes.append(copy_note(name, container.node_id, ctx.snapshot))
+            source = f"{'volume ' * bool(mount.name)}{name} on {host_name(container.node_id, ctx.snapshot)}"
             return [*notes, f"{mount.destination} is {source}" + (", read-only here." if mount.read_only else ".")]
         if container.task_id:
             notes.append(f"{sym('look')} Changes are lost when the task is replaced. Use a config or volume.")

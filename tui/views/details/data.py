@@ -8,7 +8,7 @@ from backends.state.grouping import Memo
 from backends.util.wording import listing
 from tui.text.ago import ago
 from tui.text.span import Line, line, muted
-from tui.text.symbols import state
+from tui.text.symbols import state, sym
 from tui.views.details.container import host_name
 from tui.views.details.sheet import Sheet, spaced
 
@@ -33,6 +33,19 @@ def store_named(snapshot: Snapshot, name: str) -> DataStore:
 def copy_of(volume: Volume, snapshot: Snapshot) -> tuple[DataStore, DataCopy]:
     data = store_named(snapshot, volume.name)
     return data, data.copy_on(volume.node_id) or DataCopy(node_id=volume.node_id, exists=None)
+
+
+def is_outdated(volume: Volume, snapshot: Snapshot) -> bool:
+    """Returns whether the volume's users have gone on to another node's copy."""
+    data, copy = copy_of(volume, snapshot)
+    return data.state_of(copy) in ("old", "left behind")
+
+
+def copy_note(name: str, node_id: str, snapshot: Snapshot) -> str:
+    """Warns that a node's copy is not the one in use; empty if it is."""
+    data, copy = copy_of(Volume(name=name, node_id=node_id), snapshot)
+    what = {"old": "This is an old copy", "left behind": "This copy was left behind"}.get(data.state_of(copy))
+    return f"{sym('look')} {what} on {host_name(node_id, snapshot)}." if what else ""
 
 
 def data_of(service: Service, snapshot: Snapshot) -> list[DataStore]:

@@ -8,7 +8,8 @@ from backends.model import Key, Mode, Service, Snapshot, Task
 from backends.model.base import STOPPED_CONSTRAINT
 from backends.state.constraints import matching_nodes
 from backends.state.data.advice import advised
-from backends.state.evaluation import listed_tasks, services_health
+from backends.state.evaluation import listed_tasks
+from backends.state.findings import shown_health
 from backends.state.grouping import Memo
 from backends.state.known_causes import service_cause
 from backends.state.load import history_key, replicas
@@ -49,7 +50,7 @@ _REDACTED: Memo[Service] = Memo()
 
 def health(service: Service, ctx: RenderContext) -> ServiceHealth:
     """Returns a service's current health, cached until the service changes."""
-    cached = services_health(ctx.snapshot, ctx.now).get(service.id)
+    cached = shown_health(ctx.snapshot, ctx.now).get(service.id)
     return cached or service_health(service, None, ctx.snapshot.nodes, ctx.now)
 
 

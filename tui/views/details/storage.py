@@ -15,7 +15,7 @@ from tui.text.fit import line_width, wrap_line
 from tui.text.span import BLANK, Line, line, muted
 from tui.text.symbols import state
 from tui.views.details.container import container_name, container_state_line, host_name
-from tui.views.details.data import copies_block, copies_line, copy_of, copy_state, last_use, storage_text
+from tui.views.details.data import copies_block, copies_line, copy_of, copy_state, is_outdated, last_use, storage_text
 from tui.views.details.sheet import NONE, Sheet, labelled, one_row, pairs, spaced
 from tui.views.render import Detail, RenderContext
 
@@ -91,7 +91,8 @@ def volume_detail(volume: Volume, ctx: RenderContext, cells: int, *, full: bool 
     for label, value in facts.items():
         sheet.fact(label, value)
     facts["elsewhere"] = copies_line(data, ctx.snapshot, besides=volume.node_id)
-    facts["used by"] = line(listing(user_names(volume.key, ctx.snapshot), max_items=5) or NONE)
+    if not is_outdated(volume, ctx.snapshot):
+        facts["used by"] = line(listing(user_names(volume.key, ctx.snapshot), max_items=5) or NONE)
     facts["path"] = line(volume.mountpoint)
     compact = tuple(one_row(label, value, cells=cells) for label, value in facts.items() if line_width(value))
     sheet.fact("driver", volume.driver, f", {volume.scope} scope" if volume.scope else "")

@@ -7,7 +7,7 @@ from math import inf
 from typing import Concatenate, ParamSpec
 
 from backends.model import EngineInfo, Snapshot
-from backends.state.evaluation import services_health
+from backends.state.findings import shown_health
 from backends.state.grouping import Memo
 from backends.util.quoting import command_line
 from tui.text.ago import number, size
@@ -64,15 +64,13 @@ def _cached(
     return cached
 
 
-_swarm = _cached(
-    swarm_block, lambda s, now: (s.engine, s.swarm, s.nodes, s.tasks, s.listed, services_health(s, now)), 60
-)
+_swarm = _cached(swarm_block, lambda s, now: (s.engine, s.swarm, s.nodes, s.tasks, s.listed, shown_health(s, now)), 60)
 _swarm_short = _cached(
     lambda ctx, cells: Block("Swarm", compact_summary(ctx, cells)),
-    lambda s, now: (s.engine, s.nodes, s.services, s.tasks, s.listed, services_health(s, now)),
+    lambda s, now: (s.engine, s.nodes, s.services, s.tasks, s.listed, shown_health(s, now)),
 )
 _nodes = _cached(nodes_block, lambda s, _: (s.nodes, s.tasks, s.listed, s.load), 10)
-_stacks = _cached(stacks_block, lambda s, now: (s.stacks, s.services, services_health(s, now)))
+_stacks = _cached(stacks_block, lambda s, now: (s.stacks, s.services, shown_health(s, now)))
 
 
 def _manager(ctx: RenderContext, width: int, height: int) -> list[Line]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from backends.model import Changes, Key, Kind, Mode, Service, Snapshot
+from backends.state.data import uses
 from backends.state.known_causes import service_cause
 from backends.state.relations import relations
 from backends.state.severity import severity
@@ -61,6 +62,8 @@ def affected_services(snapshot: Snapshot, location: Location, changes: Changes) 
             task = snapshot.tasks.get(key.id)
             if task is not None:
                 keys.add(Key(Kind.SERVICE, task.service_id))
+        elif key.kind is Kind.VOLUME and key not in location.scope:
+            keys.update(service.key for service in uses.SERVICES.of(snapshot, key.id.partition("/")[2]))
         elif key.kind is Kind.NODE or key in location.scope:
             return None
     return keys
@@ -128,8 +131,8 @@ _FIELDS = {
     "running wanted": "Numbers of replicas that are up, and that should be",
     "replicas": "As in `docker service ls`, such as `2/1`. It includes tasks that are stopping or on a down node",
     "state": (
-        "`healthy`, `starting`, `updating`, `degraded`, `pending`, `failing`, `stuck`, `stopped`, `running` (a job) "
-        "or `complete`"
+        "`healthy`, `starting`, `updating`, `degraded`, `pending`, `failing`, `stuck`, `stopped`, `running` (a job), "
+        "`complete`, or `displaced` if its tasks were read and show that it left its data"
     ),
     "reason error": "Why it is in that state, and the latest task error",
     "why": "The cause as `why` states it; empty if over 20 services have problems",
@@ -196,7 +199,7 @@ SERVICES: TableSpec[Service] = TableSpec(
     rows=_services,
     row=_row,
     affected=affected_services,
-    depends=frozenset({Kind.TASK, Kind.NODE}),
+    depends=frozenset({Kind.TASK, Kind.NODE, Kind.VOLUME}),
     columns=_COLUMNS,
     order=("name",),
     by_stack=ByStack(

@@ -36,7 +36,7 @@ def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[K
     for key in changes.keys:
         if key.kind is Kind.STACK:
             keys.add(key)
-        elif key.kind is Kind.NODE:
+        elif key.kind in (Kind.NODE, Kind.VOLUME):
             return None
         elif key.kind in (Kind.SERVICE, Kind.TASK):
             task = snapshot.tasks.get(key.id) if key.kind is Kind.TASK else None
@@ -108,7 +108,7 @@ STACKS: TableSpec[Stack] = TableSpec(
     rows=lambda s, p: s.stacks.values(),
     row=lambda s, p, k: s.stacks.get(k.id),
     affected=_affected,
-    depends=frozenset({Kind.SERVICE, Kind.TASK, Kind.NODE}),
+    depends=frozenset({Kind.SERVICE, Kind.TASK, Kind.NODE, Kind.VOLUME}),
     columns=(
         name_column("name", "NAME", 20, lambda r, ctx: r.name, narrow=16),
         Column("state", "STATE", 28, stack_state_line, _worst, keep=True, sort_key="S", narrow=14),

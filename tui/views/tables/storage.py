@@ -12,7 +12,7 @@ from backends.state.relations import relations
 from tui.text.ago import age, size, stamp
 from tui.text.fit import image_line
 from tui.text.span import Line, muted
-from tui.views.details.data import COPY_STATES, copy_of, copy_state, store_named, unlisted_copies
+from tui.views.details.data import COPY_STATES, copy_of, copy_state, is_outdated, store_named, unlisted_copies
 from tui.views.details.machines.access import is_stale
 from tui.views.details.objects import all_of
 from tui.views.details.storage import data_detail, image_detail, user_names, volume_detail
@@ -42,6 +42,8 @@ def _users_column(width: int) -> Column[Any]:
         return len(users.services) + len(users.containers)
 
     def cell(item: _Any, ctx: RenderContext) -> Line | str:
+        if isinstance(item, Volume) and is_outdated(item, ctx.snapshot):
+            return muted(f"was {use.name}" if (use := copy_of(item, ctx.snapshot)[1].last_use) else "none")
         return ", ".join(user_names(item.key, ctx.snapshot)) or (("none", "faint"),)
 
     return Column("users", "USED BY", width, cell, count, drop_order=9, sort_key="U", truncate="m", narrow=22)
@@ -206,9 +208,8 @@ def _per_node_table(
 
 
 def _volume_name(volume: Volume, ctx: RenderContext) -> Line:
-    """Dims the name of each further copy, so that the copies read as one group."""
-    first = store_named(ctx.snapshot, volume.name).copies[:1]
-    return ((volume.name, "faint" if first and first[0].node_id != volume.node_id else ""),)
+    """Dims the name of an old copy."""
+    return ((volume.name, "faint" if _state(volume, ctx) == "old" else ""),)
 
 
 def _state(volume: Volume, ctx: RenderContext) -> str:

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from msgspec import Struct
 
 from backends.model import Snapshot
-from backends.state.evaluation import services_health
+from backends.state.findings import shown_health
 from backends.state.health import node_health
 from backends.state.severity import rank, severity
 
@@ -38,7 +38,7 @@ class Tally(Struct):
     _last: Counts = Counts()
 
     def count(self, snapshot: Snapshot, now: float) -> Counts:
-        services = services_health(snapshot, now)
+        services = shown_health(snapshot, now)
         if self._inputs[0] is not services or self._inputs[1] is not snapshot.nodes:
             self._inputs = (services, snapshot.nodes)
             self._last = Counts(

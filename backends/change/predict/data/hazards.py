@@ -10,7 +10,7 @@ from backends.change.predict.data.starts import Start, per_node_limit
 from backends.model import Kind, MountSpec, Service, Snapshot
 from backends.state.constraints import matching_nodes
 from backends.state.data.mounts import named_mounts, store_name
-from backends.state.data.stores import DataStore, local_data, store, stores_of
+from backends.state.data.stores import DataStore, is_pinned_to, local_data, store, stores_of
 from backends.state.data.uses import DataUse, uses_of
 from backends.util.wording import listing
 
@@ -70,6 +70,10 @@ class Hazards:
             if not stays and not nodes & current and self._data.kind == "volume":
                 yield from self._away(effect, current, nodes, certain=starts[0].certain)
             return
+        for stray in self._data.strays:
+            is_own = stray.witnessed and stray.use.service_id == service.id and service.replicas == 1
+            if is_own and is_pinned_to(service, stray.home, self._before):
+                effect = replace(effect, returns_to=self._before.node_name(stray.home))
         for start in starts:
             last = self._last.get((service.id, start.slot))
             if last and (last.node_id in current or service.replicas != 1):

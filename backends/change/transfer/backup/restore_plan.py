@@ -165,7 +165,7 @@ def _effects(target: RestoreTarget, snapshot: Snapshot) -> Iterator[PredictedEff
     place = target.place
     effect = PredictedEffect(Action.CREATE, place.kind, place.name, node=snapshot.node_name(place.node))
     if target.replaces:
-        yield replace(effect, action=Action.REMOVE, note="its contents are replaced")
+        yield replace(effect, action=Action.REMOVE, replaced=True, note="its contents are replaced")
     yield replace(effect, action=Action.CHANGE) if target.existed else effect
 
 

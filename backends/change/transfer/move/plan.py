@@ -141,7 +141,7 @@ def _copy_effects(stores: Sequence[MovedStore], node: Node) -> Iterator[Predicte
     for each in stores:
         effect = PredictedEffect(Action.CREATE, kind_of(each.name), each.name, node=node.name)
         if each.replaces:
-            yield replace(effect, action=Action.REMOVE, note="its contents are replaced")
+            yield replace(effect, action=Action.REMOVE, replaced=True, note="its contents are replaced")
         yield replace(effect, action=Action.CHANGE if each.existed else Action.CREATE)
 
 

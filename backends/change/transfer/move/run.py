@@ -161,6 +161,6 @@ def remaining(state: MoveState, undo: bool) -> Remaining:
     lost = [store.name for store in state.copied if store.replaces or state.started]
     return Remaining(
         (f"Stops {names}, copies the data to {there} again, and continues the move.",),
-        (*effects, *(PredictedEffect(Action.REMOVE, kind_of(name), name, node=there) for name in lost)),
+        (*effects, *(PredictedEffect(Action.REMOVE, kind_of(name), name, node=there, replaced=True) for name in lost)),
         tuple(f"What {name} now holds on {there} is deleted." for name in lost),
     )

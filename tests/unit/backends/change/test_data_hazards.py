@@ -247,6 +247,16 @@ def test_return_to_the_source_of_a_move(nodes):
     swarm.check(spec(on="w2"), LOSES, STALE)
 
 
+def test_return_to_data_that_was_left_behind():
+    # GIVEN a service on w2, whose data is on w1
+    swarm = Swarm("w1 w2").running(spec(), "w2")
+    marked = changed(swarm.snapshot.nodes["w1"], labels=marks(["data"], swarm.snapshot, NOW))
+    swarm.snapshot = replace(swarm.snapshot, nodes={**swarm.snapshot.nodes, "w1": marked})
+    # WHEN it is pinned there THEN that is no loss
+    pinned = spec(on="w1", Labels={"dnet-tui.pinned": "node.hostname==w1"})
+    swarm.check(pinned, STOPS, "db returns to the data it left in data on w1. What was written on w2 since")
+
+
 def test_pending_replica_starts_away_from_its_data():
     # GIVEN a replica that ran on w1, and waits while all nodes are drained
     swarm = Swarm("w1 w2").running(spec(BIND), "w1", state="shutdown")

@@ -9,6 +9,7 @@ from msgspec.structs import replace as changed
 
 from backends.change.service.returning import accept_commands, return_commands
 from backends.cluster.storage import network_mounts
+from backends.diagnosis.why.left_data import diagnose_data
 from backends.history.timeline.folding import fold_timeline
 from backends.history.timeline.sources import Recorded, Sources
 from backends.model import Kind, Mode, MountSpec, Node, Service, Snapshot, Task, Volume
@@ -140,6 +141,19 @@ def test_a_split_is_reported_once_until_it_is_accepted() -> None:
     assert "db on a and web on b" in problem.sentence(both)
     assert len(accept_commands(problem, both)) == 2
     assert not data_problems(marked(both, "ab", 1))
+
+
+def test_a_service_that_waits_for_its_data_uses_no_other_copy() -> None:
+    # GIVEN a service that is pinned to its data, but still runs elsewhere
+    snapshot = swarm("ab", constraints=("node.hostname==a",), labels={"dnet-tui.pinned": "node.hostname==a"})
+    assert not diagnose_data(data_problems(snapshot)[0], snapshot, NOW).explanation.fix
+    # WHEN that task gives way to a pending one
+    old = changed(snapshot.tasks["db1.1"], state="shutdown", desired_state="shutdown", since=T + 200)
+    new = Task(id="new", service_id="db", slot=1, state="pending", desired_state="running", created=T + 200)
+    snapshot = replace(snapshot, tasks={**snapshot.tasks, old.id: old, new.id: new})
+    # THEN it is no longer displaced, but the place of its data is still known
+    assert not data_problems(snapshot)
+    assert [stray.home for stray in store(snapshot, "data").strays] == ["a"]
 
 
 def test_the_fix_opens_the_way_back() -> None:

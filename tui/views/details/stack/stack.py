@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 
 from backends.model import Service, Snapshot, Stack
 from backends.model.service import IMAGE_LABEL
-from backends.state.evaluation import services_health
+from backends.state.findings import shown_health
 from backends.state.known_causes import service_cause
 from backends.state.relations import relations
 from backends.state.service_health import ServiceHealth
@@ -28,7 +28,7 @@ def stack_services(stack: Stack, snapshot: Snapshot) -> tuple[Service, ...]:
 
 
 def stack_healths(stack: Stack, ctx: RenderContext) -> list[ServiceHealth]:
-    health = services_health(ctx.snapshot, ctx.now)
+    health = shown_health(ctx.snapshot, ctx.now)
     return [health[s.id] for s in stack_services(stack, ctx.snapshot) if s.id in health]
 
 
@@ -78,7 +78,7 @@ def stack_detail(stack: Stack, ctx: RenderContext, cells: int, *, full: bool = F
     sheet.fact("revision", revision_line(current, ctx))
     if current.drift is not None and not (current.drift.by_hand or current.drift.rolled_back or current.drift.problem):
         sheet.fact("drift", drift_line(current.drift))
-    health = services_health(snapshot, ctx.now)
+    health = shown_health(snapshot, ctx.now)
     if services:
         rows = [_service_row(s, health.get(s.id), stack.name) for s in services]
         sheet.grid(("Services", "replicas", "state", "image"), rows, aligns="lrll", cuts="m  l")
@@ -154,7 +154,7 @@ def _changed_images(sheet: Sheet, services: tuple[Service, ...], stack: str) -> 
 
 def _compact(stack: Stack, ctx: RenderContext, cells: int) -> tuple[Line, ...]:
     running, desired = stack_tasks(stack, ctx)
-    health = services_health(ctx.snapshot, ctx.now)
+    health = shown_health(ctx.snapshot, ctx.now)
     services = stack_services(stack, ctx.snapshot)
     names = [line(_short(s.name, stack.name), (f" {health[s.id].ready}", "muted")) for s in services if s.id in health]
     bad = [s.id for s in services if s.id in health and health[s.id].severity in ("err", "warn")]
