@@ -129,7 +129,7 @@ def store(snapshot: Snapshot, name: str, planned: Service | None = None) -> Data
     mounts = [(service, mount) for service in services.values() for mount in _mounts_of(service, name, snapshot)]
     users = tuple({service.name: service for service, _ in mounts}.values())
     copies = tuple(_copies(snapshot, name, uses, users))
-    labels = {label for service, mount in mounts for label in _labels(service, mount, name)}
+    labels = {label for service, mount in mounts for label in mount_labels(service, mount, name)}
     settings = [_as_mount(copy.volume) for copy in copies if copy.volume]
     if not copies or len(settings) < len(copies):  # an existing volume ignores the options in a spec
         settings += sorted((m for _, m in mounts), key=lambda m: (m.filesystem, m.device, m.driver))[-1:]
@@ -173,7 +173,7 @@ def _mounts_of(service: Service, name: str, snapshot: Snapshot) -> list[MountSpe
     ]
 
 
-def _labels(service: Service, mount: MountSpec, name: str) -> Iterator[str]:
+def mount_labels(service: Service, mount: MountSpec, name: str) -> Iterator[str]:
     yield from (*mount.labels, *storage_labels(service.labels))
     spellings = {name, name.removeprefix(f"{service.stack}_"), mount.source, mount.target} - {""}
     for label in (DISPOSABLE_LABEL, SHARED_LABEL):

@@ -11,10 +11,12 @@ from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.diagnostic import DiagnosticLevel
 from backends.change.effects import Action, PredictedEffect
 from backends.change.plan_summary import DeployAction, PlanSummary, ServiceChange, Undo
+from backends.change.predict.data.hazards import unmounted
 from backends.change.predict.inspector import Inspector
 from backends.change.prediction import predicted
 from backends.change.run.procedure import reach
 from backends.change.service.changes import changed_values, changes
+from backends.change.service.check import checked_service
 from backends.change.service.edit import network_names
 from backends.change.service.images import check_images, warned
 from backends.change.service.pinning import constraints_of, pin_of
@@ -26,7 +28,7 @@ from backends.change.transfer.archive.manifest import BackupPart, Manifest
 from backends.change.transfer.backup import objects
 from backends.change.transfer.backup.placing import Placing
 from backends.change.transfer.backup.restoring import RestoreState, RestoreTarget, marked_names
-from backends.change.transfer.backup.selection import read_nodes, read_tasks, users_of
+from backends.change.transfer.backup.selection import check_outside, read_nodes, read_tasks, users_of
 from backends.change.transfer.marking import mark_step
 from backends.change.transfer.requests import Restore
 from backends.change.transfer.users import Place, ServiceUser, helper_step, planned_steps
@@ -53,6 +55,7 @@ async def draft(request: Restore, inspector: Inspector, cluster: Cluster, env: C
     specs = {name: placing.adapted(spec) for name, spec in manifest.services.items() if not is_job(spec)}
     engines = await reach(cluster, (part.node for part in placing.parts))
     await read_nodes(inspector, cluster, engines)
+    check_outside(file, placing.parts, inspector.snapshot)
     compiled = await _swarm_writes(request, manifest, specs, placing, inspector, env)
     targets = await _targets(request, placing.parts, engines, inspector.snapshot)
     snapshot, updated = inspector.snapshot, {each.name: as_object(each.after) for each in compiled.targets}
@@ -77,7 +80,10 @@ async def draft(request: Restore, inspector: Inspector, cluster: Cluster, env: C
         depends_on=manifest.depends_on,
     )
     marks = [mark_step(snapshot.nodes[node], names) for node, names in marked_names(targets, snapshot).items()]
-    swap = helper_step(*(effect for target in targets for effect in _effects(target, snapshot)))
+    effects = [effect for target in targets for effect in _effects(target, snapshot)]
+    for name, spec in updated.items():
+        effects += unmounted(existing[name], checked_service(spec, existing[name].id).service, snapshot)
+    swap = helper_step(*effects)
     steps = (*await _creations(compiled, inspector), *stops, swap, *marks, *starts)
     return replace(compiled, steps=steps, procedure=state)
 

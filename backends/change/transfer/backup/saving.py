@@ -18,6 +18,7 @@ from backends.change.run.procedure import ProcedureRun, ProcedureState, Remainin
 from backends.change.service.check import checked_service
 from backends.change.stack.history import operator
 from backends.change.steps import Compiled
+from backends.change.transfer.anonymous import check_anonymous
 from backends.change.transfer.archive.files import (
     PIPE,
     check_output,
@@ -59,12 +60,14 @@ async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: Co
     services = [checked_service(spec, ids[name]).service for name, spec in manifest.services.items()]
     await selection.read_tasks(inspector, cluster)
     manifest = await _with_parts(manifest, services, request.options.text("from"), inspector, cluster)
+    selection.check_outside(file, manifest.parts, inspector.snapshot)
     await _check_earlier(file, manifest, selection.saved_stores(services, inspector.snapshot))
     check_output(file, sum(part.measurement.stream_bytes for part in manifest.parts))
     users = DataUsers(places=tuple(Place(part.node, part.kind, part.name) for part in manifest.parts))
     if not manifest.live:
         users = await selection.users_of(users.places, inspector, cluster, writers_only=True)
     stops, starts = await planned_steps(request, users, inspector)
+    await check_anonymous(stops, inspector.snapshot, cluster)
     state = BackupState(
         phase="writing the backup",
         locks=users.locks,

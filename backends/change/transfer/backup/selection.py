@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import time
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Literal
@@ -11,9 +12,11 @@ from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.names import find_node
 from backends.change.predict.inspector import Inspector
 from backends.change.run.procedure import reach
+from backends.change.transfer.archive.manifest import BackupPart
 from backends.change.transfer.requests import Backup
 from backends.change.transfer.users import DataUsers, Place, find_users, refuse_if_held
 from backends.model import Kind, Service, Snapshot
+from backends.model.storage import bound_path
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.volumes.data import NodeData
 from backends.state.constraints import matching_nodes
@@ -92,8 +95,17 @@ def omissions(services: Iterable[Service], saved: Collection[str], snapshot: Sna
                     yield f"{mount.target} of {service.name} (no fixed name)"
                 elif mount.type == "bind" and not mount.read_only and not mount.source.endswith(".sock"):
                     yield f"{mount.source} (system path)"
-            elif data.name not in saved:
+            elif not any(f"{data.name}/".startswith(f"{name}/") for name in saved):
                 yield f"{data.name} ({'disposable' if data.disposable else 'read-only' if mount.read_only else 'CSI'})"
+
+
+def check_outside(file: str, parts: Iterable[BackupPart], snapshot: Snapshot) -> None:
+    """Raises ``BadCommand`` if a backup's file lies inside its own data, where a restore would delete it."""
+    for part in (part for part in parts if part.shared or part.node == snapshot.node_id):
+        volume = snapshot.volumes.get(f"{part.node}/{part.name}")
+        root = part.name if part.kind == "bind" else bound_path(part.options) or (volume and volume.mountpoint)
+        if root and file.startswith(f"{os.path.realpath(root)}/"):
+            raise refuse(f"{file} is inside {part.name}, which a restore replaces", "FILE", "keep backups elsewhere")
 
 
 def _is_spread(service: Service) -> bool:

@@ -18,6 +18,7 @@ from backends.change.service import pinning
 from backends.change.service.check import checked_service
 from backends.change.stack.holding import released
 from backends.change.steps import Compiled
+from backends.change.transfer.anonymous import check_anonymous
 from backends.change.transfer.marking import mark_step
 from backends.change.transfer.move import run
 from backends.change.transfer.move.checks import check_destination
@@ -82,6 +83,7 @@ async def draft(request: Move, inspector: Inspector, cluster: Cluster, env: Comm
         there = Inspector(inspector.snapshot, await cluster.engine_at(node.id))
         warnings += await check_destination(planned, node, [each.name for each in stores], there)
     stops, starts = await planned_steps(request, users, inspector, state.moved)
+    await check_anonymous(stops, inspector.snapshot, cluster)
     starts = [step for step in starts if step.parsed.collection == "services"]
     copying = helper_step(*_copy_effects(state.copied, node)), mark_step(node, (each.name for each in stores))
     return Compiled(request, (*stops, *copying, *starts), tuple(warnings), procedure=state)

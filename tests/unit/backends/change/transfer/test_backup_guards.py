@@ -32,3 +32,11 @@ async def test_a_service_whose_data_is_left_out_stays_with_its_present_data(swar
     await run(swarm, f"restore --node {TARGET}= {tmp_path}/db.tar")
     assert f"node.hostname=={TARGET}" in swarm.spec("db")["TaskTemplate"]["Placement"]["Constraints"]
     await swarm.assert_on(TARGET)
+
+
+async def test_a_restore_warns_about_a_mount_that_the_backup_lacks(swarm, tmp_path):
+    await run(swarm, f"backup --live db {tmp_path}/db.tar")
+    await swarm.do("docker service update --mount-add src=later,dst=/later db")
+    plan = (await swarm.prepare(f"dnet-tui restore {tmp_path}/db.tar")).plan
+    assert [effect.name for effect in plan.effects if effect.action == "unmount"] == ["later"]
+    assert "later" in " ".join(plan.cautions)
