@@ -149,3 +149,7 @@ class CleanExit(Struct, frozen=True):
         if not events:
             return self.is_likely and self.life > _BRIEF
         return any(e.action == "kill" and e.attributes.get("signal") not in _RELOAD_SIGNALS for e in events)
+
+
+def lacked_space(task: Task) -> bool:
+    return "no space left on device" in task.error

@@ -19,6 +19,7 @@ from backends.model import Container, Kind, Node, Task
 from backends.model.spec import Spec, nested, replicas
 from backends.model.wire import rfc3339
 from backends.state.data.advice import can_leave_data
+from backends.state.exits import lacked_space
 from backends.state.fresh_tasks import fetch_tasks
 from backends.util.errors import BackendError, NotFound
 from backends.util.wording import duration, listing
@@ -95,12 +96,25 @@ async def start(run: ProcedureRun[Any], users: DataUsers) -> None:
     Raises ``BackendError`` after trying all. A service that could not be started stays held.
     """
     problems, unhealthy = await launch(run, users)
-    run.failures += unhealthy.values()
     for user in users.services:
+        if user.id in unhealthy and _is_stalled(await tasks_of(run, user)):
+            problems[user.id] = unhealthy.pop(user.id)
         if user.id not in problems:
             await release(run, [user], partial(_confined, run, user) if user.id in unhealthy else None)
+    run.failures += unhealthy.values()
     if problems:
         raise BackendError(" ".join(problems.values()))
+
+
+def _is_stalled(tasks: Sequence[Task]) -> bool:
+    """Whether Swarm may never start a replica by itself, so that ``recover`` must do it.
+
+    A node with a full disk loses the tasks that it is assigned. Releasing a service would strand a pending replica.
+    """
+    active = [task for task in tasks if task.is_active]
+    if any(task.state == "assigned" for task in active) or len({bool(task.node_id) for task in active}) > 1:
+        return True
+    return any(map(lacked_space, tasks)) and not (active and all(task.is_up for task in active))
 
 
 def _confined(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> Spec:
@@ -134,6 +148,9 @@ async def launch(run: ProcedureRun[Any], users: DataUsers) -> tuple[dict[str, st
     for user in users.services:
         with trying(user.id, user.name):
             if user.replicas != 0 and holder(spec := (await run.service(user.id)).get("Spec", {})):
+                if run.resumed and _is_stalled(await tasks_of(run, user)):
+                    await hold(run, user)
+                    spec = stopped(spec)
                 await _scale_up(run, user, spec)
                 awaited += [user.id] * user.was_up
     for each in users.containers:
@@ -151,6 +168,14 @@ async def release(
             spec, previous = map((await run.service(user.id)).get, ("Spec", "PreviousSpec"))
             if final or holder(spec) or holder(previous):
                 await run.update_service(user.id, lambda now: (final or released)(released(now)), always=True)
+        # The scheduler forgets a pending task that is older than its service's spec (swarmkit's ``noSuitableNode``).
+        if {task.node_id for task in await tasks_of(run, user) if task.is_active} == {""}:
+            await run.update_service(user.id, _forced)
+
+
+def _forced(spec: Spec) -> Spec:
+    template = spec["TaskTemplate"]
+    return {**spec, "TaskTemplate": {**template, "ForceUpdate": template.get("ForceUpdate", 0) + 1}}
 
 
 async def _scale_up(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> None:
