@@ -37,7 +37,7 @@ async def test_start_view_has_header_tabs_and_footer() -> None:
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
         # WHEN it has started
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         rows = screen_text(app).splitlines()
         # THEN each row of the frame is where it belongs
         assert rows[0].startswith(" dnet  default")
@@ -54,7 +54,7 @@ async def test_config_problems_are_shown_at_start() -> None:
     async with app.run_test(size=(120, 36)) as pilot:
         # WHEN it starts, THEN the problem is shown on top of the normal screen
         await until(pilot, shows(app, "y is taken by yaml"))
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         # WHEN a key is pressed, THEN it is gone
         await pilot.press("down")
         await until(pilot, lambda: "taken by yaml" not in screen_text(app))
@@ -71,7 +71,7 @@ async def test_connecting_shows_bars_and_counts() -> None:
         # WHEN the response arrives
         cluster_of(app).change(live(), all_changed(live()))
         # THEN the rows are there at once
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
 
 
 async def test_falls_back_to_the_demo_without_an_engine() -> None:
@@ -107,7 +107,7 @@ async def test_quitting_closes_the_connection() -> None:
 async def test_updates_and_timers_that_fire_during_exit_do_not_crash(monkeypatch: pytest.MonkeyPatch) -> None:
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         close_screens = app._close_all
 
         async def close_then_fire() -> None:
@@ -137,7 +137,7 @@ async def test_unrelated_change_renders_no_rows(monkeypatch: pytest.MonkeyPatch)
     monkeypatch.setattr("tui.widgets.table.ResourceTable.tick", lambda *_: None)
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         await pilot.pause()
         table = app.workspace.pages.by_id["list"].query_one("#list")
         before = table.rows_rendered  # type: ignore[attr-defined]
@@ -166,4 +166,4 @@ async def test_data_that_arrives_before_mount_is_shown() -> None:
     app.workspace.pages._open = open_and_answer  # type: ignore[method-assign, assignment]
     async with app.run_test(size=(120, 36)) as pilot:
         # THEN it is shown
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))

@@ -303,7 +303,7 @@ async def test_switch_key_closes_the_palette_and_switches() -> None:
         first = app.workspace
         await pilot.press("f6")
         await s.until(lambda: first.dialog.content is None and app.workspace.session.id == "prod-eu", "the switch")
-        await s.see("2/3")
+        await s.see("1/3")
 
 
 async def test_quit_asks_about_a_port_forward_in_the_background() -> None:
@@ -361,7 +361,7 @@ async def test_contexts_can_be_listed_and_opened_without_an_engine() -> None:
         await s.line("ctx")
         await s.see("ssh://prod")
         await pilot.press("G", "enter")
-        await s.see("2/3")
+        await s.see("1/3")
         # and the first cluster is back on its error page
         await pilot.press("f6")
         await s.see("No engine")

@@ -132,7 +132,7 @@ async def test_the_palette_names_objects_and_searches_descriptions() -> None:
     images = [Image(image_id="sha256:01", node_id=node, tags=("zebra:1",)) for node in (MANAGER, WORKER)]
     app = make_app(replace(live(), images={image.key.id: image for image in images}))
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         # WHEN it is searched THEN each row has its node
         await pilot.press("ctrl+p", *"zebra")
         await until(pilot, shows(app, "zebra:1  image on worker-1"))
@@ -145,7 +145,7 @@ async def test_the_palette_names_objects_and_searches_descriptions() -> None:
 async def test_enter_runs_the_highlighted_completion_but_not_a_change() -> None:
     app = make_app()
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         # WHEN the start of a change is typed THEN it is no error, and enter only completes it
         await pilot.press(":", *"resta")
         await until(pilot, shows(app, "to complete :restart"))
@@ -172,7 +172,7 @@ async def test_a_status_message_is_whole_and_leaves_the_tabs(words) -> None:
 async def test_unread_messages_are_all_shown_in_full() -> None:
     app = make_app()
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         # WHEN three long warnings and an error arrive without a key press in between
         for number in range(3):
             app.main.toast.add(f"{'word ' * 45}end{number}", "warn")
@@ -266,7 +266,7 @@ async def test_the_overview_stops_checking_if_tasks_cannot_be_read() -> None:
 async def test_the_name_of_a_service_is_not_taken_for_an_image() -> None:
     app = make_app()
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         # WHEN :image is given only a service THEN it asks for the image, and the line stays open
         await pilot.press(":", *"image web", "enter")
         await until(pilot, shows(app, "web is a service; add the image"))

@@ -38,7 +38,7 @@ async def test_unreadable_log_driver_is_reported() -> None:
 
     cluster.inspect, cluster.logs = inspect, logs
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         # WHEN the log of a service is opened whose driver is none
         await pilot.press("l")
         # THEN the page says so, and what would show it, instead of following in silence
@@ -71,7 +71,7 @@ async def test_lost_connection_is_shown_until_the_log_resumes() -> None:
 
     cluster.inspect, cluster.logs = inspect, logs
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         await pilot.press("l")
         # WHEN the connection is lost
         await until(pilot, shows(app, "▲ connection lost: The cable is out."))
@@ -101,7 +101,7 @@ async def test_log_of_an_ended_task_is_never_shown_as_following() -> None:
 
     cluster.inspect, cluster.logs = inspect, logs
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         # WHEN the previous task's log is opened, which the engine follows forever
         await pilot.press("up", "p")
         await until(pilot, shows(app, "its last line"))
@@ -155,7 +155,7 @@ async def test_logs_of_marked_rows_are_merged_by_time() -> None:
     )
     cluster_of(app).logs = fake_logs.logs  # type: ignore[method-assign]
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         # WHEN two services are marked and their logs opened
         await pilot.press("space", "up", "space", "l")
         await until(pilot, shows(app, "finds 7"))
@@ -207,7 +207,7 @@ async def test_logs_unreachable_for_the_manager_are_read_from_the_node() -> None
     there = FakeLogs({"ctr-web-2": [line(12.0, "from its engine", "ctr-web-2")]})
     cluster.engine = cast(Engine, there)
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         await pilot.press("up", "l")
         # THEN its lines are there, under the name of the task, and the log says where they come from
         await until(pilot, shows(app, "web.2 worker-1   from its engine"))
@@ -220,7 +220,7 @@ async def test_json_lines_are_formatted_until_raw_is_toggled() -> None:
     text = '{"level":"error","msg":"no route","status":502}'
     cluster_of(app).logs = FakeLogs({"svc-db": [line(11.0, text, "task-db-1")]}).logs  # type: ignore[method-assign]
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         await pilot.press("l")
         await until(pilot, shows(app, "ERROR no route  status=502"))
         await pilot.press("r")
@@ -235,7 +235,7 @@ async def test_last_log_lines_of_a_failed_task_appear_in_details() -> None:
     fake_logs = FakeLogs({"task-web-1-old": [line(5.0, "no route to db", "task-web-1-old")]})
     cluster_of(app).logs = fake_logs.ended  # type: ignore[method-assign]
     async with app.run_test(size=(160, 48)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         # WHEN the cursor rests on a service of which a task failed
         await pilot.press("up")
         # THEN its last lines are there
@@ -280,7 +280,7 @@ async def test_returning_to_a_log_keeps_its_selection_and_search() -> None:
         return [one.text for one in page.buffer.lines()], screen_text(app).splitlines()[2]
 
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         # GIVEN a log of two services, of which one replica is shown
         await pilot.press("space", "up", "space", "l")
         await until(pilot, shows(app, "status=502 db"))
@@ -310,7 +310,7 @@ async def test_time_range_applies_to_the_current_log_only() -> None:
     app = make_app(view="services")
     cluster_of(app).logs = FakeLogs({}).logs  # type: ignore[method-assign]
     async with app.run_test(size=(80, 24)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         # WHEN a range is chosen in which nothing was written
         await pilot.press("l")
         await until(pilot, shows(app, "last 1,000 lines"))

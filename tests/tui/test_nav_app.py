@@ -31,7 +31,7 @@ async def test_enter_drills_down_and_esc_comes_back_to_the_same_row() -> None:
     # GIVEN the cursor on another service
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         await pilot.press("k")
         # WHEN it is entered
         await pilot.press("enter")
@@ -66,7 +66,7 @@ async def test_digits_switch_views_and_each_remembers_its_filter() -> None:
     # GIVEN a filter in the services
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         await pilot.press("slash", "w", "e", "b", "enter")
         await until(pilot, shows(app, "1 of 2"))
         # WHEN the user goes to the nodes and back
@@ -105,7 +105,7 @@ async def test_filter_applies_while_typing_and_esc_cancels_it() -> None:
     # GIVEN the services
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         # WHEN letters are typed, digits too, THEN the list narrows and no view is switched
         await pilot.press("slash", "d", "b")
         await until(pilot, shows(app, "/db"))
@@ -122,7 +122,7 @@ async def test_text_is_pasted_into_the_filter() -> None:
     # GIVEN a filter being typed
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         await pilot.press("slash")
         # WHEN text is pasted
         app.main.post_message(events.Paste("web\n"))
@@ -135,7 +135,7 @@ async def test_command_line_completes_runs_and_closes() -> None:
     # GIVEN the services
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         # WHEN a verb is started
         await pilot.press("colon", "n", "o", "d")
         # THEN what it may become is listed, and what enter would do is shown
@@ -152,7 +152,7 @@ async def test_invalid_command_stays_open_with_its_error() -> None:
     # GIVEN a line with a mistake
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         await pilot.press("colon", *"nodse", "enter")
         # THEN what was typed is still there, with a message
         await until(pilot, shows(app, "No command or object named nodse."))
@@ -166,7 +166,7 @@ async def test_a_pasted_docker_line_opens_the_command_line() -> None:
     # GIVEN a screen without anything being typed
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         # WHEN a docker command is pasted
         app.main.post_message(events.Paste("docker node ls\n"))
         # THEN it is shown in the command line
@@ -214,7 +214,7 @@ async def test_any_size_is_drawn(size: tuple[int, int]) -> None:
     # GIVEN an app
     app = make_app(view="services")
     async with app.run_test(size=(160, 48)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         # WHEN the window is resized while it runs
         await pilot.resize_terminal(*size)
         # THEN it is drawn in the new size, the list and its keys first
@@ -228,7 +228,7 @@ async def test_cluster_watches_what_is_on_screen() -> None:
     # GIVEN the services with the cursor on web
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         # WHEN the screen rests
         cluster = cluster_of(app)
         await until(pilot, lambda: bool(cluster.watched) and WEB.id in cluster.watched[-1].services)
@@ -244,7 +244,7 @@ async def test_every_act_called_by_actions_exists() -> None:
     # GIVEN the list of all acts
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         known = {"quit", "palette", "demo", "context", "theme"}
         # WHEN each is called, THEN none is unknown
         for name in CALLED:
@@ -258,7 +258,7 @@ async def test_a_click_on_a_tab_opens_its_view() -> None:
     # GIVEN the services
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         # WHEN the word Nodes is clicked
         await pilot.click("#tabs", offset=(row(app, 1).index("Nodes") + 1, 0))
         # THEN the nodes are shown
@@ -269,7 +269,7 @@ async def test_removing_the_scoped_object_keeps_the_view() -> None:
     # GIVEN a drill-down into a service that is removed meanwhile
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         app.workspace.go(Location("tasks", (WEB,)))
         await until(pilot, shows(app, "› web › tasks"))
         from dataclasses import replace

@@ -91,6 +91,6 @@ async def test_a_replaced_task_does_not_hide_its_successor() -> None:
 async def test_double_click_on_a_row_acts_like_enter() -> None:
     app = make_app()
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         await pilot.click("#list", offset=(10, 2), times=2)
         await until(pilot, lambda: bool(app.workspace.location.scope))

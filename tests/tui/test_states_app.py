@@ -33,7 +33,7 @@ async def test_permission_denied_page_has_keys_and_recovers() -> None:
         await until(pilot, lambda: cluster.retries == 1)
         # WHEN the engine responds, THEN the view is there, with the keys of its list
         cluster.change(live(), all_changed(live()))
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         await pilot.press("k", "enter")
         await until(pilot, shows(app, "› web › tasks"))
 
@@ -48,7 +48,7 @@ async def test_demo_key_works_when_no_engine_responds() -> None:
         await pilot.press("d")
         # THEN it is the demo
         await until(pilot, shows(app, "DEMO"))
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
 
 
 async def test_stale_data_stays_and_is_marked() -> None:
@@ -56,12 +56,12 @@ async def test_stale_data_stays_and_is_marked() -> None:
     app = make_app(view="services")
     cluster = cluster_of(app)
     async with app.run_test(size=(140, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         # WHEN the engine goes away
         cluster.link(state=LinkState.STALE, since=NOW - 5, fresh=NOW - 5, problem="There is no socket x.")
         # THEN the rows stay, their rule says as of when, and the key that helps comes first
         await until(pilot, shows(app, "disconnected for 5 s"))
-        assert "2/3" in screen_text(app)
+        assert "1/3" in screen_text(app)
         assert "▲ as of" in screen_text(app)
         assert "▲ events stopped" in screen_text(app)
         assert screen_text(app).splitlines()[-1].startswith(" ^r retry now")
@@ -92,7 +92,7 @@ async def test_an_event_is_on_screen_at_once() -> None:
     app = make_app(view="services")
     cluster = cluster_of(app)
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         # WHEN something happens
         cluster.emit(Event(time=NOW, type="container", action="die", name="web.1", severity="err"))
         # THEN the strip shows it
@@ -125,7 +125,7 @@ async def test_flood_of_changes_is_batched_into_few_frames() -> None:
     app = make_app(view="services")
     cluster = cluster_of(app)
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         bridge = app.workspace.bridge
         assert bridge is not None
         before = bridge.frames

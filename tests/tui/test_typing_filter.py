@@ -19,7 +19,7 @@ async def test_a_new_filter_begins_empty_and_up_recalls_the_last_one() -> None:
     # GIVEN a list with a filter
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         await pilot.press("slash", "w", "e", "b", "enter")
         await until(pilot, shows(app, "━━ [Services] Tree  F3/F4  /web ━"))
         # WHEN another one is started, THEN what is typed is all of it
@@ -102,7 +102,7 @@ async def test_empty_search_repeats_the_last_one() -> None:
     # GIVEN a text in which something was found
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         await pilot.press("d")
         await until(pilot, shows(app, "describe ━"))
         await pilot.press("slash", *"e", "enter")
@@ -126,7 +126,7 @@ async def test_log_search_starts_at_the_newest_match(monkeypatch: pytest.MonkeyP
 
     monkeypatch.setattr(cluster_of(app), "logs", logs)
     async with app.run_test(size=(120, 36)) as pilot:
-        await until(pilot, shows(app, "2/3"))
+        await until(pilot, shows(app, "1/3"))
         await pilot.press("l")
         await until(pilot, shows(app, "line 199"))
         # WHEN something is searched for that is far above
