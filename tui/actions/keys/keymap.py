@@ -58,7 +58,7 @@ def availability(action: ActionSpec, context: ActionContext, *, check_when: bool
         return context.ui.readonly if isinstance(context.ui.readonly, str) else "this session is read-only"
     if not check_when:
         return True
-    if not action.id.startswith(("data.", "container.files")):
+    if not action.id.startswith(("data.", "container.files", "why.")):
         for target in targets:
             if problem := why_unlisted(context.snapshot, target):
                 return problem
