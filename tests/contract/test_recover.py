@@ -26,7 +26,7 @@ from backends.change.run.unfinished import ChangeRecord, abandoned
 from backends.model import EngineInfo, Kind, Snapshot
 from backends.model.api import Interest
 from backends.model.spec import nested
-from backends.util.errors import ReadOnly
+from backends.util.errors import BackendError, ReadOnly
 from tests.contract.test_changer_contract import ChangerHarness, harness
 from tests.unit.tui.headless.given import given
 from tests.unit.tui.headless.test_json_fields import assert_declared
@@ -54,7 +54,11 @@ class Interruption:
             is_step = method != "GET" and not str(nested(more.get("body"), "Name")).startswith("dnet-tui.")
             count += is_step
             if not is_step or count != number:
-                return await call(method, path, **more)
+                try:
+                    return await call(method, path, **more)
+                except BackendError as error:
+                    count -= is_step and "out of sequence" in error.original  # the same write is sent again
+                    raise
             response = await call(method, path, **more) if arrives else None
             self.reached.set()
             await self.resume.wait()

@@ -156,6 +156,9 @@ class FakeCluster:
     def watch(self, interest: Interest) -> None:
         self.watched.append(interest)
 
+    async def read_storage(self, *_: Any, **__: Any) -> None:
+        """The snapshot already has all that is known."""
+
     async def start(self) -> None:
         self.started = True
 

@@ -261,6 +261,8 @@ async def test_drain_shows_its_plan_with_cancel_focused() -> None:
         await s.see("details and command")
         # THEN what moves and what stays behind is shown
         await s.see("likely ")
+        await s.see("[x] Pin to the data")
+        await s.pilot.press("space")
         await s.see("data stays behind")
         await s.see("downtime  ")
         # WHEN enter is pressed, THEN that is Cancel

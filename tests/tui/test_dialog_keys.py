@@ -40,6 +40,7 @@ from tui.screens.change.network_in_use import NetworkInUseDialog
 from tui.screens.change.network_prune import PruneDialog
 from tui.screens.change.node_dialog import availability_dialog
 from tui.screens.change.plan_dialog import DryRunDialog, PlanDialog
+from tui.screens.change.transfer import TransferDialog
 from tui.screens.change.usage_dialog import UsageDialog
 from tui.screens.dialog import Dialog, DialogWidget
 from tui.screens.form.conflict import ConflictDialog
@@ -113,6 +114,7 @@ async def dialogs(s: Stage) -> list[Callable[[], Dialog | YesNo]]:
         lambda: DockerFixDialog(FixOffer(workspace, fault, 0.0, lambda: True, ignore), (), prepared, ignore),
         lambda: FixResultDialog(workspace, FixResult(fix, 0)),
         lambda: HostKeysDialog(workspace, node),
+        lambda: TransferDialog(workspace, prepared),
     ]
 
 
@@ -155,7 +157,7 @@ async def test_every_dialog_takes_the_same_keys(monkeypatch: pytest.MonkeyPatch)
             dialog = factory()
             name = type(dialog).__name__
             # THEN y confirms, where there is something to confirm, and a button shows a key that does
-            confirms = not isinstance(dialog, HostKeysDialog | FixResultDialog)
+            confirms = not isinstance(dialog, HostKeysDialog | FixResultDialog | TransferDialog)
             assert answers(s, dialog, "y") == ([True] if confirms else []), name
             shown = [key for key, _ in factory().button_keys() if key in ("y", "enter")]
             assert any(answers(s, factory(), key) == [True] for key in shown) == confirms, name

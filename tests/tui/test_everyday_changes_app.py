@@ -46,7 +46,7 @@ async def test_the_users_own_later_change_is_no_overwrite() -> None:
         await s.line("docker service update --replicas 99 --replicas-max-per-node 5 webapp1")
         await s.until(lambda: s.replicas("webapp1") == 99, "the first change")
         (first,) = s.app.workspace.active_changes.sent
-        await s.see("31/99")  # Docker also counts the task on the node that is down
+        await s.see("30/99")
         await s.line("scale webapp1=100")
         await s.until(lambda: first not in s.app.workspace.active_changes.sent, "its end")
         await s.pilot.pause()

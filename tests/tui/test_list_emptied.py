@@ -18,7 +18,7 @@ _FIELDS: dict[Kind, str] = {kind: f"{kind.value}s" for kind in Kind if kind not 
 
 
 def _snapshot() -> Any:
-    volume = Volume(name="data", driver="local", node_id="mgr")
+    volume = Volume(name="cache", driver="local", node_id="mgr")
     image = Image(image_id="sha256:aa", tags=("nginx:1",), node_id="mgr")
     base = world()
     listed = MappingProxyType({**base.listed, Kind.VOLUME: NOW, Kind.IMAGE: NOW})

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from backends.model import Snapshot, Task
 from backends.model.task import BEFORE_RUNNING
-from backends.state.data.advice import advised
 from backends.state.placement import why_pending
 from backends.state.relations import relations
 from backends.state.service_health import TASK_HISTORY
@@ -141,6 +140,8 @@ def _error(sheet: Sheet, task: Task, changed: bool) -> None:
         sheet.text(others)
         service = sheet.ctx.snapshot.services.get(task.service_id)
         if service is not None and service.rollback_may_help:
+            from backends.state.data.advice import advised
+
             sheet.text(
                 ("to undo  ", "muted"),
                 advised(command_line("docker service rollback", service.name), service, sheet.ctx.snapshot),

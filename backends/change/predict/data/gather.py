@@ -34,7 +34,9 @@ async def of_services(
             users.setdefault(name, []).append((start, mount))
     names = {*users, *(name for old, _ in remounted for name, _ in named_mounts(old))}
     if names := {name for name in names if not name.startswith("/") or _is_written(name, after, inspector.snapshot)}:
-        stay = not remounted and all(start.nodes == {start.origin} for start in starts)
+        # A command on one container is no reason to connect to all nodes, which may start the relay service.
+        is_local = after.services == known and after.nodes == inspector.snapshot.nodes
+        stay = not remounted and all(start.nodes == {start.origin} or (is_local and start.origin) for start in starts)
         await inspector.read_stores(names, {start.origin for start in starts} if stay else after.nodes)
     paths, before, ended = await _paths(starts, inspector), inspector.snapshot, _ended(effects)
     after = replace(before, services=after.services)

@@ -43,7 +43,7 @@ async def test_neither_the_old_nor_the_new_value_is_shown(shop, capsys):
     (shop.folder / ".env").write_text(f"SMB_PASSWORD={MARK}second")
     plan = await shop.send()
     assert sum(text.count("a different value (hidden)") for text in plan.all_warnings) == 4, plan.all_warnings
-    kinds = {Kind.NETWORK, Kind.VOLUME, Kind.SECRET, Kind.CONFIG, Kind.SERVICE, Kind.NODE, Kind.CONTAINER}
+    kinds = {Kind.NETWORK, Kind.VOLUME, Kind.SECRET, Kind.CONFIG, Kind.SERVICE, Kind.NODE, Kind.CONTAINER, Kind.TASK}
     cluster.watch(Interest(kinds=frozenset(kinds)))
     await shop.harness.until(lambda: len(objects()) == 5)
     recorded = Redactor()

@@ -53,7 +53,7 @@ async def test_a_restore_replaces_the_data_where_it_is_now(swarm, file):
     # WHEN the data has moved and changed, THEN a backup takes the current copy
     await run(swarm, f"move db {TARGET}")
     swarm.host(TARGET).data["tables"] = dict(NEWER)
-    assert (await swarm.prepare(f"dnet-tui backup tables {file}")).plan.facts[0][1].startswith(f"tables on {TARGET}")
+    assert (await swarm.prepare(f"dnet-tui backup db {file}")).plan.facts[0][1].startswith(f"tables on {TARGET}")
     # WHEN the first backup is restored, THEN it replaces that copy
     assert (await swarm.prepare(f"dnet-tui restore {file}")).plan.risk_level is RiskLevel.LOSES
     await run(swarm, f"restore {file}")
