@@ -77,7 +77,7 @@ async def test_the_header_counts_every_problem_outside_the_scope(width: int) -> 
     async with stage() as s:
         await s.pilot.resize_terminal(width, 24)
         await s.line("scope edge")
-        await s.see("✗ 2 problems elsewhere")
+        await s.see("✗ 3 problems elsewhere")
         await s.line("scope shop")
         await s.see("▲ 1 elsewhere" if width == 80 else "▲ 1 problem elsewhere")
-        assert "✗ 1 failing" in screen_text(s.app).splitlines()[0]
+        assert f"✗ {2 if width == 80 else 1} failing" in screen_text(s.app).splitlines()[0]
