@@ -9,11 +9,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import secrets
-import shlex
 from collections.abc import Awaitable, Callable
 
 from backends.model.api import EngineSession, NodeLink, TcpPipe
 from backends.util.errors import BackendError, Disconnected
+from backends.util.quoting import command_line
 
 _START_LIMIT = 5.0
 _SCRIPT = (
@@ -25,7 +25,7 @@ _SCRIPT = (
 async def open_fifo(link: NodeLink, *, writes: bool) -> tuple[str, TcpPipe] | None:
     """Returns the directory of a new FIFO on the node and a pipe to it, or ``None`` if that is not possible."""
     directory = f"/tmp/dnet-tui-data-{secrets.token_hex(8)}"
-    command = shlex.join(("exec", "sh", "-c", _SCRIPT.format(">" if writes else "<"), directory))
+    command = command_line("exec sh -c", _SCRIPT.format(">" if writes else "<"), directory)
     with contextlib.suppress(BackendError, OSError), contextlib.ExitStack() as stack:
         async with asyncio.timeout(_START_LIMIT):
             pipe = await link.bulk_pipe(command)

@@ -51,7 +51,7 @@ class ContentChecksum:
                 extended = {}
             else:
                 body = yield from self._read(size)
-                extended = _records(body) if header[156] in b"x" else {}
+                extended = pax_records(body) if header[156] in b"x" else {}
             yield from self._read(-size % _BLOCK)
 
     def _sparse(self, length: int) -> Generator[None]:
@@ -96,14 +96,15 @@ class ContentChecksum:
         self._crc, self._holes = state ^ _ONES, self._holes + size
 
 
-def _records(body: bytes) -> dict[bytes, bytes]:
-    """Parses an extended header, whose records are ``LENGTH KEY=VALUE`` and a newline."""
+def pax_records(data: bytes) -> dict[bytes, bytes]:
+    """Parses an extended header, whose records are ``LENGTH KEY=VALUE``."""
     records, start = {}, 0
-    while start < len(body):
-        space = body.index(b" ", start)
-        start += max(int(body[start:space]), 1)
-        key, value = body[space + 1 : start - 1].split(b"=", 1)
-        records[key] = value
+    while start < len(data):
+        space = data.index(b" ", start)
+        if (end := start + int(data[start:space])) <= space:
+            raise ValueError("invalid record")
+        key, value = data[space + 1 : end - 1].split(b"=", 1)
+        records[key], start = value, end
     return records
 
 

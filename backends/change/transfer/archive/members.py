@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from backends.nodes.volumes.checksum import pax_records
+
 BLOCK = 512
 #: The directory of the members that separate the volumes in a backup.
 CHECKSUMS = "checksums/"
@@ -25,18 +27,6 @@ def member_size(header: bytes) -> int:
     if total != int(header[148:156].strip(b"\0 "), 8) or header[257:263] != b"ustar\0" or size < 0:
         raise ValueError("invalid header")
     return size
-
-
-def _records(data: bytes) -> dict[bytes, bytes]:
-    """Parses an extended header, whose records are ``LENGTH KEY=VALUE``."""
-    records, start = {}, 0
-    while start < len(data):
-        space = data.index(b" ", start)
-        if (end := start + int(data[start:space])) <= space:
-            raise ValueError("invalid record")
-        key, value = data[space + 1 : end - 1].split(b"=", 1)
-        records[key], start = value, end
-    return records
 
 
 def _text(field: bytes) -> bytes:
@@ -71,7 +61,7 @@ class MemberScanner:
             elif at + BLOCK + size > len(data):
                 break
             else:
-                self._extended = _records(data[at + BLOCK : at + BLOCK + size])
+                self._extended = pax_records(data[at + BLOCK : at + BLOCK + size])
             at += BLOCK + padded(size)
         self._content_left = max(0, at - len(data))
         return min(at, len(data))
