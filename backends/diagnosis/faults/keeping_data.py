@@ -66,9 +66,8 @@ def _placement(words: list[str], service: Service, snapshot: Snapshot) -> tuple[
     from backends.change.service.pinning import constraint_for, names_node  # start-up loads no change module
 
     added, removed = ([b for a, b in pairwise(words) if a == f"--constraint-{verb}"] for verb in ("add", "rm"))
-    if pin := next((text for text in added if names_node(text) and "==" in text), ""):  # its rule chose that node
-        label = f"{PINNED_LABEL}={pin}"
-        return ((), "") if label in words else (("--label-add", label), "The label makes later deploys keep the node.")
+    if any(names_node(text) and "==" in text for text in added):  # its rule chose that node
+        return (), ""
     after = structs.replace(
         service, constraints=(*(text for text in service.constraints if text not in removed), *added)
     )

@@ -78,9 +78,9 @@ def test_why_applies_the_check():
     assert nodes_after(case, diagnose(case).explanation.fix) == ["w1"]
 
 
-def test_the_node_that_a_rule_chose_becomes_a_pin():
+def test_the_node_that_a_rule_chose_stays_a_plain_constraint():
     fix = checked(with_data(), "update --constraint-add node.hostname==w1 app")
-    assert "--label-add dnet-tui.pinned=node.hostname==w1" in str(fix)
+    assert str(fix) == "docker service update --constraint-add node.hostname==w1 app"
 
 
 def test_a_move_is_left_to_the_move_command():
