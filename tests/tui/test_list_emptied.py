@@ -54,7 +54,8 @@ async def test_removed_object_is_shown_nowhere(view: str, size: tuple[int, int],
         assert page.shown is None
         assert page.shown_key is None
         detail_texts = [text for line in page.detail.lines for text, _ in line]
-        assert detail_texts == ([f"Nothing matches /{name}."] if page.has_detail and left else [])
+        has_others = left or view == "volumes"  # a container still shows a volume on another node
+        assert detail_texts == ([f"Nothing matches /{name}."] if page.has_detail and has_others else [])
         if detail_texts:
             await until(pilot, lambda: f"Nothing matches /{name}." in screen_text(app))
         # AND not after a layout change either

@@ -196,5 +196,9 @@ async def test_requests_only_target_objects_that_were_selected(monkeypatch: pyte
         name = next(name for name, mode in held.items() if "Replicated" in mode)
         observer.command_line = f"scale {name}=9"
         s.app.workspace.change(f"docker service scale {name}=9", targets=())
+        await s.until(lambda: observer.sent > before or s.app.workspace.dialog.content is not None, "its plan")
+        if observer.sent == before:  # more replicas of a service with local data need a confirmation
+            await s.see(f"Scale {name}?")
+            await s.pilot.press("y")
         await s.until(lambda: observer.sent > before or bool(observer.wrong), "a change that only adds")
         assert observer.wrong == []

@@ -41,9 +41,7 @@ def _reboot_and_drain(world: World) -> None:
     _node_event(world, REBOOT - 94, "state", "down", "ready")
     for name, slot, took in (("mysql", 1, 32.0), ("edge_whoami", 1, 6.0), ("shop_api", 8, 9.0)):
         running = _started(world, name, slot, created=down, since=down - took)
-        spec = copy.deepcopy(running["Spec"])
-        spec["ContainerSpec"].pop("Mounts", None)  # in this scene, only shop_redis leaves data behind
-        _ended(world, running, "shutdown", 12 * DAY, REBOOT - 94, node=host.name, stopped=REBOOT, code=255, spec=spec)
+        _ended(world, running, "shutdown", 12 * DAY, REBOOT - 94, node=host.name, stopped=REBOOT, code=255)
     exporter = world.find("service", "observe_node-exporter")
     for created, ended in ((20 * DAY, REBOOT - 94), (REBOOT - 94, _DRAIN - 1)):
         key = swarm_id(f"night/exporter/{ended}")

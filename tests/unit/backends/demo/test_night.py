@@ -13,7 +13,7 @@ from tests.fake.clock import FIXED_TIME
 def test_the_demo_has_a_night():
     command = [sys.executable, "-m", "tui", "--demo", "timeline", "--until", "1h", "--json"]
     records = map(json.loads, subprocess.run(command, capture_output=True, check=False).stdout.splitlines())
-    kinds = ["node-rebooted", "node-drained", "oom-kill", "disk-full", "crash-loop", "rollback"]
+    kinds = ["node-rebooted", "data-left-behind", "node-drained", "oom-kill", "disk-full", "crash-loop", "rollback"]
     assert [record["kind"] for record in records if "kind" in record] == kinds
 
 
