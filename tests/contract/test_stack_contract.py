@@ -309,7 +309,8 @@ volumes: {data: {driver_opts: {o: size=1m}}}
         text = text.replace("false", 'true, driver_opts: {encrypted: ""}').replace("1m", "9m")
         for writes in (1, 0):
             prepared = await project.planned(text=text)
-            network, volume, unknown = prepared.plan.warnings
+            network, volume, unknown, *others = prepared.plan.warnings
+            assert all(text.startswith("Cannot pin neu_db") for text in others)  # its task is not on manager-1
             assert unknown.startswith("Volumes not checked: manager-2")  # the other simulated nodes are not connected
             assert "it has internal false instead of true, no option encrypted." in network
             assert 'it has option o "size=1m" instead of "size=9m".' in volume
