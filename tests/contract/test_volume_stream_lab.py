@@ -191,6 +191,29 @@ async def test_a_missing_source_is_not_created(ends: list[End]) -> None:
 
 
 @slow
+@pytest.mark.parametrize("path", ["a", "a/f"])
+async def test_a_swap_leaves_proof_and_a_lost_copy_is_an_error(ends: list[End], path: str) -> None:
+    # GIVEN a verified copy
+    old, new = ends
+    old.sh("echo one >a/f")
+    await copy(old.at(path), data := new.at(path), "id")
+    await data.verify("id")
+    # WHEN it is swapped in, twice, THEN it has a phase until the commit
+    for _ in range(2):
+        await data.swap("id")
+        assert await data.phase("id")
+    await data.commit("id")
+    assert new.sh("find .; cat a/f").split() == [".", "./a", "./a/f", "one"]
+    # WHEN another copy is removed before its commit, THEN that fails
+    await copy(old.at(path), data, "id", replace=True)
+    await data.verify("id")
+    new.sh("rm -r a/.dnet*")
+    for step in (data.swap, data.commit):
+        with pytest.raises(BackendError, match="new copy has been removed"):
+            await step("id")
+
+
+@slow
 async def test_single_files_and_missing_directories_appear_only_on_commit(ends: list[End]) -> None:
     # GIVEN a directory with a file
     old, new = ends

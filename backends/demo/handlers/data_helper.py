@@ -75,8 +75,12 @@ def _run(host: FakeHost, helper: Obj, received: bytes) -> bytes:
             raise ValueError("no complete copy is staged")
         case "verify":
             host.staged[staging] = "verified", staged
-        case "commit" if phase == "verified":
-            host.data[source] = host.staged.pop(staging)[1]
+        case "commit" if phase in ("verified", "swapped"):
+            host.data[source], host.staged[staging] = staged if phase == "verified" else files, ("swapped", {})
+            if not helper.get("keep"):
+                del host.staged[staging]
+        case "commit" if helper["required"] and not phase:
+            raise ValueError("its new copy has been removed")
         case "commit" if phase:
             raise ValueError("the copy has not been verified")
         case "abort":

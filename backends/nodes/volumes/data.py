@@ -113,10 +113,19 @@ class NodeData:
             reread = await self._run_staged("reread", id) if checksum.is_mostly_holes else ""
             await self._run_staged("verify", id, sum=checksum.text, reread=reread)
 
-    async def commit(self, id: str) -> None:
-        """Replaces the data with the verified copy. Resumes if interrupted; does nothing if nothing is staged."""
+    async def swap(self, id: str) -> None:
+        """Does the work of ``commit``, but leaves the staging directory as proof until that is called."""
         with self._explained("replace"):
-            await self._run_staged("commit", id)
+            await self._run_staged("commit", id, required="1", keep="1")
+
+    async def commit(self, id: str) -> None:
+        """Replaces the data with the verified copy, and resumes if interrupted.
+
+        A missing copy is an error only if this object has staged it.
+        """
+        with self._explained("replace"):
+            await self._run_staged("commit", id, required="1" * (id in self._checksums))
+        self._checksums.pop(id, None)
 
     async def abort(self, id: str, *, remove: bool = False) -> None:
         """Discards the staged copy, and undoes a commit that has not reached the phase ``swapped``.

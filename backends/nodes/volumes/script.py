@@ -6,6 +6,7 @@ Its arguments are a step, an end marker and an idle limit in seconds, followed b
 - ``staging``: the name of the staging directory
 - ``child``: the data's name, if its parent directory is mounted instead
 - ``live``, ``replace``: options of ``read`` and ``stage``
+- ``required``, ``keep``: options of ``commit``, to fail without a staged copy, and to leave the staging directory
 - ``fifo``: a FIFO that replaces the stdout of ``read`` or the stdin of ``stage``; a heartbeat says that it is open
 - ``sum``, ``reread``: the checksums of the source's contents and, if the client has computed it, of the copy's
 
@@ -102,6 +103,7 @@ do_phase() {
     [ ! -d "$S" ] || echo partial
 }
 do_commit() {
+    [ -z "$required" ] || at . || fail 'its new copy has been removed'
     if at verified && [ -n "$child" ]; then
         if at new/data; then mv -T "$S/new/data" "$D/$child"; fi
     else
@@ -111,7 +113,7 @@ do_commit() {
         if at swapped; then rm -rf "$S/old" "$S/new"; if at root.tar; then unpack -C /v <"$S/root.tar"; fi; fi
         ! at new || fail 'the copy has not been verified'
     fi
-    if at .; then rm -rf "$S/new"; discard; fi
+    if at . && [ -z "$keep" ]; then rm -rf "$S/new"; discard; fi
 }
 do_abort() {
     if at swapped; then do_commit; fi

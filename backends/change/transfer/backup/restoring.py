@@ -55,8 +55,8 @@ class RestoreState(ProcedureState):
     depends_on: dict[str, dict[str, str]]
     created: tuple[tuple[str, str], ...] = ()
     """The collection and name of each swarm object that may have been created."""
-    begun: int = 0
-    """Number of targets whose replacement has begun. The others must still have their staged copy."""
+    swapped: int = 0
+    """Number of targets that are known to be replaced. The others must still have their staging directory."""
 
 
 def marked_names(targets: Iterable[RestoreTarget], snapshot: Snapshot) -> dict[str, list[str]]:
@@ -73,14 +73,17 @@ async def forward(run: ProcedureRun[RestoreState]) -> str:
         for user in run.state.users.services:
             await hold(run, user)
         await wait_for_exit(run, run.state.users)
-    for target in run.state.targets[run.state.begun :] if run.resumed else ():
+    for target in run.state.targets[run.state.swapped :] if run.resumed else ():
         if not await (await _data(run, target)).phase(_transfer(run, target)):
-            message = f"{target.place.name} is not restored: its new copy has been removed."
+            message = f"{target.place.name} may not be restored: its staged copy is gone."
             raise BackendError(message, hint="Run dnet-tui recover discard, then restore again.")
     for number, target in enumerate(run.state.targets, 1):
-        run.try_save(begun=max(number, run.state.begun))
         run.progress(f"putting {target.place.name} in place")
-        await (await _data(run, target)).commit(_transfer(run, target))
+        data = await _data(run, target)
+        if number > run.state.swapped:
+            await data.swap(_transfer(run, target))
+            run.try_save(swapped=number)
+        await data.commit(_transfer(run, target))
     for node, names in marked_names(run.state.targets, run.cluster.snapshot).items():
         await mark_current(run, node, names)
     await start_in_order(run, run.state.users, run.state.depends_on, "The data is restored.")

@@ -172,21 +172,42 @@ async def test_a_restore_warns_of_0_replicas_and_needs_room_for_all_parts(swarm,
     assert "are free" in await refusal(swarm, f"restore {file}")
 
 
-async def test_a_kill_between_two_commits_is_finished_without_the_backup(swarm, file):
+async def test_a_kill_as_the_commit_begins_does_not_count_as_restored(swarm, file):
+    # GIVEN a restore that was killed before it replaced its last volume
+    await two_changed_volumes(swarm, file)
+    swap, calls = NodeData.swap, []
+
+    async def swap_once(data, id):
+        if calls:
+            raise Killed
+        calls.append(await swap(data, id))
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(NodeData, "swap", swap_once)
+        with pytest.raises(Killed):
+            await run(swarm, f"restore {file}")
+    # WHEN someone removes the staged copy, THEN recover fails, and starts nothing
+    swarm.host(SOURCE).staged.clear()
+    assert "may not be restored" in (await swarm.recover(undo=False)).text
+    assert not swarm.nodes("db")
+
+
+@pytest.mark.parametrize("step", ["swap", "commit"])
+async def test_a_kill_between_two_commits_is_finished_without_the_backup(swarm, file, step):
     # GIVEN a restore that replaced one of two volumes
     await two_changed_volumes(swarm, file)
 
     async def kill(*_):
         raise Killed
 
-    with after(kill, (NodeData, "commit")), pytest.raises(Killed):
+    with after(kill, (NodeData, step)), pytest.raises(Killed):
         await run(swarm, f"restore {file}")
     file.unlink()
     assert not swarm.nodes("db")
     # WHEN the other's new copy is missing, THEN the restore does not claim success
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(swarm.host(SOURCE), "staged", {})
-        assert "is not restored" in (await swarm.recover(undo=False)).text
+        assert "may not be restored" in (await swarm.recover(undo=False)).text
     # WHEN it is recovered, THEN both are restored
     assert (await swarm.recover(undo=False)).ok
     await swarm.assert_on(SOURCE)
