@@ -52,6 +52,7 @@ _SERVICES: tuple[tuple[str, ...], ...] = (
         "--constraint=node.role==worker",
         "--mount=type=volume,source=dbdata,target=/data",
         "--env=DB_NAME=shop",
+        "--label=dnet-tui.disposable=true",  # tests move this task, which must not leave a problem for the next test
         FULL,
     ),
     ("--name=agent", "--mode=global", f"--network={NETWORK}", DISTROLESS),
