@@ -20,7 +20,7 @@ from tests.lab.engine_api import wait_for
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
 from tests.lab.node import LabNode
-from tests.walk.data_lab import DISK, finish, running, start, succeed, swarm
+from tests.walk.data_lab import DISK, OVER_RELAY, finish, running, start, succeed, swarm
 
 pytestmark = pytest.mark.lab
 
@@ -35,8 +35,14 @@ while [ -z "$stop" ]; do
   n=$((n+1)); echo " $HOSTNAME-$n" >>/a/log && echo $HOSTNAME-$n >>/witness/$0; sleep 0.3
 done"""
 _FAULTS = ("kill", "cut-source", "full-destination", "kill", "cut-destination", "full-source")
-_KINDS = itertools.cycle(itertools.product(_FAULTS, ("move", "backup", "restore")))
-_CASES = [pytest.param(seed, *next(_KINDS), marks=[pytest.mark.slow] if seed else []) for seed in range(54)]
+_COMMANDS = ("move", "backup", "restore")
+#: A disk that is full at a random time often misses the copy. One that is *filling* ends at a random byte of it.
+_KINDS = [
+    *itertools.product(["ssh"] * 3, _FAULTS, _COMMANDS),
+    *itertools.product(["relay"], _FAULTS, _COMMANDS),
+    *itertools.product(("ssh", "relay"), ["filling-destination"], _COMMANDS),
+]
+_CASES = [pytest.param(seed, *kind, marks=[pytest.mark.slow] if seed else []) for seed, kind in enumerate(_KINDS)]
 
 
 @pytest.fixture(scope="module")
@@ -68,10 +74,10 @@ def service_on(lab: Lab, node: LabNode, name: str, *, is_pinned: bool) -> Iterat
 
 
 @contextlib.contextmanager
-def full_disk(node: LabNode) -> Iterator[None]:
+def full_disk(node: LabNode, free_kib: int = 4) -> Iterator[None]:
     disk = DISK if node.spec.role == "manager" else _ENGINE_DISK
     # The remount fails if more was written in the meantime.
-    used = f"$(($(df -k --output=used {disk} | tail -1) + 4))k"
+    used = f"$(($(df -k --output=used {disk} | tail -1) + {free_kib}))k"
     node.run("sh", "-c", f"until mount -o remount,size={used} {disk}; do :; done")
     try:
         yield
@@ -102,8 +108,10 @@ def duration_of(lab: Lab, *args: str) -> float:
     return time.monotonic() - began
 
 
-@pytest.mark.parametrize(("seed", "fault", "command"), _CASES)
-def test_the_service_runs_on_complete_data_after_recover(own_lab: Lab, seed: int, fault: str, command: str) -> None:
+@pytest.mark.parametrize(("seed", "way", "fault", "command"), _CASES)
+def test_the_service_runs_on_complete_data_after_recover(own_lab, monkeypatch, seed, way, fault, command) -> None:
+    for variable in OVER_RELAY.items() if way == "relay" else ():
+        monkeypatch.setenv(*variable)
     lab, chance, name = own_lab, random.Random(seed), f"app{os.getpid()}-{seed}"
     home, other = chance.sample(lab.engines[1:], 2)
     args, source, destination = {
@@ -119,11 +127,15 @@ def test_the_service_runs_on_complete_data_after_recover(own_lab: Lab, seed: int
         # WHEN the command meets a fault
         process = start(lab, command, "--yes", *args)
         wait_for_record(lab, process)
-        time.sleep(moment := chance.uniform(0, duration * (1 if command == "backup" else 1.4)))
+        fills = fault == "filling-destination"
+        time.sleep(moment := 0 if fills else chance.uniform(0, duration * (1 if command == "backup" else 1.4)))
         print(f"{fault} after {moment:.1f} s; a backup takes {duration:.1f} s")
         if fault == "kill":
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)
+        elif fills:
+            with full_disk(destination, chance.randrange(1000, 14000)):
+                assert process.wait(400) != 0
         else:
             inject = cut_link if fault.startswith("cut") else full_disk
             node = source if fault.endswith("source") else destination
