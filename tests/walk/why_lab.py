@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import sys
 import time
 
 from backends.change.line import parse_line
@@ -96,8 +97,9 @@ def _check(bench, fault):
         fix = fix.replace(placeholder, value)
     for command in map(str.strip, re.findall(_COMMAND, f"{fix}; {retry}")):
         # A node outside the swarm is out of dnet-tui's reach, and it runs docker exec in a shell on the node.
-        if re.match("docker (?!swarm join|exec )", command):
+        if re.match("dnet-tui do |docker (?!swarm join|exec )", command):
             assert isinstance(parsed := parse_line(command), Request), (command, parsed)
+    fix, retry = (line.replace("dnet-tui do ", f"{sys.executable} -m dnet_tui do --yes ") for line in (fix, retry))
     run_steps(bench, fault.by_hand)
     bench.lab.nodes[report["fix_on"] or M].run("sh", "-ec", fix, timeout=_TIMEOUT)
     run_steps(bench, retry)

@@ -22,7 +22,7 @@ from backends.model import Key, Kind, LinkState, Node, Service, Snapshot
 from backends.model.api import Interest
 from backends.model.spec import as_object
 from backends.nodes.cluster_api import Cluster
-from backends.state.data.advice import advised
+from backends.state.data.advice import advised, advised_rollback
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.relations import relations
 from backends.util.quoting import command_line
@@ -313,7 +313,7 @@ def _retry_hint(target: Watch, progress: ConvergenceState, snapshot: Snapshot) -
         f"To retry, run {advised(command_line('docker service update --force', name), service, snapshot)}"
     )
     if progress is ConvergenceState.PAUSED:
-        rollback = advised(command_line("docker service rollback", name), service, snapshot)
+        rollback = advised_rollback(service, snapshot) if service else command_line("docker service rollback", name)
         return f"{retry}; to roll back, run {rollback}."
     return f"{retry}." if progress is ConvergenceState.FAILED else ""
 

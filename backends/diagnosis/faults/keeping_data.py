@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import shlex
 from contextlib import suppress
 from dataclasses import replace
@@ -11,11 +12,11 @@ from msgspec import structs
 
 from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect, FixStep
-from backends.model import Service, Snapshot
+from backends.model import Node, Service, Snapshot
 from backends.model.base import PINNED_LABEL
 from backends.state.constraints import matching_nodes
-from backends.state.data.advice import can_leave_data, data_nodes, move_advice
-from backends.state.data.stores import local_data
+from backends.state.data.advice import advised, can_leave_data, data_nodes, move_advice
+from backends.state.data.stores import local_data, stores_of
 from backends.util import quoting
 from backends.util.wording import listing
 
@@ -26,24 +27,17 @@ def fault_keeping_data(fault: NetworkFault, snapshot: Snapshot) -> NetworkFault:
 
 
 def keeping_data(fix: Fix, snapshot: Snapshot) -> Fix:
-    """Adds a constraint or a warning to a fix. If it would move a service off its data, only the warning remains."""
+    """Adds a pin to a fix, and says so. If the fix would take a service off its data, only a warning remains."""
     if fix.keeps_data:
         return fix
-    steps, notes = [], []
+    steps, notes = [], list[str]()
     for step in fix.steps:
-        if (service := _restarted(step, snapshot)) is None or not local_data(service, snapshot):
-            steps.append(step)
-            continue
-        words = shlex.split(step.command)
-        flags, note = _placement(words, service, snapshot)
-        if flags is None:
-            return NO_FIX.warned(note)
-        notes.append(note)
-        overlaps = service.running and service.update_config and service.update_config.order == "start-first"
-        if overlaps and words[2] == "update" and not {"--update-order", "--replicas"} & {*words}:
-            flags += ("--update-order", "stop-first")
-            notes.append("With stop-first, two tasks do not write to its data at once.")
-        line = " ".join((quoting.join((*words[:3], *flags)), step.command.split(maxsplit=3)[3]))
+        line = step.command
+        if (service := _restarted(step, snapshot)) and local_data(service, snapshot):
+            if objection := _objection(shlex.split(line), service, snapshot):
+                return NO_FIX.warned(objection)
+            line, reasons = _amended(line, service, snapshot)
+            notes += reasons
         steps.append(replace(step, command=line))
     if FixEffect.STOP_ENGINE in fix.effects:
         notes.append(_restart_note(fix.node, snapshot))
@@ -61,30 +55,64 @@ def _restarted(step: FixStep, snapshot: Snapshot) -> Service | None:
     return None
 
 
-def _placement(words: list[str], service: Service, snapshot: Snapshot) -> tuple[tuple[str, ...] | None, str]:
-    """Returns the flags that a command lacks, or ``None`` if it must not be offered, and a sentence that says why."""
-    from backends.change.service.pinning import constraint_for, names_node  # start-up loads no change module
+def _values(words: list[str], flag: str) -> list[str]:
+    return [value for word, value in pairwise(words) if word == flag]
 
-    added, removed = ([b for a, b in pairwise(words) if a == f"--constraint-{verb}"] for verb in ("add", "rm"))
-    if any(names_node(text) and "==" in text for text in added):  # its rule chose that node
-        return (), ""
-    after = structs.replace(
-        service, constraints=(*(text for text in service.constraints if text not in removed), *added)
-    )
-    homes = [snapshot.nodes[id] for id in data_nodes(service, snapshot)]
-    allowed = matching_nodes(homes, after.constraints)
+
+def _constrained(words: list[str], service: Service) -> Service:
+    """Returns the service with the constraints that it is sure to have after the command."""
+    kept = (text for text in service.constraints if text not in _values(words, "--constraint-rm"))
+    constraints = () if words[2] == "rollback" else (*kept, *_values(words, "--constraint-add"))
+    return structs.replace(service, constraints=constraints)
+
+
+def _homes(service: Service, snapshot: Snapshot) -> list[Node]:
+    return [snapshot.nodes[id] for id in data_nodes(service, snapshot)]
+
+
+def _where(service: Service, homes: list[Node]) -> str:
     names = listing(sorted(node.name for node in homes))
-    where = f"{service.name} has local data on {names}" if homes else f"{service.name} may have local data"
-    if homes and (added or removed) and not allowed:
-        return None, f"{where}. {move_advice(service)}"
-    if not can_leave_data(after, snapshot):
-        return (), ""
-    if len(homes) == 1 and allowed and words[2] == "update" and (service.replicas or 0) <= 1:
-        waits = "" if homes[0].takes_tasks else ", so its task waits for that node"
-        pin = constraint_for(homes[0], snapshot)
-        flags = ("--constraint-add", pin, "--label-add", f"{PINNED_LABEL}={pin}")
-        return flags, f"{where}: the constraint keeps it there{waits}."
-    return (), f"{where}, and a new task may start without it. Run this with dnet-tui do --pin-data."
+    return f"{service.name} has local data on {names}" if homes else f"{service.name} may have local data"
+
+
+def _objection(words: list[str], service: Service, snapshot: Snapshot) -> str:
+    """Says why a command must not be offered, if so."""
+    from backends.change.service.pinning import names_node  # start-up loads no change module
+
+    added = {field for fields in csv.reader(_values(words, "--mount-add")) for field in fields}
+    for mount, data in stores_of(service, snapshot):
+        is_replaced = mount.target in _values(words, "--mount-rm") or f"target={mount.target}" in added
+        was_written = any(use.writes and use.service_id == service.id for copy in data.copies for use in copy.uses)
+        if is_replaced and f"source={mount.source}" not in added and was_written and not data.disposable:
+            return f"Keep {data.name} mounted: {service.name} may have stored data there."
+    if any(names_node(text) and "==" in text for text in _values(words, "--constraint-add")):
+        return ""  # its rule chose that node
+    homes, constraints = _homes(service, snapshot), _constrained(words, service).constraints
+    if homes and constraints != service.constraints and not matching_nodes(homes, constraints):
+        return f"{_where(service, homes)}. {move_advice(service)}"
+    return ""
+
+
+def _amended(line: str, service: Service, snapshot: Snapshot) -> tuple[str, list[str]]:
+    """Returns the command with what it lacks, and sentences that say why."""
+    from backends.change.service.pinning import constraint_for
+
+    words, homes, flags, notes = shlex.split(line), _homes(service, snapshot), list[str](), []
+    after, is_update = _constrained(words, service), words[2] == "update"
+    if can_leave_data(after, snapshot):
+        if len(homes) == 1 and matching_nodes(homes, after.constraints) and is_update and (service.replicas or 0) <= 1:
+            waits = "" if homes[0].takes_tasks else ", so its task waits for that node"
+            pin = constraint_for(homes[0], snapshot)
+            flags += "--constraint-add", pin, "--label-add", f"{PINNED_LABEL}={pin}"
+            after = structs.replace(after, constraints=(pin,))
+            notes.append(f"{_where(service, homes)}: the constraint keeps it there{waits}.")
+        else:
+            notes.append(f"{_where(service, homes)}: --pin-data keeps it there, or the plan says why it cannot.")
+    overlaps = service.running and service.update_config and service.update_config.order == "start-first"
+    if overlaps and is_update and not {"--update-order", "--replicas"} & {*words}:
+        flags += "--update-order", "stop-first"
+        notes.append("With stop-first, two tasks do not write to its data at once.")
+    return advised(f"{quoting.join((*words[:3], *flags))} {line.split(maxsplit=3)[3]}", after, snapshot), notes
 
 
 def _restart_note(node: str, snapshot: Snapshot) -> str:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from backends.model import Service, Snapshot
 from backends.model.base import STOPPED_CONSTRAINT
 from backends.state.constraints import matching_nodes
@@ -22,6 +24,11 @@ def can_leave_data(service: Service, snapshot: Snapshot) -> bool:
         return False
     constraints = [text for text in service.constraints if text != STOPPED_CONSTRAINT]
     return len(matching_nodes(snapshot.nodes.values(), constraints)) > 1
+
+
+def advised_rollback(service: Service, snapshot: Snapshot) -> str:
+    """The previous spec may lack the constraints that keep the service with its data now."""
+    return advised(command_line("docker service rollback", service.name), replace(service, constraints=()), snapshot)
 
 
 def advised(quoted_line: str, service: Service | None, snapshot: Snapshot) -> str:

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from backends.model import Key, Mode, Service, Snapshot, Task
 from backends.model.base import STOPPED_CONSTRAINT
 from backends.state.constraints import matching_nodes
-from backends.state.data.advice import advised
+from backends.state.data.advice import advised_rollback
 from backends.state.evaluation import listed_tasks
 from backends.state.findings import shown_health
 from backends.state.grouping import Memo
@@ -17,7 +17,7 @@ from backends.state.relations import relations
 from backends.state.service_health import ServiceHealth, service_health
 from backends.state.severity import rank
 from backends.state.slots import SlotHealth
-from backends.util.quoting import command_line, join
+from backends.util.quoting import join
 from backends.util.redaction import redacted
 from backends.util.wording import count_of, image_change, listing, short_image
 from tui.text.ago import age, ago, duration, plural
@@ -256,7 +256,7 @@ def _update(sheet: Sheet, service: Service) -> None:
     if changed:
         sheet.text(
             ("to undo  ", "muted"),
-            advised(command_line("docker service rollback", service.name), service, sheet.ctx.snapshot),
+            advised_rollback(service, sheet.ctx.snapshot),
             hang=2,
         )
 

@@ -140,11 +140,11 @@ def _error(sheet: Sheet, task: Task, changed: bool) -> None:
         sheet.text(others)
         service = sheet.ctx.snapshot.services.get(task.service_id)
         if service is not None and service.rollback_may_help:
-            from backends.state.data.advice import advised
+            from backends.state.data.advice import advised_rollback
 
             sheet.text(
                 ("to undo  ", "muted"),
-                advised(command_line("docker service rollback", service.name), service, sheet.ctx.snapshot),
+                advised_rollback(service, sheet.ctx.snapshot),
                 hang=2,
             )
     if task.state != "pending":

@@ -4,6 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from backends.change.line import parse_line
+from backends.diagnosis.faults.fix_plan import plan_fix
 from backends.diagnosis.faults.keeping_data import keeping_data
 from backends.diagnosis.fix import Fix, FixEffect
 from backends.diagnosis.trace.repairs import remedy_fix
@@ -11,7 +12,7 @@ from backends.diagnosis.why.conclude import diagnose
 from backends.model import MountSpec
 from backends.model.service import RolloutConfig
 from backends.state.constraints import matching_nodes
-from backends.state.data.advice import advised
+from backends.state.data.advice import advised, advised_rollback
 from backends.state.placement import placement
 from backends.state.remedies import remedies
 from tests.unit.backends.diagnosis.why.cases import NODES, NOW, case_of
@@ -92,12 +93,28 @@ def test_a_move_is_left_to_the_move_command():
 @pytest.mark.parametrize("command", ["rollback app", "scale app=1"])
 def test_commands_without_constraints_ask_for_a_pin(command):
     case = with_data()
-    assert "--pin-data" in checked(case, command).warning
+    assert [request.pin_data for request in plan_fix(checked(case, command), case.snapshot).requests] == [True]
     assert parse_line(advised(f"docker service {command}", case.service, case.snapshot)).pin_data
 
 
 def test_a_crash_loop_hides_where_the_data_is():
-    assert "--pin-data" in checked(with_data(task={"created": NOW - 3}), "update --force app").warning
+    assert parse_line(str(checked(with_data(task={"created": NOW - 3}), "update --force app"))).pin_data
+
+
+def test_a_rollback_may_remove_the_constraint():
+    case = with_data(constraints=("node.hostname==w1",))
+    assert parse_line(str(checked(case, "rollback app"))).pin_data
+    assert parse_line(advised_rollback(case.service, case.snapshot)).pin_data
+
+
+@pytest.mark.parametrize("flags", ["--mount-rm /data", "--mount-add type=volume,source=other,target=/data"])
+def test_a_mount_is_removed_only_if_the_service_never_ran_with_it(flags):
+    assert not checked(with_data(), f"update {flags} app")
+    assert checked(with_data(task={"created": NOW - 3}), f"update {flags} app")
+
+
+def test_a_mount_may_get_other_options():
+    assert checked(with_data(), "update --mount-rm /data --mount-add type=volume,source=data,target=/db app")
 
 
 def test_an_engine_restart_names_the_services_at_risk():
