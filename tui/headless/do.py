@@ -8,13 +8,12 @@ from dataclasses import replace
 from backends.change.diagnostic import format_diagnostic
 from backends.change.pins.writes import pin_text
 from backends.change.plan import ConfirmationLevel, Plan
-from backends.change.run.atomic import AtomicBatch
 from backends.change.run.batch import Batch
 from backends.change.run.bound import Prepared
+from backends.change.run.dispatch import execute
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome
 from backends.change.run.report import ChangeResult
-from backends.change.run.takeover import take_over
 from backends.change.run.watch import Goal, interest_for
 from backends.change.verbs import verb_of
 from backends.model.api import Json
@@ -127,12 +126,7 @@ async def confirm_and_send(batch: Batch, args: ChangeCommand, production: bool) 
         changer.cluster.watch(interest_for(watched))
 
     try:
-        if isinstance(batch, AtomicBatch):
-            result = await batch.execute(progress, on_accepted)
-        elif prepared.takes_over:
-            result = await take_over(changer, prepared, progress, on_accepted)
-        else:
-            result = await changer.apply(prepared, progress, override=plan.fatal, on_accepted=on_accepted)
+        result = await execute(batch, progress, on_accepted)
     except OSError as error:
         return _fail(args, FAILED, f"{error} Nothing was sent; --without-journal sends it anyway.")
     finally:

@@ -542,6 +542,7 @@ class Changer:
         if prepared.compiled.procedure is not None and prepared.plan.verdict is not ConfirmationLevel.REFUSE:
             operation = self.operation(prepared.plan.title, (prepared,))
             return await self.procedure(prepared, operation, on_progress, accepted).execute()
+        assert self.tracker or not prepared.takes_over, "only dispatch.execute starts a takeover"
         outcome = await self.submit(prepared, override=override, on_progress=on_progress, on_waiting=accepted)
         goals = self.goals(prepared, outcome)
         if outcome.state is OutcomeState.DONE:

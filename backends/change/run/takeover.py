@@ -22,10 +22,8 @@ async def take_over(
     changer: Changer, prepared: Prepared, on_progress: ProgressCallback, on_accepted: AcceptedCallback
 ) -> ChangeResult:
     """The recovery record is kept until the services run."""
-    request, stopped = (
-        prepared.plan.request,
-        {w.parsed.name for w in prepared.compiled.writes if w.parsed.action == "stop"},
-    )
+    request = prepared.plan.request
+    stopped = {write.parsed.name for write in prepared.compiled.writes if write.parsed.action == "stop"}
     try:
         running = await list_objects(changer.engine, "containers/json", f"{PROJECT_LABEL}={request.subjects[0]}")
     except BackendError as error:

@@ -26,13 +26,13 @@ from backends.change.run.atomic import AtomicBatch, prepare_atomic
 from backends.change.run.batch import Batch, prepare_all
 from backends.change.run.bound import Prepared
 from backends.change.run.changer import AcceptedCallback, Changer
+from backends.change.run.dispatch import execute
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import written_fields
 from backends.change.run.procedure import NodesNeeded
 from backends.change.run.recovery import Recovery, prepare_recovery
 from backends.change.run.report import ChangeResult, target_noun
-from backends.change.run.takeover import take_over
 from backends.change.run.watch import Goal, interest_for, is_watched
 from backends.change.service.requests import is_rollback
 from backends.change.stack.requests import StackDeploy
@@ -516,12 +516,7 @@ class ChangeFlow:
                         change.on.ended()
                     return
                 ((changer, prepared),) = batch.parts
-                if prepared.takes_over:
-                    end = await take_over(changer, prepared, on_status, on_accepted)
-                else:
-                    end = await changer.apply(
-                        prepared, on_status, override=plan.fatal, wait_forever=True, on_accepted=on_accepted
-                    )
+                end = await execute(batch, on_status, on_accepted, wait_forever=True)
                 waiting.cancel()
                 if end.overwritten and sent.superseded:
                     return
@@ -541,14 +536,11 @@ class ChangeFlow:
                 waiting.cancel()
 
     async def _transfer(self, batch: Batch, on_waiting: AcceptedCallback) -> ChangeResult:
-        ((changer, prepared),), dialog = batch.parts, TransferDialog(self._ui, batch.whole)
+        dialog = TransferDialog(self._ui, batch.whole)
         self._transfers.append(dialog)
         self._ui.open_dialog(dialog)
         try:
-            if isinstance(batch, AtomicBatch):
-                end = await batch.execute(dialog.show_step, on_waiting)
-            else:
-                end = await changer.apply(prepared, dialog.show_step, on_accepted=on_waiting)
+            end = await execute(batch, dialog.show_step, on_waiting)
         except Exception:
             self._transfers.remove(dialog)
             self._ui.close_dialog(dialog)
