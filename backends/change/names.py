@@ -212,3 +212,12 @@ def check_data_name(name: str, flag: str) -> Iterator[Diagnostic]:
     if len(name) > _MAX_DATA_NAME or not _DATA.match(name):
         message = f"invalid name, only {_MAX_DATA_NAME} [a-zA-Z0-9-_.] characters allowed"
         yield error(message, flag, "use letters and digits at both ends")
+
+
+def node_named(snapshot: Snapshot, name: str, flag: str) -> str:
+    """Returns the ID of a node, or of the connected engine if it lists none. Raises ``BadCommand``."""
+    if node := find_node(snapshot, name):
+        return node.id
+    if not snapshot.nodes and name in (snapshot.node_id, snapshot.node_name(snapshot.node_id)):
+        return snapshot.node_id
+    raise refuse(f"node {name} not found", flag, did_you_mean(name, (each.name for each in snapshot.nodes.values())))

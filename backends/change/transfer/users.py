@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import PurePosixPath
 
@@ -208,6 +208,15 @@ def return_problem(user: ServiceUser, snapshot: Snapshot) -> str:
 def helper_step(*effects: PredictedEffect) -> ApiCall:
     """Stands in a plan for the helper containers that read or write the data."""
     return ApiCall("POST", "/containers/create", effects=effects)
+
+
+def write_effects(writes: Iterable[tuple[Place, bool, bool]], snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """Each place comes with whether it exists, and whether it has contents to replace."""
+    for place, exists, replaces in writes:
+        effect = PredictedEffect(Action.CREATE, place.kind, place.name, node=snapshot.node_name(place.node))
+        if replaces:
+            yield replace(effect, action=Action.REMOVE, replaced=True, note="its contents are replaced")
+        yield replace(effect, action=Action.CHANGE) if exists else effect
 
 
 def restart_effects(users: DataUsers) -> tuple[PredictedEffect, ...]:

@@ -8,11 +8,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from msgspec.structs import replace
 
 from backends.change.cli.flag_error import FlagError, did_you_mean, refuse
+from backends.change.names import node_named
 from backends.change.service.check import checked_service
 from backends.change.service.pinning import conflicts, constraint_for, constraints_of, names_node, pinned, unpinned
 from backends.change.stack.holding import with_constraints
 from backends.change.transfer.archive.manifest import BackupPart, Manifest
-from backends.change.transfer.backup.selection import node_named
 from backends.change.transfer.users import is_reproducible
 from backends.model import Node, Snapshot
 from backends.model.spec import Spec, replicas

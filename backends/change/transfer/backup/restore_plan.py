@@ -9,7 +9,6 @@ from dataclasses import replace
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.diagnostic import DiagnosticLevel
-from backends.change.effects import Action, PredictedEffect
 from backends.change.plan_summary import DeployAction, PlanSummary, ServiceChange, Undo
 from backends.change.predict.data.hazards import unmounted
 from backends.change.predict.inspector import Inspector
@@ -31,7 +30,7 @@ from backends.change.transfer.backup.restoring import RestoreState, RestoreTarge
 from backends.change.transfer.backup.selection import check_outside, read_nodes, read_tasks, users_of
 from backends.change.transfer.marking import mark_step
 from backends.change.transfer.requests import Restore
-from backends.change.transfer.users import Place, ServiceUser, helper_step, planned_steps
+from backends.change.transfer.users import Place, ServiceUser, helper_step, planned_steps, write_effects
 from backends.model import Snapshot
 from backends.model.api import Engine
 from backends.model.spec import Spec, as_object, nested, replicas
@@ -80,7 +79,7 @@ async def draft(request: Restore, inspector: Inspector, cluster: Cluster, env: C
         depends_on=manifest.depends_on,
     )
     marks = [mark_step(snapshot.nodes[node], names) for node, names in marked_names(targets, snapshot).items()]
-    effects = [effect for target in targets for effect in _effects(target, snapshot)]
+    effects = [*write_effects(((each.place, each.existed, each.replaces) for each in targets), snapshot)]
     for name, spec in updated.items():
         effects += unmounted(existing[name], checked_service(spec, existing[name].id).service, snapshot)
     swap = helper_step(*effects)
@@ -165,14 +164,6 @@ async def _targets(
         place = Place(part.node, part.kind, part.name)
         targets.append(RestoreTarget(part.path, place, measurement.exists, replaces, part.shared))
     return tuple(targets)
-
-
-def _effects(target: RestoreTarget, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    place = target.place
-    effect = PredictedEffect(Action.CREATE, place.kind, place.name, node=snapshot.node_name(place.node))
-    if target.replaces:
-        yield replace(effect, action=Action.REMOVE, replaced=True, note="its contents are replaced")
-    yield replace(effect, action=Action.CHANGE) if target.existed else effect
 
 
 def plan(request: Restore, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:

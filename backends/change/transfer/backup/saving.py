@@ -12,6 +12,7 @@ from msgspec import structs
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
+from backends.change.names import node_named
 from backends.change.plan_summary import PlanSummary
 from backends.change.predict.inspector import Inspector
 from backends.change.run.procedure import ProcedureRun, ProcedureState, Remaining
@@ -100,7 +101,7 @@ async def _with_parts(
     manifest: Manifest, services: Sequence[Service], source: str, inspector: Inspector, cluster: Cluster
 ) -> Manifest:
     snapshot, parts = inspector.snapshot, list[BackupPart]()
-    chosen = selection.node_named(snapshot, source, "from") if source else None
+    chosen = node_named(snapshot, source, "from") if source else None
     stores = selection.saved_stores(services, snapshot)
     stores = stores if services else {manifest.name: [*store(snapshot, manifest.name).services]}
     omitted = [*selection.omissions(services, stores, snapshot)]

@@ -9,7 +9,6 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Literal
 
 from backends.change.cli.flag_error import did_you_mean, refuse
-from backends.change.names import find_node
 from backends.change.predict.inspector import Inspector
 from backends.change.run.procedure import reach
 from backends.change.transfer.archive.manifest import BackupPart
@@ -29,14 +28,6 @@ from backends.state.placement import matches
 from backends.util.wording import listing
 
 Subject = Literal["stack", "service", "volume"]
-
-
-def node_named(snapshot: Snapshot, name: str, flag: str) -> str:
-    if node := find_node(snapshot, name):
-        return node.id
-    if not snapshot.nodes and name in (snapshot.node_id, snapshot.node_name(snapshot.node_id)):
-        return snapshot.node_id
-    raise refuse(f"node {name} not found", flag, did_you_mean(name, (each.name for each in snapshot.nodes.values())))
 
 
 async def read_nodes(inspector: Inspector, cluster: Cluster, node_ids: Iterable[str]) -> None:

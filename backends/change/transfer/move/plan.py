@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.cli.flags import OptionSet, Source
-from backends.change.effects import Action, PredictedEffect
-from backends.change.names import find_node, find_service
+from backends.change.names import find_service, node_named
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict.inspector import Inspector
 from backends.change.run.procedure import ProcedureVerb, reach
@@ -25,7 +24,7 @@ from backends.change.transfer.move.checks import check_destination
 from backends.change.transfer.move.scope import nodes_of, scope_of
 from backends.change.transfer.move.state import MovedStore, MoveState, OldPlacement, kind_of
 from backends.change.transfer.requests import Move
-from backends.change.transfer.users import Place, find_users, helper_step, planned_steps, return_problem
+from backends.change.transfer.users import Place, find_users, helper_step, planned_steps, return_problem, write_effects
 from backends.model import Kind, Node, Service, Snapshot
 from backends.model.spec import Spec
 from backends.model.storage import is_shared
@@ -47,8 +46,8 @@ async def draft(request: Move, inspector: Inspector, cluster: Cluster, env: Comm
     if (service := find_service(inspector.snapshot, request.name)) is None:
         hint = did_you_mean(request.name, (each.name for each in inspector.snapshot.services.values()))
         raise refuse(f"service {request.name} not found", "SERVICE", hint)
-    node = _node(inspector.snapshot, request.destination, "NODE")
-    chosen = _node(inspector.snapshot, text, "from").id if (text := request.options.text("from")) else ""
+    node = inspector.snapshot.nodes[node_named(inspector.snapshot, request.destination, "NODE")]
+    chosen = node_named(inspector.snapshot, text, "from") if (text := request.options.text("from")) else ""
     if cluster.nodes is not None:
         cluster.nodes.relay_service.spare_image = service.image  # the destination needs it anyway
     await _read_history(service, chosen, inspector, cluster)
@@ -85,14 +84,9 @@ async def draft(request: Move, inspector: Inspector, cluster: Cluster, env: Comm
     stops, starts = await planned_steps(request, users, inspector, state.moved)
     await check_anonymous(stops, inspector.snapshot, cluster)
     starts = [step for step in starts if step.parsed.collection == "services"]
-    copying = helper_step(*_copy_effects(state.copied, node)), mark_step(node, (each.name for each in stores))
+    writes = ((Place(node.id, kind_of(s.name), s.name), s.existed, s.replaces) for s in state.copied)
+    copying = helper_step(*write_effects(writes, inspector.snapshot)), mark_step(node, (each.name for each in stores))
     return Compiled(request, (*stops, *copying, *starts), tuple(warnings), procedure=state)
-
-
-def _node(snapshot: Snapshot, text: str, flag: str) -> Node:
-    if (node := find_node(snapshot, text)) is None:
-        raise refuse(f"node {text} not found", flag, did_you_mean(text, (n.name for n in snapshot.nodes.values())))
-    return node
 
 
 async def _read_history(service: Service, chosen: str, inspector: Inspector, cluster: Cluster) -> None:
@@ -137,14 +131,6 @@ async def _measured(
 def _old_placement(spec: Spec, node: Node) -> OldPlacement:
     dropped = filter(pinning.names_node, pinning.conflicts(spec, node))
     return OldPlacement(tuple(pinning.constraints_of(spec)), pinning.pin_of(spec), tuple(dropped))
-
-
-def _copy_effects(stores: Sequence[MovedStore], node: Node) -> Iterator[PredictedEffect]:
-    for each in stores:
-        effect = PredictedEffect(Action.CREATE, kind_of(each.name), each.name, node=node.name)
-        if each.replaces:
-            yield replace(effect, action=Action.REMOVE, replaced=True, note="its contents are replaced")
-        yield replace(effect, action=Action.CHANGE if each.existed else Action.CREATE)
 
 
 def _warnings(state: MoveState, snapshot: Snapshot) -> Iterator[str]:
