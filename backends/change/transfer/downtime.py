@@ -13,6 +13,7 @@ from backends.change.service.check import checked_service
 from backends.change.service.pinning import constraints_of, pinned
 from backends.change.stack.holding import held, holder, released, with_constraints
 from backends.change.stack.stopping import started, stopped
+from backends.change.stack_change import DependsOn
 from backends.change.steps import ApiCall, filters, inspect, query, segment
 from backends.change.transfer.users import DataUsers, ServiceUser, active_containers, is_reproducible, placed
 from backends.model import Container, Kind, Node, Task
@@ -90,7 +91,19 @@ async def check_stopped(run: ProcedureRun[Any], users: DataUsers) -> None:
         raise BackendError(f"Someone started or changed {listing(changed)} during the copy.")
 
 
-async def start(run: ProcedureRun[Any], users: DataUsers) -> None:
+async def start_in_order(run: ProcedureRun[Any], users: DataUsers, depends_on: DependsOn, so_far: str = "") -> None:
+    """A service is started even if its dependency fails. Any ``BackendError`` starts with ``so_far``."""
+    problems = []
+    for stage in users.stages(depends_on):
+        try:
+            await _start(run, stage)
+        except BackendError as error:
+            problems.append(str(error))
+    if problems:
+        raise BackendError(" ".join((so_far, *problems)).lstrip())
+
+
+async def _start(run: ProcedureRun[Any], users: DataUsers) -> None:
     """Starts the held services and the containers, and ends the hold, even of a service that stays unhealthy.
 
     Raises ``BackendError`` after trying all. A service that could not be started stays held.

@@ -16,7 +16,10 @@ from backends.change.request import Request
 from backends.change.run.identity import digest
 from backends.change.run.procedure import reach
 from backends.change.stack.holding import held, holder, released
+from backends.change.stack.order import HEALTHY
+from backends.change.stack.revisions import read_revisions
 from backends.change.stack.stopping import stopped
+from backends.change.stack_change import DependsOn
 from backends.change.steps import ApiCall, Recorder, inspect, segment
 from backends.model import STACK_LABEL, Container, Kind, Service, Snapshot, Task
 from backends.model.api import Engine
@@ -86,6 +89,20 @@ class DataUsers:
     def locks(self) -> tuple[str, ...]:
         owners = {user.stack or f"service {user.name}" for user in self.services}
         return tuple(sorted(owners | {f"{place.kind} {place.name}" for place in self.places}))
+
+    def stages(self, depends_on: DependsOn) -> Iterator[DataUsers]:
+        """Yields the users in groups, each of which must be healthy before the next one starts."""
+        left, containers = self.services, self.containers
+        while left or containers:
+            waits = {(user.name, HEALTHY) for user in left}
+            ready = tuple(user for user in left if waits.isdisjoint(depends_on.get(user.name, {}).items())) or left
+            yield replace(self, services=ready, containers=containers)
+            left, containers = tuple(user for user in left if user not in ready), ()
+
+
+async def read_depends_on(users: DataUsers, inspector: Inspector) -> dict[str, dict[str, str]]:
+    stacks = [await read_revisions(inspector.engine, name) for name in {user.stack for user in users.services} - {""}]
+    return dict(item for revisions in stacks if revisions for item in revisions[-1].data.depends_on.items())
 
 
 async def active_containers(engine: Engine, node_id: str, users: DataUsers) -> list[Container]:

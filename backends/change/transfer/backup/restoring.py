@@ -22,8 +22,7 @@ from backends.change.steps import ApiCall, segment
 from backends.change.transfer.archive.files import reading
 from backends.change.transfer.archive.manifest import Manifest
 from backends.change.transfer.archive.tar import ArchiveReader
-from backends.change.transfer.backup.starting import start_in_order
-from backends.change.transfer.downtime import check_stopped, hold, stop, wait_for_exit
+from backends.change.transfer.downtime import check_stopped, hold, start_in_order, stop, wait_for_exit
 from backends.change.transfer.marking import mark_current
 from backends.change.transfer.requests import Restore
 from backends.change.transfer.users import DataUsers, Place, ServiceUser, restart_effects

@@ -32,10 +32,16 @@ from backends.change.transfer.archive.files import (
 from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
 from backends.change.transfer.backup import selection
 from backends.change.transfer.backup.objects import with_objects
-from backends.change.transfer.backup.starting import start_in_order
-from backends.change.transfer.downtime import check_stopped, stop
+from backends.change.transfer.downtime import check_stopped, start_in_order, stop
 from backends.change.transfer.requests import Backup
-from backends.change.transfer.users import DataUsers, Place, helper_step, planned_steps, restart_effects
+from backends.change.transfer.users import (
+    DataUsers,
+    Place,
+    helper_step,
+    planned_steps,
+    read_depends_on,
+    restart_effects,
+)
 from backends.model import Service, Snapshot
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.volumes.data import NodeData
@@ -75,7 +81,7 @@ async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: Co
         nodes=tuple({user.node for user in users.containers}),
         file=file,
         users=users,
-        depends_on=manifest.depends_on,
+        depends_on=await read_depends_on(users, inspector),
     )
     return Compiled(replace(request, file=file, manifest=manifest), (*stops, helper_step(), *starts), procedure=state)
 

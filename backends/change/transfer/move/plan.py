@@ -24,7 +24,15 @@ from backends.change.transfer.move.checks import check_destination
 from backends.change.transfer.move.scope import nodes_of, scope_of
 from backends.change.transfer.move.state import MovedStore, MoveState, OldPlacement, kind_of
 from backends.change.transfer.requests import Move
-from backends.change.transfer.users import Place, find_users, helper_step, planned_steps, return_problem, write_effects
+from backends.change.transfer.users import (
+    Place,
+    find_users,
+    helper_step,
+    planned_steps,
+    read_depends_on,
+    return_problem,
+    write_effects,
+)
 from backends.model import Kind, Node, Service, Snapshot
 from backends.model.spec import Spec
 from backends.model.storage import is_shared
@@ -70,6 +78,7 @@ async def draft(request: Move, inspector: Inspector, cluster: Cluster, env: Comm
         nodes=tuple({node.id, *sources.values()}),
         users=replace(users, places=tuple({*places, *(replace(place, node=node.id) for place in places)})),
         placements={spec["Name"]: _old_placement(spec, node) for spec in specs.values()},
+        depends_on=await read_depends_on(users, inspector),
         stores=stores,
         destination=node.id,
         destination_name=node.name,

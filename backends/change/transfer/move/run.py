@@ -13,7 +13,7 @@ from backends.change.run.procedure import ProcedureRun, Remaining, reach
 from backends.change.service.pinning import compose_line, pin_of
 from backends.change.stack.holding import holder, released
 from backends.change.stack.stopping import stopped
-from backends.change.transfer.downtime import check_stopped, hold, launch, release, start, stop, tasks_of
+from backends.change.transfer.downtime import check_stopped, hold, launch, release, start_in_order, stop, tasks_of
 from backends.change.transfer.marking import mark_current
 from backends.change.transfer.move.state import MovePhase, MoveState, kind_of
 from backends.change.transfer.users import DataUsers, restart_effects
@@ -37,12 +37,13 @@ async def forward(run: ProcedureRun[MoveState]) -> str:
                 raise BackendError(f"{user.name} has been changed or removed since its data was copied.")
         if run.resumed and await _has_arrived(run):
             run.try_save(committed=True)
-    problems, unhealthy = await launch(run, state.arrived)
-    if problems or (unhealthy and not run.state.committed):
-        if not run.state.committed:
-            run.try_save(phase=MovePhase.RETURNING)
-        raise BackendError(" ".join((problems | unhealthy).values()))
-    run.failures += unhealthy.values()
+    for stage in state.arrived.stages(state.depends_on):
+        problems, unhealthy = await launch(run, stage)
+        if problems or (unhealthy and not run.state.committed):
+            if not run.state.committed:
+                run.try_save(phase=MovePhase.RETURNING)
+            raise BackendError(" ".join((problems | unhealthy).values()))
+        run.failures += unhealthy.values()
     return await _conclude(run)
 
 
@@ -104,7 +105,8 @@ async def _conclude(run: ProcedureRun[MoveState]) -> str:
     run.try_save(committed=True)
     state = run.state
     await release(run, state.movers, state.moved)
-    await start(run, DataUsers(tuple(user for user in state.users.services if user not in state.movers)))
+    others = DataUsers(tuple(user for user in state.users.services if user not in state.movers))
+    await start_in_order(run, others, state.depends_on)
     text = f"{listing([*state.placements])} moved to {state.destination_name}"
     if sources := sorted({run.cluster.snapshot.node_name(store.source) for store in state.copied}):
         text += f" with {size(sum(store.size for store in state.copied))}; the old copy stays on {listing(sources)}"
@@ -123,7 +125,7 @@ async def back(run: ProcedureRun[MoveState]) -> str:
         run.warn(f"Anything that was written on {there} is only in the copy there, which is kept.")
     elif state.installed:
         run.warn(f"What was already copied to {there} is kept; to move again, add --replace.")
-    await start(run, state.users)
+    await start_in_order(run, state.users, state.depends_on)
     done = f"{listing([*state.placements])} {'are' if state.movers[1:] else 'is'} as before, on the original data."
     try:
         for store in state.copied:

@@ -48,6 +48,7 @@ class MoveState(ProcedureState):
     users: DataUsers
     placements: dict[str, OldPlacement]
     """By the name of each service that moves. Other users are only stopped meanwhile."""
+    depends_on: dict[str, dict[str, str]]
     stores: tuple[MovedStore, ...]
     destination: str
     destination_name: str

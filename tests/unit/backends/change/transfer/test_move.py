@@ -302,3 +302,19 @@ async def test_the_reservations_of_all_services_must_fit(swarm):
 @pytest.mark.parametrize(("homes", "expected"), [("abc", True), ("aab", True), ("aba", False)])
 def test_slots_return_to_their_nodes_only_if_the_scheduler_has_no_choice(homes, expected):
     assert is_reproducible(homes) is expected
+
+
+async def test_a_service_starts_after_its_dependency(swarm, monkeypatch):
+    async def depends_on(*_):
+        return {"app": {"db": "service_healthy"}}
+
+    async def look():
+        running.append((swarm.nodes("db"), swarm.nodes("app")))
+
+    # GIVEN that app needs a healthy db WHEN they are moved
+    running = []
+    monkeypatch.setattr("backends.change.transfer.move.plan.read_depends_on", depends_on)
+    with after(look, (ProcedureRun, "wait")):
+        assert (await swarm.move()).ok
+    # THEN db runs first
+    assert running == [([TARGET], []), ([TARGET], [TARGET])]
