@@ -17,6 +17,7 @@ from backends.change.transfer.users import is_reproducible
 from backends.model import Node, Snapshot
 from backends.model.spec import Spec, replicas
 from backends.state.constraints import matching_nodes, parse_constraint, satisfies
+from backends.state.data.current import copies_to_replace
 from backends.state.data.mounts import store_name
 from backends.state.data.stores import store, stores_of
 from backends.util.quoting import command_line
@@ -79,10 +80,7 @@ class Placing:
             group += [p for p in parts if p.node == part.node and {*p.users} & {*member.users} and p not in group]
             if sum(other.name == member.name for other in parts) > 1:
                 return set()
-            data = store(self._snapshot, member.name)
-            own = {service.id for service in data.services if service.name in member.users}
-            known = (c for c in data.copies if (own and c.marked) or any(use.service_id in own for use in c.uses))
-            nodes |= {copy.node_id for copy in known if data.sharing != "shared"} & {*data.current}
+            nodes |= copies_to_replace(store(self._snapshot, member.name), member.users)
         return nodes & self._usable.keys()
 
     def _moved(self, part: BackupPart) -> BackupPart:

@@ -19,12 +19,12 @@ from backends.model.storage import bound_path
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.volumes.data import NodeData
 from backends.state.constraints import matching_nodes
+from backends.state.data.current import copies_to_read, is_spread
 from backends.state.data.mounts import store_name
-from backends.state.data.stores import DataStore, store, stores_of
+from backends.state.data.stores import store, stores_of
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Listing
 from backends.state.fresh_tasks import with_fresh_tasks
-from backends.state.placement import matches
 from backends.util.wording import listing
 
 Subject = Literal["stack", "service", "volume"]
@@ -99,21 +99,6 @@ def check_outside(file: str, parts: Iterable[BackupPart], snapshot: Snapshot) ->
             raise refuse(f"{file} is inside {part.name}, which a restore replaces", "FILE", "keep backups elsewhere")
 
 
-def _is_spread(service: Service) -> bool:
-    return not service.is_job and service.replicas not in (0, 1)
-
-
-def _known_nodes(data: DataStore, users: Sequence[Service], snapshot: Snapshot) -> list[str]:
-    """Returns the nodes whose copies are current according to tasks, containers and marks."""
-    ids, spread = {each.id for each in users}, {each.id: each for each in users if _is_spread(each)}
-    uses = [use for copy in data.copies for use in copy.uses]
-    nodes = {use.node_id for use in uses if use.running and use.service_id in ids}
-    for use in uses:  # a replica may be between two tasks, or on a node that is down
-        if use.latest and use.service_id in spread and matches(spread[use.service_id], snapshot.nodes[use.node_id]):
-            nodes.add(use.node_id)
-    return sorted(nodes or (c.node_id for c in data.copies if c.node_id in data.current and (c.uses or c.marked)))
-
-
 async def source_nodes(
     name: str, users: Sequence[Service], chosen: str | None, inspector: Inspector, cluster: Cluster
 ) -> list[str]:
@@ -127,21 +112,20 @@ async def source_nodes(
         return [chosen]
     snapshot = inspector.snapshot
     data = store(snapshot, name)
-    if not (users and any(copy.in_use for copy in data.copies)):
+    known, searched = copies_to_read(data, users, snapshot), list[str]()
+    if not (users and known and any(copy.in_use for copy in data.copies)):
         fitting = {node.id for each in users for node in matching_nodes(snapshot.nodes.values(), each.constraints)}
         searched = sorted(fitting or snapshot.nodes or [snapshot.node_id])
-    else:
-        searched = []
-    await read_nodes(inspector, cluster, searched or _known_nodes(data, users, snapshot))
+    await read_nodes(inspector, cluster, searched or known)
     data = store(snapshot := inspector.snapshot, name)
     for stray in (each for each in data.strays if each.witnessed):
         home, here = snapshot.node_name(stray.home), snapshot.node_name(stray.use.node_id)
         message = f"{stray.use.name} left {name} behind on {home}, and has another copy on {here}"
         raise refuse(message, "from", "choose the copy with --from NODE, or see dnet-tui check")
-    nodes = _known_nodes(data, users, snapshot)
-    if not nodes or (searched and any(map(_is_spread, users))):
+    nodes = copies_to_read(data, users, snapshot)
+    if not nodes or (searched and any(map(is_spread, users))):
         nodes = await having(searched)
-        per_node = any(_is_spread(each) and name in map(store_name, each.mounts) for each in users)
+        per_node = any(is_spread(each) and name in map(store_name, each.mounts) for each in users)
         if nodes[1:] and data.sharing != "shared" and not per_node:
             message = f"{listing([*map(snapshot.node_name, nodes)])} have a copy of {name}, and none is in use"
             raise refuse(message, "from", "choose one with --from NODE")

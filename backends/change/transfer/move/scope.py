@@ -6,6 +6,7 @@ from backends.change.cli.flag_error import refuse
 from backends.change.transfer.users import placed, refuse_if_held
 from backends.model import Service, Snapshot
 from backends.state.constraints import matching_nodes
+from backends.state.data.current import possible_homes
 from backends.state.data.stores import DataStore, stores_of
 from backends.state.relations import relations
 from backends.util.wording import listing
@@ -51,12 +52,7 @@ def _check_movable(service: Service, snapshot: Snapshot) -> None:
 
 
 def _source(store: DataStore, service: Service, snapshot: Snapshot) -> str:
-    own = nodes_of(service, snapshot) or _allowed(service, snapshot)
-    # Unrelated services on other nodes may use the same path.
-    candidates = own if len(own) == 1 and (store.kind == "bind" or not store.current) else {*store.current}
-    candidates = (
-        candidates | {stray.home for stray in store.strays} | (own & {*store.unknown} if len(own) == 1 else set())
-    )
+    candidates = possible_homes(store, nodes_of(service, snapshot) or _allowed(service, snapshot))
     if len(candidates) == 1:
         return candidates.pop()
     states = {copy.node_id: store.state_of(copy) for copy in store.copies}

@@ -40,3 +40,17 @@ async def test_a_restore_warns_about_a_mount_that_the_backup_lacks(swarm, tmp_pa
     plan = (await swarm.prepare(f"dnet-tui restore {tmp_path}/db.tar")).plan
     assert [effect.name for effect in plan.effects if effect.action == "unmount"] == ["later"]
     assert "later" in " ".join(plan.cautions)
+
+
+async def test_a_stopped_service_is_not_backed_up_from_the_path_of_another_one(swarm, tmp_path):
+    # GIVEN a stopped service, and one that uses the same path on another node
+    for name, node, replicas in (("ours", SOURCE, 0), ("theirs", TARGET, 1)):
+        swarm.host(node).data["/srv/data"] = {"owner": name.encode()}
+        flags = f"--replicas {replicas} --constraint node.hostname=={node} --mount type=bind,src=/srv/data,dst=/data"
+        await swarm.docker(f"service create -d --name {name} {flags} nginx")
+    await swarm.until(lambda: swarm.nodes("theirs"))
+    # WHEN it is backed up THEN its own node is read, and nothing stops
+    prepared = await swarm.prepare(f"dnet-tui backup ours {tmp_path}/ours.tar")
+    users = prepared.compiled.procedure.users
+    assert [prepared.snapshot.node_name(place.node) for place in users.places] == [SOURCE]
+    assert not users.names
