@@ -48,9 +48,7 @@ async def with_projects(
     with suppress(*() if request.options.flag("take-over") else (ApiError,)):  # a proxy may forbid the listing
         listed = await engine.call("GET", f"/containers/json{query(all='1', filters=filters(label=[PROJECT_LABEL]))}")
         decoded = decode.containers(json.dumps(listed).encode(), snapshot.node_id, time.time())
-        containers = {
-            each.id: each for each in decoded if not each.task_id
-        }  # tasks inherit the labels of a Compose build
+        containers = {c.id: c for c in decoded if not c.task_id}  # tasks inherit the labels of a Compose build
     request = replace(request, host=replace(snapshot, containers=containers))
     return request, replace(snapshot, containers={**snapshot.containers, **containers})
 
@@ -106,9 +104,8 @@ class ComposeTakeover:
 
     def _is_from_here(self, container: Container) -> bool:
         assert self.request.project is not None
-        return os.path.realpath(container.labels.get(_FOLDER_LABEL, "/")) == os.path.realpath(
-            self.request.project.folder
-        )
+        folder = container.labels.get(_FOLDER_LABEL, "/")
+        return os.path.realpath(folder) == os.path.realpath(self.request.project.folder)
 
     def _other_names(self, specs: dict[str, Spec]) -> Iterator[str]:
         """Warns of the volumes of projects that were started from the same directory under another name."""
@@ -151,9 +148,9 @@ class ComposeTakeover:
             if targets := adopt(spec, volumes):
                 self.facts.append(("keeps", f"the anonymous volume of {service.name} at {listing(targets)}"))
         used = {mount.name or mount.source for each in containers for mount in each.mounts}
-        if service.mode.is_global or used.isdisjoint(
-            m.source for m, data in stores_of(service, self.host) if data.at_risk
-        ):
+        stores = stores_of(checked_service(spec).service, self.host)  # now with the adopted volumes
+        names = (name for mount, data in stores if data.at_risk for name in (mount.source, data.name))
+        if service.mode.is_global or used.isdisjoint(names):
             return
         if conflicts := pinning.conflicts(spec, node):
             message = f"{service.name} has its data on {node.name}, but requires {listing(conflicts)}"
@@ -171,9 +168,7 @@ class ComposeTakeover:
                 self.cautions.append(f"{each.name} stops, and no service of this deploy replaces it.")
             elif spec is not None and left:
                 self.cautions.append(f"{spec['Name']} starts without the data of {each.name} in {listing(left)}.")
-        if folders := {each.labels.get(_FOLDER_LABEL, "") for each in containers if not self._is_from_here(each)} - {
-            ""
-        }:
+        if folders := {c.labels.get(_FOLDER_LABEL, "") for c in containers if not self._is_from_here(c)} - {""}:
             self.cautions.append(f"Compose started the project from another directory: {listing(sorted(folders))}.")
         kept = {source for each in containers for source in _data(each).values()} & _sources(specs)
         if named := sorted(source for source in kept if not _ANONYMOUS.fullmatch(source)):
@@ -182,10 +177,7 @@ class ComposeTakeover:
             line = pinning.compose_line(min(pins.values()))
             self.facts.append(("pins", f"{listing([*pins], 8)} to {self._node}; for the file: {line}"))
         self.facts += [
-            (
-                "retires",
-                f"{plural(len(containers), 'container')}: kept stopped for good. Only mounts are taken over",
-            ),
+            ("retires", f"{plural(len(containers), 'container')}: kept stopped for good. Only mounts are taken over"),
             ("on failure", "removes the stack, and restores the Compose project"),
         ]
 
