@@ -39,6 +39,7 @@ from backends.model.storage import is_shared
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.volumes.data import NodeData
 from backends.nodes.volumes.measurement import estimate_seconds, obstacle
+from backends.state.data.current import copies_to_read
 from backends.state.data.stores import store, stores_of
 from backends.state.fresh_tasks import fetch_tasks
 from backends.util.quoting import command_line
@@ -143,6 +144,12 @@ def _old_placement(spec: Spec, node: Node) -> OldPlacement:
 
 
 def _warnings(state: MoveState, snapshot: Snapshot) -> Iterator[str]:
+    movers = [snapshot.services[user.id] for user in state.movers]
+    for each in state.stores:
+        used = {*copies_to_read(store(snapshot, each.name), movers, snapshot)} - {each.source}
+        if where := listing(sorted(map(snapshot.node_name, used))):
+            source = snapshot.node_name(each.source)
+            yield f"{each.name} was last used on {where}. The copy from {source} lacks what was written there."
     for user in state.users.services:
         if problem := return_problem(user, snapshot):
             if user not in state.movers:

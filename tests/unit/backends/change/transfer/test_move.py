@@ -152,6 +152,9 @@ async def test_the_users_of_a_volume_move_together_and_back(swarm):
     assert result.message.endswith(f"[node.hostname=={TARGET}]}}}}")
     await swarm.assert_on(TARGET)
     assert not (await swarm.prepare(MOVE)).changes
+    # WHEN the old copy is chosen THEN the plan says so
+    stale = await swarm.prepare(f"dnet-tui move db {SOURCE} --from {SOURCE}")
+    assert f"last used on {TARGET}" in " ".join(stale.plan.all_warnings)
     # WHEN they move back THEN the old copy is replaced only on request
     swarm.host(TARGET).data["tables"] = newer = {"other": b"new rows"}
     assert (await swarm.try_prepare(f"dnet-tui move db {SOURCE}"))[0].flag == "replace"
