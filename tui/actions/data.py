@@ -14,7 +14,8 @@ def service_to_move(snapshot: Snapshot, key: Key) -> tuple[Service | None, str]:
     """Returns the service of a row, and the ID of the node whose copy the row stands for, if any."""
     if key.kind is Kind.VOLUME:
         node_id, _, name = key.id.partition("/")
-        return next(iter(store_named(snapshot, name).services), None), node_id
+        users = store_named(snapshot, name).services
+        return min(users, key=lambda user: user.is_job or user.mode.is_global, default=None), node_id
     task = snapshot.tasks.get(key.id) if key.kind is Kind.TASK else None
     return snapshot.services.get(task.service_id if task else key.id), ""
 

@@ -54,9 +54,7 @@ async def stop(run: ProcedureRun[Any], users: DataUsers) -> None:
         with contextlib.suppress(BackendError):
             if await _exit_code(run, node_id, container) == _KILLED:
                 name = container.service_name or container.name
-                run.warn(
-                    f"{name} did not stop within its grace period and was killed, so its data is as after a crash."
-                )
+                run.warn(f"{name} did not stop within its grace period and was killed, as in a crash.")
 
 
 async def hold(run: ProcedureRun[Any], user: ServiceUser, change: Callable[[Spec], Spec] = lambda spec: spec) -> None:

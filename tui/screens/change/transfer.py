@@ -21,7 +21,7 @@ from tui.views.render import RenderContext
 class TransferDialog(Dialog):
     """Closing it does not cancel the transfer."""
 
-    docked = is_read = False
+    docked = is_read = _is_cancelled = False
 
     def __init__(self, ui: WaitingUi, prepared: Prepared) -> None:
         self._ui, self._title, self._step = ui, prepared.plan.title, "starting"
@@ -34,6 +34,7 @@ class TransferDialog(Dialog):
     def show_step(self, text: str) -> None:
         """Must be called by the task of the transfer."""
         self._step, self._running = text, shutdown.current.get()
+        self._pass_on_cancel()
         if self._ui.dialog.content is self:
             self._ui.dialog.redraw()
         else:
@@ -84,6 +85,12 @@ class TransferDialog(Dialog):
             self.is_read = self.result is not None
             if not self.is_read:
                 self._ui.hint("still running; :transfer shows or cancels it")
-        elif self._running is not None and self.result is None:
-            self._running.cancel.set()
+        elif self.result is None:
+            self._is_cancelled = True
+            self._pass_on_cancel()
             self._status = state("updating", "cancelling; if it is too late to undo, it finishes instead")
+
+    def _pass_on_cancel(self) -> None:
+        """The transfer is known only once it has reported a step."""
+        if self._is_cancelled and self._running is not None:
+            self._running.cancel.set()
