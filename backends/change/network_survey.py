@@ -57,7 +57,7 @@ async def survey(cluster: Cluster, network: str = "", *, limit: float = LIMIT, k
     async def query_node(node: Node) -> Mapping[Kind, Sequence[Value]] | str:
         if why := skip_reason(node, snapshot):
             status = cluster.nodes.access_status(node.id) if cluster.nodes and node.state != "down" else None
-            return status.obstacle.reason if status and status.obstacle and not status.relay else why
+            return status.blocker.reason if status and status.blocker else why
         try:
             async with gate, asyncio.timeout(limit):
                 return await _query(await cluster.engine_at(node.id), node.id, network, all_kinds)

@@ -119,7 +119,7 @@ class RouteCache:
 
         def obstacle() -> str:
             status = nodes.access_status(node_id)
-            return _short(status.obstacle.reason, name) if status and status.obstacle and not status.relay else ""
+            return _short(status.blocker.reason, name) if status and status.blocker else ""
 
         if link is not None and link.state is LinkState.CONNECTING and obstacle():
             return obstacle()  # its login waits for the user

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from backends.model import Container, Key, Kind, NetworkCheckFault, Node, Service, Snapshot, Task
+from backends.model import Config, Container, Key, Kind, NetworkCheckFault, Node, Service, Snapshot, Task
 from backends.model.base import HELD_LABEL, LOCK_LABEL
 from backends.model.load import HEAVY_THROTTLING, ID_LENGTH
 from backends.model.own_configs import LOCK_EXPIRY
@@ -287,13 +287,19 @@ def held_services(snapshot: Snapshot) -> Sequence[Service]:
     return _HELD.of(snapshot, "held")
 
 
+def _is_fresh(at: float | None, s: Snapshot, now: float) -> bool:
+    return now + (clock.significant if (clock := s.clocks.get(s.node_id)) else 0.0) - (at or 0.0) < LOCK_EXPIRY
+
+
+def live_lock(s: Snapshot, now: float, *owners: str) -> Config | None:
+    locks = (each for each in s.own_configs.values() if each.labels.get(LOCK_LABEL) in owners)
+    return next((each for each in locks if _is_fresh(each.updated, s, now)), None)
+
+
 def _hold_findings(s: Snapshot, now: float) -> Iterator[Finding]:
-    now += clock.significant if (clock := s.clocks.get(s.node_id)) else 0.0
     for service in held_services(s) if Kind.CONFIG in s.listed else ():
-        owners = (service.stack, f"service {service.name}")
-        renewed = (each.updated for each in s.own_configs.values() if each.labels.get(LOCK_LABEL) in owners)
         # The lock of a new hold may not have been read yet.
-        if all(now - (at or 0.0) >= LOCK_EXPIRY for at in (service.updated, *renewed)):
+        if not (_is_fresh(service.updated, s, now) or live_lock(s, now, service.stack, f"service {service.name}")):
             text = f"run dnet-tui recover: {stop_reason(service)}, which was interrupted"
             key, since = service.key, service.updated
             yield Finding("replicas", key, service.name, "err", "stuck", text, "", since, ("why", "open"), brief=text)

@@ -283,4 +283,4 @@ def _obstacle(cluster: Cluster, node_id: str) -> SshObstacle | None:
     if cluster.nodes is None or node is None or node.state != "ready":
         return None
     status = cluster.nodes.access_status(node_id)
-    return status.obstacle if status is not None and status.relay is None else None
+    return status.blocker if status else None

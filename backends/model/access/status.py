@@ -114,3 +114,8 @@ class NodeAccessStatus(Struct, frozen=True):
 
     ``problem`` and ``access_method`` then describe the relay connection, and ``link`` is ``None``.
     """
+
+    @property
+    def blocker(self) -> SshObstacle | None:
+        """The obstacle, unless the relay service goes around it."""
+        return None if self.relay else self.obstacle

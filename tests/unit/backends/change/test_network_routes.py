@@ -12,6 +12,7 @@ import pytest
 
 from backends.change.network import subnets
 from backends.model import Link, LinkState
+from backends.model.access.status import NodeAccessStatus
 from backends.model.ip_routes import HostInterface, KnownRoutes, SubnetRoute
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.ip_routes import RouteCache, read_local
@@ -159,7 +160,7 @@ def _route_cache(
 async def test_a_login_that_waits_for_the_user_is_not_waited_for() -> None:
     link = Link(endpoint="ssh://w5", state=LinkState.CONNECTING)
     cache, machines, _ = _route_cache({"w1": LIST, "w2": LIST, "w3": LIST, "w5": None}, link=link)
-    machines.access_status = {"w5": SimpleNamespace(obstacle=SimpleNamespace(reason="no SSH key"), relay=None)}.get
+    machines.access_status = {"w5": NodeAccessStatus(obstacle=SimpleNamespace(reason="no SSH key"), relay=None)}.get
     assert dict((await cache.fetch()).missing)["w5"] == "not checked: no SSH key"
     assert "w5" not in machines.queried
 

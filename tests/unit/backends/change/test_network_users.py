@@ -28,6 +28,7 @@ from backends.model import (
     TaskAttachment,
     Value,
 )
+from backends.model.access.status import NodeAccessStatus
 from backends.nodes.cluster_api import Cluster
 from backends.util.errors import Unreachable
 from tests.tui.stage import FakeCluster
@@ -266,7 +267,7 @@ class MultiEngineCluster(FakeCluster):
 
 async def test_survey_says_why_ssh_does_not_reach_a_node() -> None:
     cluster = MultiEngineCluster(replace(world(), links={"w1": Link(endpoint="w1")}), {"mgr": FakeEngine({})})
-    status = SimpleNamespace(obstacle=SimpleNamespace(reason="no SSH key or agent"), relay=None)
+    status = NodeAccessStatus(obstacle=SimpleNamespace(reason="no SSH key or agent"), relay=None)
     cluster.nodes = SimpleNamespace(access_status={"w1": status}.get)
     assert dict((await survey(cast(Cluster, cluster))).missing)["w1"] == "no SSH key or agent"
 

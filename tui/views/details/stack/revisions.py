@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from backends.model import LOCK_LABEL, REVISION_LABEL, Stack
-from backends.model.own_configs import LOCK_EXPIRY, STATUS_LABEL
+from backends.model.own_configs import STATUS_LABEL
+from backends.state.findings import live_lock
 from tui.text.ago import ago
 from tui.text.span import Line, line, muted
 from tui.text.symbols import ACTION_MARKS, state
@@ -64,10 +65,7 @@ class CurrentRevision(Struct, frozen=True):
 
 
 def current_revision(stack: Stack, ctx: RenderContext) -> CurrentRevision:
-    configs = ctx.snapshot.own_configs
-    now = ctx.now + (clock.significant if (clock := ctx.snapshot.clocks.get(ctx.snapshot.node_id)) else 0.0)
-    locks = (each for each in configs.values() if each.labels.get(LOCK_LABEL) == stack.name)
-    lock = next((each for each in locks if now - (each.updated or 0.0) < LOCK_EXPIRY), None)
+    configs, lock = ctx.snapshot.own_configs, live_lock(ctx.snapshot, ctx.now, stack.name)
     holder = (lock.labels.get(f"{LOCK_LABEL}.user") or "someone") if lock else ""
     numbered = {
         int(number): configs[id]
