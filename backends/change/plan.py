@@ -17,7 +17,7 @@ from backends.change.cli.secrets import has_redacted_secret
 from backends.change.diagnostic import Diagnostic, DiagnosticLevel, format_diagnostic
 from backends.change.effects import Action, PredictedEffect, RiskLevel, danger_of
 from backends.change.kept_volumes import with_kept_volumes
-from backends.change.pins.choice import choose_pins
+from backends.change.pins.choice import choose_pins, written_services
 from backends.change.pins.writes import after_extra_pins, keeping_pins, pin_notes, pin_text, with_pins
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict import summary
@@ -25,17 +25,20 @@ from backends.change.predict.inspector import EngineOf, Inspector, OtherTasks
 from backends.change.prediction import predicted
 from backends.change.request import Request, RequestSequence, knowing, redacted_line, render
 from backends.change.service.aliases import unregistered_aliases
+from backends.change.service.check import checked_service
 from backends.change.service.logins import with_matching_logins
 from backends.change.service.missing_placement import with_placements
 from backends.change.service.requests import ServiceUpdate
+from backends.change.stack.holding import holder, refuse_if_held
 from backends.change.stack.requests import StackDeploy
 from backends.change.steps import ApiCall, Compiled, Lookup, Recorder
 from backends.change.verb import CheckContext, PreflightCheck
 from backends.change.verbs import verb_of
 from backends.model import Snapshot
 from backends.model.api import Json
+from backends.model.base import HELD_LABEL
 from backends.model.ip_routes import SubnetRoute
-from backends.model.spec import Spec
+from backends.model.spec import Spec, as_object
 from backends.util.redaction import HIDDEN, NO_SECRETS, masked, secrets_of
 
 
@@ -220,9 +223,24 @@ async def plan(
         return await plan_of(calls, inspector, env, undo)
 
     try:
+        _respect_holds(compiled)
         return await _with_pin_choice(compiled, checked, inspector, alongside)
     except BadCommand as refused:
         return refused.errors
+
+
+def _respect_holds(compiled: Compiled) -> None:
+    """Refuses to start or release a service whose data a move, backup or restore has not finished with.
+
+    The way out, which ``why`` offers, is an update that removes the hold's label by name.
+    """
+    if isinstance(compiled.request, ServiceUpdate) and HELD_LABEL in compiled.request.options.values("label-rm"):
+        return
+    held = [as_object(t.before) for t in compiled.targets if t.kind == "service" and holder(as_object(t.before))]
+    written = written_services(compiled) if held else {}
+    for spec in held:
+        if (new := written.get(spec["Name"])) and not (new.is_stopped and HELD_LABEL in new.labels):
+            refuse_if_held(checked_service(spec).service)
 
 
 async def _with_pin_choice(

@@ -23,7 +23,7 @@ from backends.model.base import PINNED_LABEL
 from backends.model.spec import as_object
 from backends.state.constraints import matching_nodes, platform_fits
 from backends.state.data.mounts import named_mounts
-from backends.state.data.stores import DataStore, has_pin, stores_of
+from backends.state.data.stores import DataStore, has_pin, possible_homes, store, stores_of
 from backends.state.placement import placement_after_update, reserved
 from backends.state.relations import relations
 from backends.util.wording import listing
@@ -41,7 +41,7 @@ class _NoPin(Exception):
 
 
 class _UnknownHome(_NoPin):
-    """The data may well exist, on a node that could not be read."""
+    """The newest data may be on any of several nodes."""
 
 
 async def choose_pins(
@@ -51,7 +51,7 @@ async def choose_pins(
 
     Raises ``BackendError``, and ``BadCommand`` if pins are requested for data whose node is unknown.
     """
-    snapshot, written, choice = inspector.snapshot, _written(compiled), PinChoice([], [], [])
+    snapshot, written, choice = inspector.snapshot, written_services(compiled), PinChoice([], [], [])
     removed = {step.parsed.name for step in compiled.writes if step.method == "DELETE"}
     services = {each.name: each for each in snapshot.services.values() if each.id not in removed} | written
     scope = {*at_risk, *written, *(name for name, each in services.items() if each.id in compiled.unchanged)}
@@ -66,11 +66,15 @@ async def choose_pins(
             node = _home(group, stores, snapshot)
             if node is None:
                 node, unchecked = await _new_home(group, stores, placed, scope, inspector)
-                if unchecked:
-                    choice.doubts.append(f"Not checked whether {listing(names)} left data on {listing(unchecked)}.")
+            else:
+                unread = {id for data in stores if data.current and not data.has_history for id in data.unknown}
+                unchecked = sorted(each.name for each in _allowed(group[0], snapshot) if each.id in unread - {node.id})
+            if unchecked:
+                choice.doubts.append(f"Not checked whether {listing(names)} left data on {listing(unchecked)}.")
         except _NoPin as reason:
             if compiled.request.pin_data and isinstance(reason, _UnknownHome):
-                fix = "try again once all nodes can be reached (SSH or --via-swarm), or add a node.hostname constraint"
+                retry = "try again once all nodes can be reached (SSH or --via-swarm), or "
+                fix = f"{retry * any(data.unknown for data in stores)}add a node.hostname constraint"
                 raise refuse(f"Cannot pin {listing(names)}: {reason}", "", fix) from None
             if compiled.request.pin_data or any(each.name in at_risk and not has_pin(each) for each in group):
                 choice.obstacles.append(f"Cannot pin {listing(names)}: {reason}.")
@@ -89,7 +93,7 @@ async def choose_pins(
     return choice
 
 
-def _written(compiled: Compiled) -> dict[str, Service]:
+def written_services(compiled: Compiled) -> dict[str, Service]:
     """Returns the services that the command creates or updates, as they will be."""
     services = []
     for step in compiled.writes:
@@ -111,9 +115,9 @@ def _groups(scope: Collection[str], services: Mapping[str, Service], snapshot: S
     services = {name: each for name, each in services.items() if not (each.mode.is_global or each.is_one_off)}
     users, written, seen = dict[str, set[str]](), set[str](), set[str]()
     for service in services.values():
-        for store, mount in named_mounts(service):
-            users.setdefault(store, set()).add(service.name)
-            written.update(() if mount.read_only else (store,))
+        for source, mount in named_mounts(service):
+            users.setdefault(source, set()).add(service.name)
+            written.update(() if mount.read_only else (source,))
     for first in sorted(services.keys() & scope):
         group, pending = set[str](), {first} - seen
         while pending:
@@ -129,11 +133,25 @@ def _allowed(service: Service, snapshot: Snapshot) -> list[Node]:
     return matching_nodes(snapshot.nodes.values(), service.constraints)
 
 
+def _newest(data: DataStore, group: Sequence[Service], snapshot: Snapshot) -> Collection[str]:
+    """Returns the IDs of the nodes with the current copy. Raises ``_UnknownHome`` rather than guess among several."""
+    singles = (each for each in group if each.replicas == 1 and data.current)
+    known = [ids for each in singles if (ids := possible_homes(data, snapshot.services.get(each.id), snapshot))]
+    allowed = ({node.id for node in _allowed(each, snapshot)} for each in group)
+    ids = set.intersection(*known, *allowed) if known else set()
+    if len(ids) > 1:
+        nodes = listing(sorted(map(snapshot.node_name, ids)))
+        raise _UnknownHome(f"no task shows which of {nodes} has the newest data")
+    return ids or data.current
+
+
 def _home(group: Sequence[Service], stores: Sequence[DataStore], snapshot: Snapshot) -> Node | None:
     """Returns the node that has the group's data; ``None`` if no data is known. Raises ``_NoPin``."""
     written = {name for each in group for name, mount in named_mounts(each) if not mount.read_only}
     stores = [data for data in stores if data.name in written]
-    homes = {id for data in stores for id in (*data.current, *(stray.home for stray in data.strays))}
+    homes = {id for data in stores for id in _newest(data, group, snapshot)}
+    # A service that the command stops has no strays afterwards.
+    homes |= {stray.home for data in stores for stray in (*data.strays, *store(snapshot, data.name).strays)}
     homes |= {copy.node_id for data in stores for copy in data.copies if copy.in_use}
     homes &= snapshot.nodes.keys()
     if len(homes) > 1:

@@ -58,4 +58,6 @@ def _sentence(group: Sequence[PredictedEffect], stop_first: str) -> str:
         case Action.SPLIT:
             users, verb = f"Replicas of {who}" if s else who, "run" if first.certain else "may run"
             return f"{users} share {data}, but {verb} on different nodes, each with its own copy."
+        case Action.FLOAT if first.note:
+            return f"{first.note}: {who} may later start on another node, without the data in {data}."
     return f"Nothing keeps {who} from changing nodes: what is written to {data} would stay behind."

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from msgspec import json, structs
+from msgspec import structs
 
+from backends.change.effects import Action
+from backends.change.pins.choice import written_services
 from backends.change.plan import Plan
 from backends.change.run.bound import Prepared
 from backends.change.run.journal import ChangeStatus
@@ -14,8 +16,7 @@ from backends.change.run.report import ChangeResult
 from backends.change.run.watch import Goal
 from backends.change.service.convergence import Watch
 from backends.change.service.returning import return_commands
-from backends.model import Kind, Service, Snapshot
-from backends.model.wire import decode
+from backends.model import Service, Snapshot
 from backends.nodes.cluster_api import Cluster
 from backends.state.data.problems import DataProblem, data_problem, with_data
 from backends.state.data.stores import stores_of
@@ -25,11 +26,11 @@ from backends.util.quoting import command_line
 
 async def new_network_mounts(plan: Plan, snapshot: Snapshot, cluster: Cluster) -> Mapping[str, tuple[str, ...]]:
     """Reads the mount tables if a plan worries about a host path. Empty unless they may change the plan."""
-    at_risk = {effect.service for effect in plan.effects if effect.wants_pin}
+    at_risk = {effect.service for effect in plan.effects if effect.wants_pin or effect.action is Action.OVERLAP}
     if plan.compiled is None or not (at_risk or plan.request.pin_data):
         return {}
-    specs = [{"ID": "planned", "Spec": target.after} for target in plan.compiled.targets if target.kind is Kind.SERVICE]
-    services = [*decode.services(json.encode(specs)), *(s for s in snapshot.services.values() if s.name in at_risk)]
+    planned = written_services(plan.compiled).values()
+    services = [*planned, *(s for s in snapshot.services.values() if s.name in at_risk)]
     stores = (pair for service in services for pair in stores_of(service, snapshot))
     if paths := {m.device or data.name for m, data in stores if data.sharing == "unknown" and not m.read_only}:
         await cluster.read_storage(snapshot.nodes, paths=paths, connects=False)

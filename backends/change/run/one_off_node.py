@@ -61,6 +61,7 @@ async def choose_node(cluster: Cluster, snapshot: Snapshot, service: Service, wa
 
     volumes = [expanded(mount.source, service) for mount in local if mount.type == "volume"]
     starts_links = cluster.nodes is not None and cluster.nodes.relay_service.automatic
+    unread: set[str] = set()
 
     async def local_data(node: Node) -> tuple[int, bool]:
         """Returns how many of the service's volumes exist on ``node``, and whether the node has the service's image.
@@ -73,6 +74,7 @@ async def choose_node(cluster: Cluster, snapshot: Snapshot, service: Service, wa
                     engine = await unprompted_engine(cluster, node.id)
                     inspected = [await inspect(engine, "volumes", name) for name in volumes]
                     return sum(map(bool, inspected)), bool(await inspect(engine, "images", service.image))
+        unread.add(node.id)
         return 0, False
 
     if tasks:
@@ -81,4 +83,5 @@ async def choose_node(cluster: Cluster, snapshot: Snapshot, service: Service, wa
         return own if own is not None and distance(nearest.id) > 1 and (await local_data(own))[1] else nearest, True
     data = dict(zip(by_id, await asyncio.gather(*map(local_data, nodes)), strict=True))
     best = max(nodes, key=lambda node: (data[node.id], -distance(node.id)))
-    return best, data[best.id][0] == len(local)
+    is_only_copy = unread.union(id for id in data if data[id][0]) == {best.id}
+    return best, not local or (is_only_copy and data[best.id][0] == len(local))

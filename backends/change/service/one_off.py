@@ -199,7 +199,8 @@ def _cautions(
         if has_data:
             yield f"Each node has its own {sources(local)}: the copy sees the data on {node.name}."
         else:
-            yield f"{service.name} is not known to have run on {node.name}: {sources(local)} may be empty there."
+            doubt = f"{sources(local)} may be empty there, or outdated"
+            yield f"{service.name} is not known to have run on {node.name}: {doubt}."
     if empty := [mount.target for mount in service.mounts if _is_own_volume(mount, service)]:
         yield f"Each task has its own volume at {listing(empty, 8)}: the copy does not see {service.name}'s data there."
     if varying := [v.partition("=")[0] for v in service.env if _OWN_TEMPLATE.search(expanded(v, service))]:

@@ -9,14 +9,24 @@ from __future__ import annotations
 import copy
 from collections.abc import Collection, Iterable
 
+from backends.change.cli.flag_error import refuse
 from backends.change.service.pinning import constraints_of
+from backends.model import Service
 from backends.model.base import HELD_CONSTRAINTS_LABEL, HELD_LABEL
 from backends.model.spec import Spec, assign, ensure_dict, nested
+from backends.util.quoting import command_line
 
 
 def holder(spec: Spec | None) -> str:
     """Returns the title of the procedure that holds a service, if any."""
     return str(nested(spec, "Labels", HELD_LABEL) or "")
+
+
+def refuse_if_held(service: Service) -> None:
+    if (title := holder({"Labels": service.labels})) and service.is_stopped:
+        why = command_line("dnet-tui why", service.name)
+        hint = f"wait for it, run dnet-tui recover where it was interrupted, or see {why}"
+        raise refuse(f"{service.name} is stopped for another operation ({title})", "", hint)
 
 
 def held(spec: Spec, title: str, homes: Collection[str], node_ids: Iterable[str]) -> Spec:

@@ -15,7 +15,7 @@ from backends.change.prediction import predicted
 from backends.change.request import Request
 from backends.change.run.identity import digest
 from backends.change.run.procedure import reach
-from backends.change.stack.holding import held, holder, released
+from backends.change.stack.holding import held, refuse_if_held, released
 from backends.change.stack.order import HEALTHY
 from backends.change.stack.revisions import read_revisions
 from backends.change.stack.stopping import stopped
@@ -27,7 +27,6 @@ from backends.model.spec import Spec, nested, replicas
 from backends.nodes.cluster_api import Cluster
 from backends.state.fresh_tasks import with_fresh_tasks
 from backends.state.relations import relations
-from backends.util.quoting import command_line
 
 #: Docker's default for the seconds between SIGTERM and SIGKILL.
 _GRACE = 10.0
@@ -170,13 +169,6 @@ async def _container_user(engine: Engine, node_id: str, container: Container) ->
 def placed(tasks: Iterable[Task]) -> list[Task]:
     """Returns the current tasks that have a node, in the order of their slots."""
     return sorted((t for t in tasks if t.node_id and t.is_desired and not t.is_over), key=lambda task: task.slot)
-
-
-def refuse_if_held(service: Service) -> None:
-    if (title := holder({"Labels": service.labels})) and service.is_stopped:
-        why = command_line("dnet-tui why", service.name)
-        hint = f"wait for it, run dnet-tui recover where it was interrupted, or see {why}"
-        raise refuse(f"{service.name} is stopped for another operation ({title})", "", hint)
 
 
 def _service_user(service: Service, spec: Spec | None, snapshot: Snapshot, data_nodes: Sequence[str]) -> ServiceUser:

@@ -81,6 +81,11 @@ class DataStore(Value, frozen=True, kw_only=True):
         return self.sharing != "shared" and not self.disposable
 
     @property
+    def has_history(self) -> bool:
+        """False if nothing tells which copy is the newest, as after scaling to 0. It may then be an ``unknown`` one."""
+        return any(copy.uses or copy.marked for copy in self.copies)
+
+    @property
     def current(self) -> tuple[str, ...]:
         """IDs of the nodes whose copies are being written or, failing that, were written or marked last.
 
@@ -162,6 +167,14 @@ def stores_of(service: Service, snapshot: Snapshot) -> list[tuple[MountSpec, Dat
 def local_data(service: Service, snapshot: Snapshot) -> list[MountSpec]:
     """Returns the writable mounts whose data stays behind, or may do so, when a task moves to another node."""
     return [*{mount: None for mount, data in stores_of(service, snapshot) if data.at_risk and not mount.read_only}]
+
+
+def possible_homes(data: DataStore, service: Service | None, snapshot: Snapshot) -> set[str]:
+    """Returns the IDs of the nodes on which an existing service may have left its data, if no history tells."""
+    if service is None or data.has_history or data.name not in dict(named_mounts(service)):
+        return set()
+    allowed = {node.id for node in matching_nodes(snapshot.nodes.values(), service.constraints)}
+    return allowed & {*data.current, *data.unknown}
 
 
 def _mounts_of(service: Service, name: str, snapshot: Snapshot) -> list[MountSpec]:
@@ -269,7 +282,8 @@ def _has_left(snapshot: Snapshot, service: Service, use: DataUse, here: DataCopy
         never_moved = here.first < created + _SLACK and there.first > created - _SLACK
         is_explained = there.in_use or never_moved or here.marked or (there.uses and not there.volume)
         # Whoever named this node in a constraint has probably copied the data here.
-        own = [text for text in service.constraints if text != service.labels.get(PINNED_LABEL)]
+        # A pin counts only if the age of this copy is unknown.
+        own = [text for text in service.constraints if text != service.labels.get(PINNED_LABEL) or not here.volume]
         return not is_explained and there.first < here.first and not _only(node, own, snapshot)
     arrivals = [here.first] if service.replicas == 1 else [one.start for one in _own(here, use)]
     if not here.marked and min(arrivals, default=math.inf) > there.first:

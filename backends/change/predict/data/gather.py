@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from backends.change.effects import Action, PredictedEffect
-from backends.change.predict.data.hazards import Hazards, Paths, rejections, unmounted, unpinned
+from backends.change.predict.data.hazards import Hazards, Paths, is_stopping, rejections, unmounted, unpinned
 from backends.change.predict.data.starts import Start, starts_of
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.node_queries import query_nodes
@@ -28,15 +28,16 @@ async def of_services(
     starts, known = _starts(effects, after), inspector.snapshot.services
     updates = [(known[id], new) for id, new in after.services.items() if known.get(id, new) is not new]
     remounted = [(old, new) for old, new in updates if old.mounts != new.mounts]
+    leaving = [old for old, new in updates if old.mounts != new.mounts or is_stopping(old, new, after)]
     users: dict[str, list[tuple[Start, MountSpec]]] = {}
     for start in starts:
         for name, mount in start.stores(after):
             users.setdefault(name, []).append((start, mount))
-    names = {*users, *(name for old, _ in remounted for name, _ in named_mounts(old))}
+    names = {*users, *(name for old in leaving for name, _ in named_mounts(old))}
     if names := {name for name in names if not name.startswith("/") or _is_written(name, after, inspector.snapshot)}:
         # A command on one container is no reason to connect to all nodes, which may start the relay service.
         is_local = after.services == known and after.nodes == inspector.snapshot.nodes
-        stay = not remounted and all(start.nodes == {start.origin} or (is_local and start.origin) for start in starts)
+        stay = not leaving and all(start.nodes == {start.origin} or (is_local and start.origin) for start in starts)
         await inspector.read_stores(names, {start.origin for start in starts} if stay else after.nodes)
     paths, before, ended = await _paths(starts, inspector), inspector.snapshot, _ended(effects)
     after = replace(before, services=after.services)

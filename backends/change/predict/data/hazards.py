@@ -8,10 +8,12 @@ from dataclasses import replace
 from backends.change.effects import Action, PredictedEffect
 from backends.change.predict.data.starts import Start, per_node_limit
 from backends.model import Kind, MountSpec, Service, Snapshot
+from backends.model.base import HELD_LABEL
 from backends.state.constraints import matching_nodes
 from backends.state.data.mounts import named_mounts, store_name
-from backends.state.data.stores import DataStore, is_pinned_to, local_data, store, stores_of
+from backends.state.data.stores import DataStore, is_pinned_to, local_data, possible_homes, store, stores_of
 from backends.state.data.uses import DataUse, uses_of
+from backends.state.service_health import stop_reason
 from backends.util.wording import listing
 
 #: Whether a host path exists, by node ID and path. Absent or ``None`` if unknown.
@@ -34,7 +36,9 @@ class Hazards:
                 writers.setdefault((start.service.name, mount.target), []).append(start)
         for (name, path), own in writers.items():
             effect = PredictedEffect(Action.ABANDON, self._data.kind, self._data.name, owner=name, path=path)
-            yield from self._missed(own, effect) if self._current else self._without_history(own, effect)
+            homes = possible_homes(self._data, self._before.services.get(own[0].service.id), self._before)
+            is_located = self._current and homes <= self._current
+            yield from self._missed(own, effect) if is_located else self._without_history(own, effect, homes)
             yield from self._overlaps(own, replace(effect, action=Action.OVERLAP))
         yield from self._split(starts)
 
@@ -98,7 +102,7 @@ class Hazards:
         leaves = homes.isdisjoint(nodes)
         copies = {id for id in usable if data.copy_on(id) or self._paths.get((id, data.name))}
         # Without history, a node that cannot be read may have the newer copy.
-        is_known = self._uses or any(copy.marked for copy in data.copies) or others.isdisjoint(data.unknown)
+        is_known = data.has_history or others.isdisjoint(data.unknown)
         outcomes = ["without it"] * (usable > copies)
         if copies:
             is_older = copies.isdisjoint(self._current) and all(map(data.copy_on, copies))
@@ -108,13 +112,16 @@ class Hazards:
         if usable or leaves:
             yield from (replace(effect, node=name) for name in self._names(homes))
 
-    def _without_history(self, starts: Sequence[Start], effect: PredictedEffect) -> Iterator[PredictedEffect]:
+    def _without_history(
+        self, starts: Sequence[Start], effect: PredictedEffect, homes: set[str]
+    ) -> Iterator[PredictedEffect]:
         data, service, effect = self._data, starts[0].service, replace(effect, certain=False)
         if service.mode.is_global:
             return
         nodes = {id for start in starts for id in start.nodes}
         unknown = {id for id in data.unknown if self._paths.get((id, data.name)) is not False}
-        if unknown and self._had_mount(service) and self._is_loose(service):
+        elsewhere = (homes - nodes) & (unknown | self._current)
+        if elsewhere or (unknown and self._had_mount(service) and self._is_loose(service)):
             yield replace(effect, note="no task shows which node has it")
             return
         if _can_roam(service, self._before):
@@ -140,6 +147,10 @@ class Hazards:
         if others := [use for use in near if use.node_id not in known and self._is_rival(use, service)]:
             is_advice = service.is_one_off or all(use.service_id for use in others)
             yield self._beside(replace(effect, advisory=is_advice), others)
+        for other in self._data.services:
+            old = self._before.services.get(other.id)
+            if old and old.id != service.id and old.is_stopped and HELD_LABEL in old.labels:
+                yield replace(effect, note=f"{old.name} is {stop_reason(old)}, which has not finished")
 
     def _is_rival(self, use: DataUse, service: Service) -> bool:
         """Different programs of one stack are meant to share their volumes."""
@@ -195,11 +206,18 @@ def _can_roam(service: Service, snapshot: Snapshot) -> bool:
     return not service.mode.is_global and len(matching_nodes(snapshot.nodes.values(), service.constraints)) > 1
 
 
+def is_stopping(old: Service, new: Service, snapshot: Snapshot) -> bool:
+    """Returns whether a service is scaled to 0, and neither a constraint nor a procedure will return it to its node."""
+    return bool(old.replicas) and new.replicas == 0 and HELD_LABEL not in new.labels and _can_roam(new, snapshot)
+
+
 def unpinned(old: Service, new: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts that looser constraints let later tasks leave their data, even if none restarts now."""
-    if new.mounts and _can_roam(new, snapshot) and not _can_roam(old, snapshot):
+    """Predicts that later tasks can leave their data: constraints get looser, or scaling to 0 deletes the history."""
+    stops = is_stopping(old, new, snapshot)
+    if new.mounts and _can_roam(new, snapshot) and (stops or not _can_roam(old, snapshot)):
         for mount in local_data(new, snapshot):
-            yield PredictedEffect(Action.FLOAT, mount.type, mount.source, "", "", new.name, mount.target, certain=False)
+            effect = PredictedEffect(Action.FLOAT, mount.type, mount.source, owner=new.name, path=mount.target)
+            yield replace(effect, certain=False, note="Swarm forgets where a stopped service ran" * stops)
 
 
 def unmounted(old: Service, new: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:

@@ -11,9 +11,10 @@ from typing import Literal
 from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.predict.inspector import Inspector
 from backends.change.run.procedure import reach
+from backends.change.stack.holding import refuse_if_held
 from backends.change.transfer.archive.manifest import BackupPart
 from backends.change.transfer.requests import Backup
-from backends.change.transfer.users import DataUsers, Place, find_users, refuse_if_held
+from backends.change.transfer.users import DataUsers, Place, find_users
 from backends.model import Kind, Service, Snapshot
 from backends.model.storage import bound_path
 from backends.nodes.cluster_api import Cluster

@@ -222,6 +222,7 @@ def test_drain_does_not_promise_to_start_a_pinned_task():
         (Swarm(), (STOPS, f"{MAY_MISS} (on w1).")),
         (Swarm("mgr w1 w2"), (STOPS, f"{MAY_MISS}: mgr, w1 and w2 each have a copy")),
         (Swarm("", "w1"), (STOPS, f"{MAY_MISS}: no task shows")),
+        (Swarm("mgr", "w1"), (STOPS, f"{MAY_MISS}: no task shows")),
         (Swarm(""), (NONE, FLOATS)),
     ],
 )
@@ -231,6 +232,17 @@ def test_start_from_zero(swarm, expected):
 
 def test_start_from_zero_on_another_node_that_cannot_be_read():
     Swarm("", "w1 w2").running(spec(on="w1", replicas=0)).check(spec(on="w2"), STOPS, MAY_MISS)
+
+
+@pytest.mark.parametrize(("was", "now", "expected"), [("", "mgr", (STOPS, MAY_MISS)), ("w1", "w1", (NONE,))])
+def test_the_only_visible_copy_need_not_be_the_newest(was, now, expected):
+    Swarm("mgr", "w1 w2").running(spec(on=was, replicas=0)).check(spec(on=now), *expected)
+
+
+def test_writer_beside_an_unfinished_restore():
+    labels = {"dnet-tui.held": "Restore db", "dnet-tui.stopped": "1"}
+    swarm = Swarm().running(spec(on="w1", replicas=0, Labels=labels))
+    swarm.check(spec(name="cron", on="w1"), NONE, 'cron adds a second writer to data: db is stopped for "Restore db"')
 
 
 def test_reader_of_a_stopped_writer():

@@ -1,6 +1,7 @@
 """``--pin-data`` keeps services with their data, and the pin outlasts deploys and rollbacks."""
 
 import asyncio
+from dataclasses import replace
 
 import pytest
 
@@ -105,6 +106,55 @@ async def test_no_node_is_guessed_while_one_does_not_answer(shop):
     await shop.send("docker service create --replicas 0 --name a --mount src=vx,dst=/x nginx")
     [error] = await shop.try_plan("docker service scale --pin-data a=1")
     assert "no task shows where the data is" in error.message
+
+
+async def test_a_stop_offers_the_pin_while_the_node_is_still_known(shop):
+    await running(shop, "a", "x")
+    prepared = await shop.plan("docker service scale a=0")
+    assert "Swarm forgets where a stopped service ran" in " ".join(prepared.plan.all_warnings)
+    assert prepared.recommends_pins
+    assert [pin.node for pin in prepared.pinned.compiled.pins] == ["worker-1"]
+
+
+async def test_a_stop_does_not_pin_a_service_away_from_the_data_it_left(shop):
+    await running(shop, "a", "x")
+    await shop.send("docker node update --label-add dnet-tui.data.vx=2999-01-01T00:00:00Z worker-2")
+    prepared = await shop.plan("docker service scale a=0")
+    assert prepared.pinned is None
+    assert "the data is on several nodes" in " ".join(prepared.plan.all_warnings)
+
+
+async def test_the_only_visible_copy_of_a_stopped_service_gets_no_pin(shop):
+    # GIVEN a copy on the manager, no task history, and the demo's node that is down
+    await shop.send("docker volume create vx")
+    await shop.send("docker service create --replicas 0 --name a --mount src=vx,dst=/x nginx")
+    [error] = await shop.try_plan("docker service scale --pin-data a=1")
+    assert "has the newest data" in error.message
+
+
+async def test_a_service_is_not_started_during_a_restore(shop):
+    # GIVEN a service that a restore has stopped
+    labels = "-l dnet-tui.held=Restore -l dnet-tui.stopped=1 -l com.docker.stack.namespace=s"
+    await shop.send(f"docker service create --replicas 0 --name s_a {labels} nginx")
+    # WHEN it is started THEN that is refused, unless the hold is ended by name
+    for line in ("docker service scale s_a=1", "docker service update --replicas 1 s_a", "dnet-tui start s"):
+        [error] = await shop.try_plan(line)
+        assert error.message == "s_a is stopped for another operation (Restore)"
+    assert (await shop.plan("docker service update --replicas 1 --label-rm dnet-tui.held s_a")).changes
+
+
+@pytest.mark.parametrize("line", ["create --name b --mount {} nginx", "update --mount-add {} a"])
+async def test_a_new_path_on_a_network_mount_needs_no_pin(shop, monkeypatch, line):
+    # GIVEN nodes that report a network mount when asked about the path
+    cluster = shop.harness.changer.cluster
+
+    async def read_storage(nodes, *, paths, connects):
+        cluster._store.snapshot = replace(cluster.snapshot, network_mounts=dict.fromkeys(nodes, tuple(paths)))
+
+    await shop.send("docker service create --name a nginx")
+    monkeypatch.setattr(cluster, "read_storage", read_storage)
+    prepared = await shop.plan(f"docker service {line.format('type=bind,src=/nas/x,dst=/x')}")
+    assert not any(effect.wants_pin for effect in prepared.plan.effects)
 
 
 async def test_a_pin_that_joins_two_writers_is_not_preselected(shop):
