@@ -53,6 +53,7 @@ async def subject_of(request: Backup, inspector: Inspector, cluster: Cluster) ->
     }
     matches = {kind: members for kind, members in matches.items() if members and wanted in ("", kind)}
     volumes, unread = {m.source for each in services for m in each.mounts if m.type == "volume"} - {""}, set[str]()
+    volumes |= {name} if store(inspector.snapshot, name).services else set()  # Volumes also lists host paths
     if not matches and name not in volumes:
         ids = [*inspector.snapshot.nodes] or [inspector.snapshot.node_id]
         errors = await asyncio.gather(*(read_nodes(inspector, cluster, [id]) for id in ids), return_exceptions=True)

@@ -54,3 +54,16 @@ async def test_a_stopped_service_is_not_backed_up_from_the_path_of_another_one(s
     users = prepared.compiled.procedure.users
     assert [prepared.snapshot.node_name(place.node) for place in users.places] == [SOURCE]
     assert not users.names
+
+
+async def test_a_host_path_is_backed_up_like_a_volume(swarm, tmp_path):
+    # GIVEN a backup of a bind mount's row in Volumes
+    swarm.host(SOURCE).data["/srv/data"] = {"file": b"old"}
+    await swarm.create("site", "--mount type=bind,src=/srv/data,dst=/data")
+    await swarm.docker("service scale -d site=0")
+    await swarm.until(lambda: not swarm.nodes("site"))
+    await run(swarm, f"backup --type=volume --from={SOURCE} /srv/data {tmp_path}/data.tar")
+    # WHEN it is restored THEN the files return
+    swarm.host(SOURCE).data["/srv/data"] = {"file": b"new"}
+    await run(swarm, f"restore {tmp_path}/data.tar")
+    assert swarm.host(SOURCE).data["/srv/data"] == {"file": b"old"}
