@@ -3,8 +3,12 @@
 from __future__ import annotations
 
 import os
+import re
 from pathlib import Path
 
+from backends.change.transfer.archive.files import writing
+from backends.change.transfer.archive.manifest import Manifest
+from tests.tui.stage import screen_text
 from tests.tui.test_changing_app import stage
 from tui.actions.line.paths import backups
 
@@ -39,6 +43,48 @@ async def test_why_opens_for_a_copy_that_was_left_behind() -> None:
         await s.see("f files")
         await s.pilot.press("w")
         await s.see("The fix returns shop_redis to worker-1")
+
+
+async def test_the_new_copy_can_be_accepted() -> None:
+    async with stage() as s:
+        # GIVEN the explanation of a displaced service
+        await s.line("services shop_redis")
+        await s.see("✗ displaced")
+        await s.pilot.press("w")
+        await s.see("f return to the data   a accept the copy in use")
+        # WHEN its new copy is accepted
+        await s.pilot.press("a")
+        await s.see("Accept the copy that shop_redis uses?")
+        await s.see("The data on worker-1 stays there")
+        await s.pilot.press("y")
+        # THEN the problem ends
+        await s.see("● healthy  service shop_redis")
+
+
+async def test_only_the_selected_problem_names_keys() -> None:
+    async with stage("overview") as s:
+        # GIVEN a failing service below the selected problem
+        await s.see("▌ ✗ displaced")
+        await s.see("suggested: roll back to shop/worker:1.9")
+        assert "^l roll back to" not in screen_text(s.app)
+        # WHEN it is selected THEN its keys appear
+        await s.pilot.press("down")
+        await s.see("^l roll back to shop/worker:1.9")
+
+
+async def test_the_restore_picker_marks_live_backups(tmp_path: Path) -> None:
+    # GIVEN a backup of each method, and another file
+    for name in "ab":
+        async with writing(f"{tmp_path}/{name}.tar", name) as archive:
+            await archive.begin(Manifest(kind="volume", name=name, live=name == "a"))
+    (tmp_path / "c.tar").touch()
+    async with stage() as s:
+        # WHEN they are listed THEN each row has its method
+        await s.line("restore")
+        await s.see("complete the path")
+        s.app.workspace.prompt_pane.paste(f"{tmp_path}/")
+        rows = ("a.tar .* ▲ live", "b.tar .* stopped", "c.tar .* unknown")
+        await s.until(lambda: all(re.search(row, screen_text(s.app)) for row in rows), "the methods")
 
 
 async def test_a_read_only_session_starts_no_container_to_browse() -> None:

@@ -80,4 +80,4 @@ async def test_the_header_counts_every_problem_outside_the_scope(width: int) -> 
         await s.see("✗ 3 problems elsewhere")
         await s.line("scope shop")
         await s.see("▲ 1 elsewhere" if width == 80 else "▲ 1 problem elsewhere")
-        assert f"✗ {2 if width == 80 else 1} failing" in screen_text(s.app).splitlines()[0]
+        assert ("✗ 2 faulty" if width == 80 else "✗ 1 failing") in screen_text(s.app).splitlines()[0]

@@ -83,6 +83,7 @@ WHY: tuple[ActionSpec, ...] = (
         run=OpenHandler("why"),
     ),
     _on_page("cause.fix", "run fix", "Previews the fix, runs it and watches the result.", "f", footer=1, changes=True),
+    _on_page("cause.accept", "accept copy", "Keeps the copy of the data that is in use.", "a", footer=2, changes=True),
     _on_page("cause.next", "next problem", "Shows the next problem in full.", "w", footer=1),
     _on_page("cause.again", "rerun", "Diagnoses again, after connecting to the nodes that it needs.", "r", footer=5),
 )

@@ -345,6 +345,9 @@ def render(
     if style:
         under = tuple([restyle(line, style) for line in under])
     block = RenderedRow(tuple(out), under, tuple(truncated))
+    if spec.unselected_lines is not None:
+        lines = tuple(spec.unselected_lines(row, ctx, under_room(spec, slots, cells)[1]))
+        return block if lines == under else RenderedRow(block.cells, lines, block.truncated, block)
     if wrapped < 0:
         return block
     last = max(at for at, (text, _) in enumerate(out[wrapped]) if ELLIPSIS in text)

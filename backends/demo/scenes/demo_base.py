@@ -16,6 +16,8 @@ HOUR = 3600.0
 MINUTE = 60.0
 #: Seconds since worker-5 went down (14:26:03; the demo's time is 14:32:07).
 WORKER_5_DOWN = 364.0
+#: Driver options of the only shared volume.
+NFS = {"type": "nfs", "o": "addr=10.20.0.5,rw,nfsvers=4", "device": ":/export/prometheus"}
 _WEAVE = (("Network", "weave"),)
 
 
@@ -105,8 +107,7 @@ def _volumes(world: World) -> None:
     add_volume(world, hosts["worker-5"], "loki-data", age=20 * DAY, labels={stack: "observe"})
     add_volume(world, hosts["worker-1"], "shop_redis", age=34 * DAY, labels={stack: "shop"})  # left behind
     add_volume(world, hosts["worker-3"], "shop_redis", age=6 * MINUTE, labels={stack: "shop"})
-    nfs = {"type": "nfs", "o": "addr=10.20.0.5,rw,nfsvers=4", "device": ":/export/prometheus"}
-    add_volume(world, hosts["worker-1"], "observe_prometheus", age=20 * DAY, labels={stack: "observe"}, options=nfs)
+    add_volume(world, hosts["worker-1"], "observe_prometheus", age=20 * DAY, labels={stack: "observe"}, options=NFS)
     for name in ("manager-1", "manager-2", "manager-3"):
         add_volume(world, hosts[name], "edge_certificates", age=41 * DAY, labels={stack: "edge"})
     add_volume(world, hosts["manager-1"], "registry-cache", age=41 * DAY)

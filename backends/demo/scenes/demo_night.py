@@ -39,7 +39,7 @@ def _reboot_and_drain(world: World) -> None:
     host, down = world.hosts["worker-4"], REBOOT - 16
     _node_event(world, down, "state", "ready", "down")
     _node_event(world, REBOOT - 94, "state", "down", "ready")
-    for name, slot, took in (("mysql", 1, 32.0), ("edge_whoami", 1, 6.0), ("shop_api", 8, 9.0)):
+    for name, slot, took in (("edge_whoami", 1, 32.0), ("edge_whoami", 2, 33.0), ("shop_api", 8, 9.0)):
         running = _started(world, name, slot, created=down, since=down - took)
         _ended(world, running, "shutdown", 12 * DAY, REBOOT - 94, node=host.name, stopped=REBOOT, code=255)
     exporter = world.find("service", "observe_node-exporter")

@@ -10,7 +10,7 @@ import copy
 from backends.demo.engine_json import Obj, hex_id, swarm_id
 from backends.demo.make.service import SECOND, add_service, port, rollout, spec
 from backends.demo.make.storage import config_ref, secret_ref, volume_mount
-from backends.demo.scenes.demo_base import DAY, HOUR
+from backends.demo.scenes.demo_base import DAY, HOUR, NFS
 from backends.demo.world import World
 
 PERMISSION_DENIED = (
@@ -154,13 +154,14 @@ def _edge(world: World) -> None:
 
 def _observe(world: World) -> None:
     metrics = _net(world, "observe_metrics")
+    nfs = {"VolumeOptions": {"DriverConfig": {"Name": "local", "Options": dict(NFS)}}}
     prometheus = spec(
         "observe_prometheus",
         pinned("prom/prometheus:v2.54.1"),
         stack="observe",
         networks=[(metrics, ["prometheus"]), (_net(world, "shop_backend"), ["prometheus"])],
         args=["--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.retention.time=30d"],
-        mounts=[volume_mount("observe_prometheus", "/prometheus")],
+        mounts=[volume_mount("observe_prometheus", "/prometheus") | nfs],
         configs=[config_ref(world.find("config", "observe_prometheus_yml"), "/etc/prometheus/prometheus.yml")],
         constraints=["node.labels.tier==web"],
         limits=(2.0, 4096),

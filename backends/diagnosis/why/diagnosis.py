@@ -61,6 +61,8 @@ class Diagnosis:
     retry: Fix = NO_FIX
     """Runs on a manager after a fix on a node, if Swarm would not try again by itself."""
     version: int = 0
+    accept: Fix = NO_FIX
+    """Declares the copies of the data that are in use current, instead of returning to another."""
 
     @property
     def known(self) -> KnownCause:

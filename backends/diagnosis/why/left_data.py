@@ -32,6 +32,7 @@ def diagnose_data(problem: DataProblem, snapshot: Snapshot, now: float) -> Diagn
         cause.spec.stage,
         explanation,
         unchecked=(*unchecked,),
+        accept=_accept(problem, snapshot),
         version=service.version,
     )
 
@@ -51,6 +52,15 @@ def _fix(problem: DataProblem, snapshot: Snapshot) -> Fix:
     if home.state != "ready":
         warning += f" {home.name} is {home.state}, so the service stops until that node is back."
     return Fix.chain(*map(Fix.quoted, (FixEffect.SWARM, FixEffect.REPLACE_TASKS), commands)).warned(warning)
+
+
+def _accept(problem: DataProblem, snapshot: Snapshot) -> Fix:
+    if problem.strays and _is_returning(problem, snapshot):
+        return NO_FIX  # the pin would take it off the accepted copy
+    homes = listing(sorted({snapshot.node_name(stray.home) for stray in problem.strays}))
+    outcome = f"The data on {homes} stays there as an old copy" if problem.strays else "The copies stay separate"
+    fix = Fix.chain(*(Fix.quoted(FixEffect.SWARM, command) for command in accept_commands(problem, snapshot)))
+    return fix.warned(f"{outcome}. Nothing is merged or deleted, and the problem is no longer reported.")
 
 
 def _advice(problem: DataProblem, fix: Fix, snapshot: Snapshot) -> Iterator[str]:

@@ -5,16 +5,20 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Sequence
+from typing import Protocol
 
 from msgspec.structs import replace
 
+from backends.change.cli.flag_error import BadCommand
 from backends.change.service.pinning import names_node
+from backends.change.transfer.archive.files import reading
 from backends.model import Key, Node, Snapshot
 from backends.model.base import STOPPED_CONSTRAINT
 from backends.state.data.stores import DataStore
 from backends.state.placement import placement
 from backends.state.relations import node_of, relations
 from backends.util import folders
+from backends.util.errors import BackendError
 from backends.util.quoting import command_line
 from tui.actions.data import service_to_move
 from tui.actions.line.paths import backups, paths
@@ -26,6 +30,7 @@ from tui.text.ago import ago, size
 from tui.text.line_edit import LineEdit
 from tui.text.names import shorten_name
 from tui.text.span import Line, line, muted
+from tui.text.symbols import sym
 from tui.views.details.data import copy_state, data_of
 from tui.views.details.objects import name_of
 from tui.views.render import RenderContext
@@ -92,10 +97,13 @@ class MovePrompt(NamePicker):
         _submit(self._ui, "move", *source, self._service.name, node, targets=(self._service.key,))
 
 
+class _FileUi(ChangeDialogUi, WaitingUi, Protocol): ...
+
+
 class _FilePrompt(NamePicker):
     """A picker whose text is a local path."""
 
-    _ui: ChangeDialogUi
+    _ui: _FileUi
     hint = "type a path"
 
     def note(self) -> str:
@@ -122,7 +130,7 @@ _METHODS = {
 class BackupPrompt(_FilePrompt):
     headings = ("METHOD", "RESULT")
 
-    def __init__(self, ui: ChangeDialogUi, key: Key) -> None:
+    def __init__(self, ui: _FileUi, key: Key) -> None:
         super().__init__(ui, [*_METHODS], self._back_up)
         snapshot = ui.cluster.snapshot
         self._key, self._name = key, name_of(snapshot, key)
@@ -152,18 +160,33 @@ class BackupPrompt(_FilePrompt):
 
 
 class RestorePrompt(_FilePrompt):
-    headings = ("FILE", "SIZE", "SAVED")
+    headings = ("FILE", "SIZE", "SAVED", "METHOD")
 
-    def __init__(self, ui: ChangeDialogUi) -> None:
+    def __init__(self, ui: _FileUi) -> None:
         super().__init__(ui, (), lambda path: _submit(ui, "restore", _file_argument(path)))
+        self._methods: dict[str, Line] = {}
         self._type(self._edit)
 
     def title(self) -> str:
         return "Restore a backup"
 
     def row(self, name: str, ctx: RenderContext) -> Sequence[Line]:
-        found = self._files.get(name)
-        return (line(name), line(size(found.st_size)), muted(ago(found.st_mtime, ctx.now))) if found else (muted(name),)
+        if (file := self._files.get(name)) is None:
+            return (muted(name),)
+        if name not in self._methods:
+            self._methods[name] = ()
+            self._ui.start_task(self._read_method(name), "backup")
+        return (line(name), line(size(file.st_size)), muted(ago(file.st_mtime, ctx.now)), self._methods[name])
+
+    async def _read_method(self, path: str) -> None:
+        try:
+            with reading(_file_argument(path)) as archive:
+                is_live = (await archive.begin()).live
+            self._methods[path] = line((f"{sym('look')} live", "warn")) if is_live else muted("stopped")
+        except (BackendError, BadCommand, OSError):
+            self._methods[path] = muted("unknown")
+        if self._ui.prompt_pane.prompt is self:
+            self._ui.prompt_pane.redraw()
 
     def press(self, key: str, character: str | None) -> None:
         chosen = self._names[self._row] if self._names else ""

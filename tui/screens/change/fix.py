@@ -59,6 +59,8 @@ class FixOffer:
     """
     on_sent: Callable[[], None] = lambda: None
     """Called when the engine has accepted the last docker command, before its rollout ends."""
+    goal: str = ""
+    """The title of each docker command's confirmation, if the commands do not tell their purpose."""
 
     async def run(self) -> None:
         ui = self.ui
@@ -138,6 +140,9 @@ class DockerFixDialog(PlanDialog):
         prepared = prepared.with_cautions(offer.fault.fix.warning)
         super().__init__(offer.ui, prepared, offer.ui.session.mark == "production", answer)
         self._later = f"then {plural(len(later), 'more command')}, each with its own plan" if later else ""
+        if offer.goal:
+            steps = len(offer.fault.fix.steps)
+            self._title = offer.goal + f" (step {steps - len(later)} of {steps})" * (steps > 1)
 
     def _last_rows(self, cells: int) -> Sequence[Line]:
         return [*wrapped(self._plan.redacted_command, cells, "accent"), *wrapped(self._later, cells, "muted")]

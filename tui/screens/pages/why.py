@@ -63,6 +63,7 @@ class WhyPage(FactsPage):
         """The Compose lines of the fixes that were run, by service and its version."""
         self._select(None)
         self._page_actions |= {"cause-fix": self._fix, "cause-again": self._again, "cause-next": self._next}
+        self._page_actions["cause-accept"] = self._accept
 
     def _select(self, entry: WhyEntry | None) -> None:
         self._reading.cancel()
@@ -101,8 +102,12 @@ class WhyPage(FactsPage):
 
     @property
     def idle_actions(self) -> frozenset[str]:
-        has = {"cause.fix": self._shown and self._shown.fix, "cause.next": self._others}
+        has = {"cause.fix": self._shown and self._shown.fix, "cause.next": self._others, "cause.accept": self._accepts}
         return frozenset(id for id, value in has.items() if not value)
+
+    @property
+    def _accepts(self) -> Fix:
+        return self._shown.diagnosis.accept if self._shown and self._shown.diagnosis else NO_FIX
 
     @property
     def _others(self) -> list[WhyEntry]:
@@ -153,7 +158,8 @@ class WhyPage(FactsPage):
         if self._found is not None and (diagnosis := self._found.diagnosis) is not None:
             service = snapshot.services.get(entry.key.id)
             if has_recovered or (service is not None and service.version != diagnosis.version):
-                diagnosis = replace(diagnosis, explanation=replace(diagnosis.explanation, fix=NO_FIX, advice=""))
+                explanation = replace(diagnosis.explanation, fix=NO_FIX, advice="")
+                diagnosis = replace(diagnosis, explanation=explanation, accept=NO_FIX)
             entry = replace(
                 entry.explained(diagnosis), compose=self._found.compose if diagnosis.explanation.fix else ()
             )
@@ -207,6 +213,9 @@ class WhyPage(FactsPage):
             run = () if self.ui.session.readonly else hint("cause.fix", "preview and run")
             names = entry.diagnosis.inaccessible if entry.diagnosis else ()
             connect = hint("cause.again", f"connect to {listing(names, 3)} for more evidence") if names else ()
+            if self._accepts and not self.ui.session.readonly:
+                back = hint("cause.fix", "return to the data") if entry.fix else ()
+                connect = spaced(back, hint("cause.accept", "accept the copy in use"), connect)
             entry = replace(entry, compose=(*applied, *entry.compose))
             sheet.entry(entry, keys=spaced(run, hint("page.copy", "copy")), connect=connect)
             if entry.diagnosis is None:
@@ -256,11 +265,21 @@ class WhyPage(FactsPage):
             self._applied[key, version] = lines
             self._show()
 
+    def _accept(self) -> None:
+        if self._shown and self._accepts:
+            self._run(self._accepts, f"Accept the copy that {self._shown.name} uses")
+        else:
+            self.ui.hint("there is no copy to accept")
+
     def _fix(self) -> None:
+        entry = self._shown
+        self._run(entry.fix if entry else NO_FIX, f"Return {entry.name} to its data" if entry and self._accepts else "")
+
+    def _run(self, chosen: Fix, goal: str) -> None:
         from tui.screens.change.fix import FixOffer
 
         entry, scope, found_at = self._shown, self.location.scope, self._read_at
-        if self._fixing.running or entry is None or (diagnosis := entry.diagnosis) is None or not entry.fix:
+        if self._fixing.running or entry is None or (diagnosis := entry.diagnosis) is None or not chosen:
             self.ui.hint("a fix is already in progress" if self._fixing.running else "there is no fix to run")
             return
 
@@ -269,7 +288,7 @@ class WhyPage(FactsPage):
             return (place.view, place.scope) == ("why", scope) and self._is_shown(entry)
 
         def watch() -> None:
-            self._applied[entry.key, diagnosis.version] = entry.compose
+            self._applied[entry.key, diagnosis.version] = entry.compose if chosen == entry.fix else ()
             if is_current():
                 tasks = relations(self.ui.cluster.snapshot).tasks_of(entry.key.id)
                 self._reading.cancel()
@@ -286,9 +305,10 @@ class WhyPage(FactsPage):
                     self.ui.start_task(offer(then, NO_FIX).run(), "fix")
                 return is_current()
 
-            return FixOffer(self.ui, replace(diagnosis.explanation, fix=fix), found_at, is_current, on_changed, watch)
+            explanation = replace(diagnosis.explanation, fix=fix)
+            return FixOffer(self.ui, explanation, found_at, is_current, on_changed, watch, goal)
 
         self._filling.cancel()
-        if entry.fix.placeholders and entry.compose:
+        if chosen.placeholders and entry.compose:
             self._filling.replace(self.ui.start_task(self._keep_next_change(entry.key, diagnosis.version), "why"))
-        self._fixing.replace(self.ui.start_task(offer(entry.fix, diagnosis.retry).run(), "fix"))
+        self._fixing.replace(self.ui.start_task(offer(chosen, diagnosis.retry).run(), "fix"))

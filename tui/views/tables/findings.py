@@ -1,11 +1,12 @@
 """The Problems list: the swarm's problems, worst first.
 
-Each entry shows its error message and suggests keys to press next.
+Each entry shows its error message and the selected one suggests keys to press next.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from functools import partial
 
 from backends.model import Changes, Key, Kind, Snapshot, Value
 from backends.state.findings import Finding, findings
@@ -61,15 +62,19 @@ def _since(row: FindingRow, ctx: RenderContext) -> Line:
     return ((f"since {when}" if when else "", "muted"),)
 
 
-def _under(row: FindingRow, ctx: RenderContext, cells: int) -> Sequence[Line]:
-    """Returns the best explanation of a problem, and the suggested keys if the footer lacks one."""
+def _under(row: FindingRow, ctx: RenderContext, cells: int, *, is_selected: bool = True) -> Sequence[Line]:
+    """Explains a problem, and suggests what the footer lacks. Keys act on the selected row, so no other names them."""
     f, cells = row.finding, max(cells, 20)
     is_failure = f.kind is Kind.SERVICE and f.severity == "err"
     reason = f.cause or (f.error if is_failure else "")
     rows = wrapped(reason or f.message, cells)
     if cells >= _ROOMY:
         rows += wrapped(f.message if reason else f.error, cells, "muted")
-    return rows + wrap_line(suggestion_line(f, ctx), cells) if {"rollback", "nodes"} & {*f.suggestions} else rows
+    if not {"rollback", "nodes"} & {*f.suggestions}:
+        return rows
+    keys = wrap_line(suggestion_line(f, ctx), cells)
+    advice = wrapped(f"suggested: {f.hint if 'rollback' in f.suggestions else 'check the nodes'}", cells, "muted")
+    return rows + (keys if is_selected else [*advice, *[()] * len(keys)][: len(keys)])
 
 
 def problem_counts(ctx: RenderContext, shown: int, total: int) -> Line:
@@ -150,6 +155,7 @@ FINDINGS: TableSpec[FindingRow] = TableSpec(
     ),
     order=("state",),
     extra_lines=_under,
+    unselected_lines=partial(_under, is_selected=False),
     indent=4,
     cursor_stays_on_top=True,
     gone="no longer needs attention",

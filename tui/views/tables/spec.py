@@ -140,6 +140,8 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
     by_stack: ByStack[R] | None = None
     extra_lines: Callable[[R, RenderContext, int], Sequence[Line]] | None = None
     """Returns extra lines below a row, such as full errors, given the width in cells."""
+    unselected_lines: Callable[[R, RenderContext, int], Sequence[Line]] | None = None
+    """Replaces ``extra_lines`` while the cursor is elsewhere. Must return as many lines, and no column may wrap."""
     indent: int = 8
     """Maximum indentation of the lines below a row."""
     expands_on_cursor: bool = False

@@ -13,7 +13,7 @@ from backends.state.health import node_health
 from backends.state.severity import rank, severity
 
 #: Colour classes that the header reports, each with one word for all of its states.
-_NOTABLE = {"err": "failing", "warn": "degraded", "chg": "changing"}
+_NOTABLE = {"err": "faulty", "warn": "degraded", "chg": "changing"}
 
 
 class Counts(Struct, frozen=True):

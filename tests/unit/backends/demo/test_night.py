@@ -13,7 +13,7 @@ from tests.fake.clock import FIXED_TIME
 def test_the_demo_has_a_night():
     command = [sys.executable, "-m", "tui", "--demo", "timeline", "--until", "1h", "--json"]
     records = map(json.loads, subprocess.run(command, capture_output=True, check=False).stdout.splitlines())
-    kinds = ["node-rebooted", "data-left-behind", "node-drained", "oom-kill", "disk-full", "crash-loop", "rollback"]
+    kinds = ["node-rebooted", "node-drained", "oom-kill", "disk-full", "crash-loop", "rollback"]
     assert [record["kind"] for record in records if "kind" in record] == kinds
 
 
@@ -27,7 +27,7 @@ def test_the_recording_shows_the_reboot_and_its_end():
         return nodes | {snapshot.services[id].name for id in short if not snapshot.services[id].is_job}
 
     assert down(REBOOT + 60) == set()
-    assert down(REBOOT - 30) == {"worker-4", "mysql"}
+    assert down(REBOOT - 30) == {"worker-4", "edge_whoami"}
     assert down(REBOOT - 120) == set()
     images = {s.name: s.image for s in recording.state_at(FIXED_TIME - REBOOT).services.values()}
     assert images["shop_api"].startswith("shop/api:2.8.0@")

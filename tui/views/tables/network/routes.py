@@ -205,7 +205,7 @@ def routes_table(files: Callable[[], StaticFiles]) -> TableSpec[RouteRow]:
             "No routes.",
             "Routes are read from Traefik and caddy-docker-proxy labels. For other proxies, use :trace URL.",
         ),
-        needs=frozenset({Kind.SERVICE, Kind.NETWORK, Kind.CONTAINER}),
+        needs=frozenset({Kind.SERVICE, Kind.NETWORK, Kind.CONTAINER, Kind.VOLUME}),
         shows_ages=False,
     )
 
