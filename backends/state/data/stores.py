@@ -255,6 +255,8 @@ def _strays(
         if service.replicas == 1:  # a mark retires the copies that have not been used since
             newest = max((copy.marked for copy in copies), default=0.0)
             vacant = [c for c in vacant if max(c.marked, c.first, *(use.start for use in c.uses)) >= newest]
+        if not all(copy.volume for copy in vacant):  # their ages cannot be compared, so history decides
+            vacant.sort(key=lambda copy: (-copy.marked, not copy.uses))
         for use in present if vacant else ():
             here = by_node.get(use.node_id) or DataCopy(node_id=use.node_id, exists=None)
             for there in vacant:

@@ -143,6 +143,15 @@ def test_a_split_is_reported_once_until_it_is_accepted() -> None:
     assert not data_problems(marked(both, "ab", 1))
 
 
+def test_a_volume_on_the_only_readable_node_outranks_neither_history_nor_a_pin() -> None:
+    # GIVEN an unused volume on a, and nodes whose volumes have an unknown age
+    moved = replace(swarm(".bc", volumes="a"), listed_on={})
+    pinned = swarm(".b", volumes="a", constraints=("node.hostname==b",), labels={"dnet-tui.pinned": "node.hostname==b"})
+    # THEN no fix leads to that volume
+    assert [stray.home for stray in data_problems(moved)[0].strays] == ["b"]
+    assert not data_problems(replace(pinned, listed_on={}))
+
+
 def test_a_service_that_waits_for_its_data_uses_no_other_copy() -> None:
     # GIVEN a service that is pinned to its data, but still runs elsewhere
     snapshot = swarm("ab", constraints=("node.hostname==a",), labels={"dnet-tui.pinned": "node.hostname==a"})
