@@ -58,7 +58,7 @@ def unversioned(path: str) -> str:
 
 def request_name(method: str, path: str) -> str:
     """Returns a short label for a request, such as ``GET /services``, for use in messages."""
-    return f"{method} {unversioned(path).partition('?')[0]}"
+    return f"{method} " + re.sub(r"\b([0-9a-f]{12})[0-9a-f]{52}\b", r"\1", unversioned(path).partition("?")[0])
 
 
 def stream_use(target: str) -> StreamUse:
