@@ -85,3 +85,20 @@ def test_a_split_volume_is_reported_until_it_is_accepted(site):
     site.home.run("sh", "-ec", entry["advice"].partition("To keep separate copies: ")[2])
     # THEN the problem is gone
     site.run("check", "data")
+
+
+@pytest.mark.slow
+def test_an_advised_rollback_keeps_the_data(site):
+    # GIVEN a broken update, whose previous spec allows any node
+    site.home.docker("exec", site.container(site.home), "touch", "/d/orders")
+    update, pin = ("service", "update", "-d", "--no-resolve-image"), f"node.hostname=={site.home.name}"
+    site.docker(*update, "--constraint-rm", pin, site.name)
+    site.docker(*update, "--constraint-add", pin, "--args", "sh -c 'exit 3'", site.name)
+    site.until(lambda: site.docker("service", "ps", site.name).count("Failed") > 1)
+    # WHEN the fix of ``why`` runs
+    program, do, *words = site.why()["fix"].split()
+    assert (program, words[-2]) == ("dnet-tui", "rollback")
+    site.run(do, "--yes", *words)
+    # THEN the service is still confined to its data
+    assert pin in site.docker("service", "inspect", "-f", "{{.Spec.TaskTemplate.Placement}}", site.name)
+    assert "orders" in site.home.docker("exec", site.container(site.home), "ls", "/d")

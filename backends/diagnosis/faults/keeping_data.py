@@ -82,7 +82,8 @@ def _objection(words: list[str], service: Service, snapshot: Snapshot) -> str:
     added = {field for fields in csv.reader(_values(words, "--mount-add")) for field in fields}
     for mount, data in stores_of(service, snapshot):
         is_replaced = mount.target in _values(words, "--mount-rm") or f"target={mount.target}" in added
-        was_written = any(use.writes and use.service_id == service.id for copy in data.copies for use in copy.uses)
+        uses = (use for copy in data.copies for use in copy.uses if use.service_id == service.id)
+        was_written = any(use.writes and not use.is_brief(snapshot.taken) for use in uses)
         if is_replaced and f"source={mount.source}" not in added and was_written and not data.disposable:
             return f"Keep {data.name} mounted: {service.name} may have stored data there."
     if any(names_node(text) and "==" in text for text in _values(words, "--constraint-add")):

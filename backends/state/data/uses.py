@@ -33,6 +33,10 @@ class DataUse(Value, frozen=True, kw_only=True):
     end: float | None = None
     """``None`` while it is running."""
 
+    def is_brief(self, now: float) -> bool:
+        """Whether it was, or may yet turn out to be, a false start."""
+        return (self.end or now) - self.start < _FALSE_START
+
 
 def uses_of(snapshot: Snapshot, name: str) -> list[DataUse]:
     """Returns the known uses of a store, oldest first."""

@@ -132,7 +132,7 @@ def _not_in_mount(case: Case, path: str, mount: MountSpec) -> Explanation:
     if mount.target in uses or re.search(r"\.(js|py|jar|php|rb|sh|conf|types|html)$|package\.json|node_modules", path):
         message += f", and hides the image's {mount.target}"
         fix = case.update("--mount-rm", mount.target).warned(f"The program no longer sees the files in {name}.")
-        advice = f"The fix helps if the image has the file. To keep the mount: {advice}"
+        advice = f"Removing the mount helps if the image has the file. To keep it: {advice}"
     return Explanation(Cause.NOT_IN_MOUNT, message, (), fix, advice, is_checked)
 
 

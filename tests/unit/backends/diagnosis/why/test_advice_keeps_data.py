@@ -110,7 +110,8 @@ def test_a_rollback_may_remove_the_constraint():
 @pytest.mark.parametrize("flags", ["--mount-rm /data", "--mount-add type=volume,source=other,target=/data"])
 def test_a_mount_is_removed_only_if_the_service_never_ran_with_it(flags):
     assert not checked(with_data(), f"update {flags} app")
-    assert checked(with_data(task={"created": NOW - 3}), f"update {flags} app")
+    for task in ({}, RUNNING):
+        assert checked(with_data(task={**task, "created": NOW - 3}), f"update {flags} app")
 
 
 def test_a_mount_may_get_other_options():
