@@ -60,6 +60,13 @@ class Swarm(ChangerHarness):
         outcome = await self.changer.submit(await self.prepare(f"docker {line}"), override=True)
         assert outcome.state == "done", outcome.message
 
+    async def scale(self, name, replicas):
+        """Acts as the plain docker CLI, which ignores a hold."""
+        service = self.server.world.find("service", name)
+        path = f"/services/{service['ID']}/update?version={service['Version']['Index']}"
+        spec = service["Spec"] | {"Mode": {"Replicated": {"Replicas": replicas}}}
+        await self.changer.engine.call("POST", path, body=spec)
+
     async def create(self, name, flags):
         flags += f" --constraint node.hostname=={SOURCE}"
         await self.docker(f"service create -d --name {name} --update-monitor 100ms {flags} nginx")
@@ -199,7 +206,7 @@ async def test_finishing_never_uses_a_copy_that_has_become_stale(swarm, number, 
     # GIVEN a complete copy, after which someone ran the service on the source
     with killed_after(number):
         await swarm.move()
-    await swarm.docker("service scale -d db=1")
+    await swarm.scale("db", 1)
     await swarm.until(lambda: swarm.nodes("db") == [SOURCE])
     swarm.host(SOURCE).data["tables"] = newer = {"table": b"more rows"}
     # WHEN the move is finished THEN the new writes are in use
@@ -219,8 +226,8 @@ async def test_a_fault_during_the_copy_returns_to_the_source(swarm, fault, monke
         if fault == "link":
             raise BackendError("The connection was lost.")
         if fault == "started":
-            await swarm.docker("service scale -d db=1")
-            await swarm.docker("service scale -d db=0")
+            await swarm.scale("db", 1)
+            await swarm.scale("db", 0)
         elif fault == "state disk":
             monkeypatch.setattr(Operation, "save", full)
         elif fault == "signal":
