@@ -17,8 +17,6 @@ from tests.lab.spec import REPOSITORY, LabSpec, NodeSpec
 
 #: A file system on the manager for backups and for dnet-tui's state, so that both run out of space together.
 DISK = "/run/disk"
-#: ``start`` passes these on if they are set.
-OVER_RELAY = {"DNET_TUI_SSH": "false", "DNET_TUI_VIA_SWARM": "always"}
 
 
 @contextlib.contextmanager
@@ -31,9 +29,10 @@ def swarm(manager: str, *workers: str, seed: bool = False) -> Iterator[Lab]:
 
 
 def start(lab: Lab, *args: str) -> subprocess.Popen[str]:
-    """Starts dnet-tui on the manager, without a terminal, in a process group of its own."""
-    environment = {name: value for name, value in os.environ.items() if name in OVER_RELAY}
-    environment["XDG_STATE_HOME"] = f"{DISK}/state"
+    """Starts dnet-tui on the manager, without a terminal, in its own process group. Without SSH, it uses the relay."""
+    environment = {"XDG_STATE_HOME": f"{DISK}/state", "DNET_TUI_SSH": os.environ.get("DNET_TUI_SSH", "true")}
+    if environment["DNET_TUI_SSH"] == "false":
+        args = ("--via-swarm", *args)
     command = lab.manager.enter([sys.executable, "-m", "dnet_tui", *args], cwd=REPOSITORY, environment=environment)
     return subprocess.Popen(
         command,

@@ -20,7 +20,7 @@ from tests.lab.engine_api import wait_for
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
 from tests.lab.node import LabNode
-from tests.walk.data_lab import DISK, OVER_RELAY, finish, running, start, succeed, swarm
+from tests.walk.data_lab import DISK, finish, running, start, succeed, swarm
 
 pytestmark = pytest.mark.lab
 
@@ -110,8 +110,7 @@ def duration_of(lab: Lab, *args: str) -> float:
 
 @pytest.mark.parametrize(("seed", "way", "fault", "command"), _CASES)
 def test_the_service_runs_on_complete_data_after_recover(own_lab, monkeypatch, seed, way, fault, command) -> None:
-    for variable in OVER_RELAY.items() if way == "relay" else ():
-        monkeypatch.setenv(*variable)
+    monkeypatch.setenv("DNET_TUI_SSH", str(way == "ssh").lower())
     lab, chance, name = own_lab, random.Random(seed), f"app{os.getpid()}-{seed}"
     home, other = chance.sample(lab.engines[1:], 2)
     args, source, destination = {
