@@ -74,7 +74,9 @@ do_stage() {
     [ -n "$replace" ] || [ -z "$found" ] || fail 'it already holds data'
     rm -rf "$S"; mkdir -m 700 "$S" "$S/new" "$S/old"
     pattern=$(echo "$prefix" | sed 's/\./\\./g')
-    listing unpack -C "$S/new" --transform="s,^$pattern,data,S"; check
+    listing unpack -C "$S/new" --transform="s,^$pattern,data,S" || : >/tmp/failed
+    # On a disk that the copy has filled, the engine could not start the container that cleans up.
+    check || { rm -rf "$S/new/data"; fail; }
     [ -s /tmp/complete ] || fail 'the stream ended before the end of the archive'
     [ "$(ls -A "$S/new")" = data ] && [ ! -L "$S/new/data" ] || fail "the archive has entries outside $prefix"
     if [ -d "$S/new/data" ]; then [ ! -f "$D/$child" ] || fail 'it is a file, but the archive holds a directory'
