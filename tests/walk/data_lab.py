@@ -29,11 +29,10 @@ def swarm(manager: str, *workers: str, seed: bool = False) -> Iterator[Lab]:
 
 
 def start(lab: Lab, *args: str) -> subprocess.Popen[str]:
-    """Starts dnet-tui on the manager, without a terminal, in its own process group. Without SSH, it uses the relay."""
-    environment = {"XDG_STATE_HOME": f"{DISK}/state", "DNET_TUI_SSH": os.environ.get("DNET_TUI_SSH", "true")}
-    if environment["DNET_TUI_SSH"] == "false":
-        args = ("--via-swarm", *args)
-    command = lab.manager.enter([sys.executable, "-m", "dnet_tui", *args], cwd=REPOSITORY, environment=environment)
+    """Starts dnet-tui on the manager, without a terminal, in a process group of its own."""
+    command = lab.manager.enter(
+        [sys.executable, "-m", "dnet_tui", *args], cwd=REPOSITORY, environment={"XDG_STATE_HOME": f"{DISK}/state"}
+    )
     return subprocess.Popen(
         command,
         stdin=subprocess.DEVNULL,

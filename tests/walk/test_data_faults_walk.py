@@ -94,6 +94,13 @@ def cut_link(node: LabNode) -> Iterator[None]:
         node.restore_link()
 
 
+def access(lab: Lab, way: str) -> tuple[str, ...]:
+    """Leaves only one way to the workers, until the next repair. Returns the flags that it needs."""
+    for node in lab.engines[1:] if way == "relay" else ():
+        node.stop_sshd()
+    return ("--yes", "--via-swarm") if way == "relay" else ("--yes",)
+
+
 def wait_for_record(lab: Lab, process: subprocess.Popen[str]) -> None:
     """Waits until planning is over, since a fault before that changes nothing."""
     records = lambda: lab.manager.run("find", DISK, "-path", "*/unfinished/*.json")  # noqa: E731
@@ -109,9 +116,9 @@ def duration_of(lab: Lab, *args: str) -> float:
 
 
 @pytest.mark.parametrize(("seed", "way", "fault", "command"), _CASES)
-def test_the_service_runs_on_complete_data_after_recover(own_lab, monkeypatch, seed, way, fault, command) -> None:
-    monkeypatch.setenv("DNET_TUI_SSH", str(way == "ssh").lower())
+def test_the_service_runs_on_complete_data_after_recover(own_lab: Lab, seed, way, fault, command) -> None:
     lab, chance, name = own_lab, random.Random(seed), f"app{os.getpid()}-{seed}"
+    lab.repair()
     home, other = chance.sample(lab.engines[1:], 2)
     args, source, destination = {
         "move": ((name, other.name), home, other),
@@ -121,10 +128,11 @@ def test_the_service_runs_on_complete_data_after_recover(own_lab, monkeypatch, s
     # Swarm itself moves an unpinned task away from a node that is cut off or full.
     with service_on(lab, home, name, is_pinned=fault != "kill" or chance.random() < 0.3):
         # GIVEN a service that writes to two volumes, and an older backup of them
-        duration = duration_of(lab, "backup", "--yes", name, _FILE)
+        flags = access(lab, way)
+        duration = duration_of(lab, "backup", *flags, name, _FILE)
         home.docker("exec", running(lab, name)[1], "sh", "-c", "echo 2 | tee /a/generation /b/generation")
         # WHEN the command meets a fault
-        process = start(lab, command, "--yes", *args)
+        process = start(lab, command, *flags, *args)
         wait_for_record(lab, process)
         fills = fault == "filling-destination"
         time.sleep(moment := 0 if fills else chance.uniform(0, duration * (1 if command == "backup" else 1.4)))
@@ -135,6 +143,7 @@ def test_the_service_runs_on_complete_data_after_recover(own_lab, monkeypatch, s
         elif fills:
             with full_disk(destination, chance.randrange(1000, 14000)):
                 assert process.wait(400) != 0
+                assert not destination.run("find", f"{_ENGINE_DISK}/volumes", "-path", "*/.dnet*/big")
         else:
             inject = cut_link if fault.startswith("cut") else full_disk
             node = source if fault.endswith("source") else destination
@@ -144,9 +153,10 @@ def test_the_service_runs_on_complete_data_after_recover(own_lab, monkeypatch, s
         # and the fault is over, and the user recovers in a direction that is offered
         lab.repair()
         lab.wait_ready(180)
+        access(lab, way)
         first, second = chance.sample(("finish", "undo"), 2)
-        if finish(start(lab, "recover", "--yes", first))[0]:
-            succeed(lab, "recover", "--yes", second)
+        if finish(start(lab, "recover", *flags, first))[0]:
+            succeed(lab, "recover", *flags, second)
         assert "No unfinished changes" in succeed(lab, "recover")
         # THEN the service runs on complete data, and never ran on anything else
         node, container = running(lab, name)
