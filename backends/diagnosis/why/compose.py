@@ -16,6 +16,7 @@ from backends.change.line import parse_line
 from backends.change.service.compile import rollback, scale, update
 from backends.change.service.requests import ServiceRollback, ServiceScale, ServiceUpdate
 from backends.change.stack.export import export_stack, yaml_text
+from backends.change.stack.holding import holder
 from backends.change.steps import Lookup, Recorder
 from backends.diagnosis.faults.moving import unused_name
 from backends.diagnosis.fix import Fix, FixStep
@@ -45,7 +46,7 @@ async def compose_lines(fix: Fix, engine: Lookup, snapshot: Snapshot) -> tuple[s
 
 def spec_lines(before: Spec, after: Spec, snapshot: Snapshot, command: str = "") -> tuple[str, ...]:
     """Like ``compose_lines``, for two specs of a service. ``command`` must contain no secret."""
-    if not (stack := nested(before, "Labels", STACK_LABEL)):
+    if not (stack := nested(before, "Labels", STACK_LABEL)) or holder(before):  # a hold is not in the file
         return ()
     networks = [{"Id": each.id, "Name": each.name, "Labels": dict(each.labels)} for each in snapshot.networks.values()]
     specs = _masked(before, after, command)
