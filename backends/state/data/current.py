@@ -38,7 +38,7 @@ def copies_to_replace(data: DataStore, users: Collection[str]) -> set[str]:
     return {copy.node_id for copy in known} & {*data.current}
 
 
-def possible_homes(data: DataStore, nodes: set[str]) -> set[str]:
+def copies_to_move(data: DataStore, nodes: set[str]) -> set[str]:
     """Returns every node that may have the right copy for a service that runs, or else could run, on ``nodes``."""
     only = nodes if len(nodes) == 1 else set()
     current = only if only and (data.kind == "bind" or not data.current) else {*data.current}

@@ -7,7 +7,7 @@ from backends.change.stack.holding import refuse_if_held
 from backends.change.transfer.users import placed
 from backends.model import Service, Snapshot
 from backends.state.constraints import matching_nodes
-from backends.state.data.current import possible_homes
+from backends.state.data.current import copies_to_move
 from backends.state.data.stores import DataStore, stores_of
 from backends.state.relations import relations
 from backends.util.wording import listing
@@ -53,7 +53,7 @@ def _check_movable(service: Service, snapshot: Snapshot) -> None:
 
 
 def _source(store: DataStore, service: Service, snapshot: Snapshot) -> str:
-    candidates = possible_homes(store, nodes_of(service, snapshot) or _allowed(service, snapshot))
+    candidates = copies_to_move(store, nodes_of(service, snapshot) or _allowed(service, snapshot))
     if len(candidates) == 1:
         return candidates.pop()
     states = {copy.node_id: store.state_of(copy) for copy in store.copies}
