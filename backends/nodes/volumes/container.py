@@ -7,6 +7,7 @@ import contextlib
 import json
 import re
 import secrets
+import time
 from collections.abc import AsyncGenerator, AsyncIterable, Mapping
 from typing import Any, cast
 
@@ -165,16 +166,20 @@ async def feed(started: asyncio.Future[StepSession], chunks: AsyncIterable[bytes
     await (await started).write_eof()
 
 
-async def remove_writers(engine: Engine, staging: str) -> None:
-    """Removes the helpers that write to a staging directory, including those of a killed process."""
+async def remove_writers(engine: Engine, staging: str, *, grace: float = 0.0) -> None:
+    """Removes the helpers that write to a staging directory, including those of a killed process.
+
+    They get ``grace`` seconds to end by themselves.
+    """
+    deadline = time.monotonic() + grace
     params = {"all": "1", "filters": json.dumps({"label": [f"{STAGING_LABEL}={staging}"]})}
     try:
         async with asyncio.timeout(STALL_LIMIT):
             while writers := cast("Any", await engine.call("GET", "/containers/json", params=params)):
-                try:
-                    with contextlib.suppress(NotFound):
+                if time.monotonic() >= deadline:
+                    with contextlib.suppress(NotFound, Conflict):  # the engine may be removing it already
                         await engine.call("DELETE", f"/containers/{writers[0]['Id']}", params={"force": "1"})
-                except Conflict:  # the engine is already removing it
-                    await asyncio.sleep(0.05)
+                        continue
+                await asyncio.sleep(0.05)
     except TimeoutError:
         raise TimedOut(f"an earlier helper container was not removed within {STALL_LIMIT:g} s") from None

@@ -20,6 +20,8 @@ from backends.nodes.volumes.script import MOUNT, STAGING_PREFIX
 from backends.util.errors import ApiError, BackendError, Conflict, NotFound
 
 _PREFIX = re.compile(r"\w[\w.@-]*(/(?!\.\.?(/|$))[\w.@-]+)*", re.ASCII)
+#: Seconds for a failed ``stage`` to delete its partial copy, which may have filled the disk.
+_CLEANUP_GRACE = 5.0
 
 
 class MissingData(BackendError):
@@ -192,7 +194,7 @@ class NodeData:
     async def _run_staged(self, name: str, id: str, **values: str) -> str:
         staging = self._staging(id)
         if name in WRITING_STEPS:
-            await remove_writers(self._engine, staging)
+            await remove_writers(self._engine, staging, grace=_CLEANUP_GRACE if name == "abort" else 0.0)
         if not self._is_bind:
             return await self._run(name, self.source, staging=staging, **values)
         parent, child = posixpath.split(self.source)
