@@ -55,6 +55,8 @@ class ProcedureState:
     """The stacks, and other things such as ``volume db``, that no other session may change meanwhile."""
     nodes: tuple[str, ...] = ()
     """IDs of the nodes whose engines it needs."""
+    spare_image: str = ""
+    """For the relay service on one of ``nodes`` that has no tasks."""
     committed: bool = False
     """True once it can only be finished: it is then neither cancelled nor undone."""
 
@@ -96,6 +98,12 @@ class NodesNeeded(Unreachable):
     """Raised if a procedure cannot reach some nodes. The UI then offers ways to connect."""
 
     ids: tuple[str, ...] = ()
+
+
+def offer_image(cluster: Cluster, image: str) -> None:
+    """Lets the relay service fall back on ``image``, if there is one."""
+    if image and cluster.nodes is not None:
+        cluster.nodes.relay_service.spare_image = image
 
 
 async def reach(cluster: Cluster, node_ids: Iterable[str]) -> dict[str, Engine]:
@@ -317,6 +325,7 @@ class ProcedureRun(Generic[S]):
         return ChangeStatus.FAILING if cause else ChangeStatus.DONE, f"{cause}{message}"
 
     async def _begin(self) -> None:
+        offer_image(self.cluster, self.state.spare_image)
         for name in sorted(set(self.state.locks)) if self.prepared.snapshot.is_manager else ():
             self._locks.append(StackLock(self.cluster.engine, name))
             await self._locks[-1].acquire()

@@ -30,7 +30,7 @@ from backends.change.run.dispatch import execute
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import written_fields
-from backends.change.run.procedure import NodesNeeded
+from backends.change.run.procedure import NodesNeeded, offer_image
 from backends.change.run.recovery import Recovery, prepare_recovery
 from backends.change.run.report import ChangeResult, target_noun
 from backends.change.run.watch import Goal, interest_for, is_watched
@@ -295,6 +295,7 @@ class ChangeFlow:
         """A procedure finds out while planning which nodes it needs. The user is asked once about each."""
         ui, asked = self._ui, set[str]()
         state = change.request.procedure if isinstance(change.request, Recovery) else None
+        offer_image(ui.cluster, state.spare_image if state else "")
         # A recovery can start the services without the nodes.
         if state and not await ui.prompts.reach(state.nodes, optional=True, changes=True, to="recover this change"):
             raise PlanningCancelled

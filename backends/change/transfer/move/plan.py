@@ -12,7 +12,7 @@ from backends.change.cli.flags import OptionSet, Source
 from backends.change.names import find_service, node_named
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict.inspector import Inspector
-from backends.change.run.procedure import ProcedureVerb, reach
+from backends.change.run.procedure import ProcedureVerb, offer_image, reach
 from backends.change.service import pinning
 from backends.change.service.check import checked_service
 from backends.change.stack.holding import released
@@ -57,8 +57,7 @@ async def draft(request: Move, inspector: Inspector, cluster: Cluster, env: Comm
         raise refuse(f"service {request.name} not found", "SERVICE", hint)
     node = inspector.snapshot.nodes[node_named(inspector.snapshot, request.destination, "NODE")]
     chosen = node_named(inspector.snapshot, text, "from") if (text := request.options.text("from")) else ""
-    if cluster.nodes is not None:
-        cluster.nodes.relay_service.spare_image = service.image  # the destination needs it anyway
+    offer_image(cluster, service.image)  # the destination needs it anyway
     await _read_history(service, chosen, inspector, cluster)
     services, sources = scope_of(service, inspector.snapshot, chosen)
     pin = pinning.constraint_for(node, inspector.snapshot)
@@ -81,6 +80,7 @@ async def draft(request: Move, inspector: Inspector, cluster: Cluster, env: Comm
         placements={spec["Name"]: _old_placement(spec, node) for spec in specs.values()},
         depends_on=await read_depends_on(users, inspector),
         stores=stores,
+        spare_image=service.image,
         destination=node.id,
         destination_name=node.name,
         pin=pin,
