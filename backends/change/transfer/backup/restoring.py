@@ -75,7 +75,8 @@ async def forward(run: ProcedureRun[RestoreState]) -> str:
     for target in run.state.targets[run.state.swapped :] if run.resumed else ():
         if not await (await _data(run, target)).phase(_transfer(run, target)):
             message = f"{target.place.name} may not be restored: its staged copy is gone."
-            raise BackendError(message, hint="Run dnet-tui recover discard, then restore again.")
+            hint = "Run dnet-tui recover discard, start the services as dnet-tui why shows, then restore again."
+            raise BackendError(message, hint=hint)
     for number, target in enumerate(run.state.targets, 1):
         run.progress(f"putting {target.place.name} in place")
         data = await _data(run, target)
