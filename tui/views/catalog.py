@@ -207,7 +207,10 @@ INNER = (
     ),
     ViewSpec("rollout", "one rollout, replica by replica", kinds="task", table="rollout", from_manager="service"),
     ViewSpec(
-        "routes", "hosts and paths of reverse proxies, and their services", table="network.routes", loads="container"
+        "routes",
+        "hosts and paths of reverse proxies, and their services",
+        table="network.routes",
+        loads="container volume",
     ),
     ViewSpec(
         "traffic", "observed connections", kinds="node service task container", table="network.traffic", startable=True
