@@ -23,6 +23,7 @@ from backends.state.constraints import matching_nodes
 from backends.state.data.current import copies_to_read, is_spread
 from backends.state.data.mounts import store_name
 from backends.state.data.stores import store, stores_of
+from backends.state.data.uses import uses_of
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Listing
 from backends.state.fresh_tasks import with_fresh_tasks
@@ -143,8 +144,9 @@ async def users_of(
         data = store(snapshot, place.name)
         for service in data.services:  # a held one has no task, and its data may be half restored
             refuse_if_held(service)
-        for use in (use for copy in data.copies for use in copy.uses if use.writes or not writers_only):
-            if (use.running or use.latest) and (use.node_id == place.node or data.sharing == "shared"):
+        for use in (use for use in uses_of(snapshot, place.name) if use.writes or not writers_only):
+            is_coming = (task := snapshot.tasks.get(use.key.id)) is not None and task.is_active
+            if (use.running or use.latest or is_coming) and (use.node_id == place.node or data.sharing == "shared"):
                 services += [each for each in data.services if each.id == use.service_id]
                 everywhere |= {Place(use.node_id, place.kind, place.name)} if use.running else set()
     return await find_users(inspector, cluster, services, everywhere, writers_only=writers_only)

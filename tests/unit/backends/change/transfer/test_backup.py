@@ -149,6 +149,18 @@ async def test_an_abandoned_hold_is_reported_and_ends_without_its_record(swarm, 
     await run(swarm, f"backup db {file}")
 
 
+async def test_a_restore_also_stops_a_user_that_is_between_two_crashes(swarm, file):
+    # GIVEN another user of the volume that has never got going
+    await run(swarm, f"backup --live db {file}")
+    swarm.server.world.failing.append(("broken", 1, "corrupt"))
+    flags = f"--mount src=tables,dst=/db --constraint node.hostname=={SOURCE} --restart-delay 1h"
+    await swarm.docker(f"service create -d --name loop {flags} broken")
+    id = swarm.server.world.find("service", "loop")["ID"]
+    await swarm.until(lambda: len(swarm.server.world.tasks_of(id)) > 1 and id in swarm.cluster.snapshot.services)
+    # WHEN a restore is planned THEN it stops that service too
+    assert "loop" in (await swarm.prepare(f"dnet-tui restore {file}")).compiled.procedure.users.names
+
+
 async def two_changed_volumes(swarm, file):
     await (await swarm.cluster.engine_at(swarm.server.world.find("node", SOURCE)["ID"])).call(
         "POST", "/volumes/create", body={"Name": "log"}
