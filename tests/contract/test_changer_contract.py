@@ -471,7 +471,7 @@ def test_plan_prints_effects_and_changes_nothing(swarm: str, tmp_path: Path) -> 
     shown = _run(swarm, tmp_path, "plan", "--", "docker", "node", "update", "--availability", "drain", "worker-1")
     # THEN it lists moved tasks, data left behind, capacity, the undo and the equivalent command
     assert shown.returncode == 0
-    for args in ("The swarm stops", "start without it", "  moves      mysql", "  memory", "  undo", "  command"):
+    for args in ("The swarm stops", "starts without it", "  moves      mysql", "  memory", "  undo", "  command"):
         assert args in shown.stdout, args
     # and as JSON the exact requests
     as_json = _run(swarm, tmp_path, "plan", "--json", "--", "docker", "service", "scale", "webapp1=9")

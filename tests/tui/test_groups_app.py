@@ -293,7 +293,7 @@ async def test_topology_says_how_to_see_its_hidden_networks():
 
 
 async def test_routes_do_not_wait_for_services_on_a_worker():
-    app = make_app(replace(worker(), listed={Kind.NETWORK: NOW, Kind.CONTAINER: NOW}))
+    app = make_app(replace(worker(), listed={Kind.NETWORK: NOW, Kind.CONTAINER: NOW, Kind.VOLUME: NOW}))
     async with app.run_test(size=(80, 24)) as pilot:
         app.workspace.go(Location("routes"))
         await until(pilot, shows(app, "[Routes]"))
