@@ -22,7 +22,9 @@ def rewind(world: World, at: float) -> None:
             del table[key]
     for obj in (*world.nodes.values(), *world.services.values()):
         if _time(obj["UpdatedAt"]) > at:
-            obj["UpdatedAt"] = obj["CreatedAt"]
+            times = (event["timeNano"] / 1e9 for event in events.values() if event["Actor"]["ID"] == obj["ID"])
+            last = max((time for time in times if time <= at), default=0.0)
+            obj["UpdatedAt"] = rfc3339.render(last) if last and obj["ID"] in world.nodes else obj["CreatedAt"]
     for task in list(world.tasks.values()):
         _rewind_task(world, task, at)
     for service in world.services.values():
