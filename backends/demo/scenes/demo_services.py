@@ -12,6 +12,7 @@ from backends.demo.make.service import SECOND, add_service, port, rollout, spec
 from backends.demo.make.storage import config_ref, secret_ref, volume_mount
 from backends.demo.scenes.demo_base import DAY, HOUR, NFS
 from backends.demo.world import World
+from backends.model import STACK_LABEL
 
 PERMISSION_DENIED = (
     "OCI runtime create failed: runc create failed: unable to start container process: "
@@ -154,7 +155,8 @@ def _edge(world: World) -> None:
 
 def _observe(world: World) -> None:
     metrics = _net(world, "observe_metrics")
-    nfs = {"VolumeOptions": {"DriverConfig": {"Name": "local", "Options": dict(NFS)}}}
+    driver = {"Name": "local", "Options": dict(NFS)}
+    nfs = {"VolumeOptions": {"DriverConfig": driver, "Labels": {STACK_LABEL: "observe"}}}
     prometheus = spec(
         "observe_prometheus",
         pinned("prom/prometheus:v2.54.1"),
