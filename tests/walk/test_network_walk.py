@@ -113,7 +113,7 @@ def test_overlay_form_rejects_the_node_subnet_and_offers_another(lab: Lab, app: 
     # WHEN the subnet of the nodes' LAN is typed
     app.type(lan)
     # THEN it conflicts with a route on all three nodes, and is refused
-    app.until(lambda screen: "eth0 on 3 nodes" in " ".join(screen.split()), "the route of all nodes", SSH_TIMEOUT)
+    app.until(lambda screen: "eth0 on 3 nodes" in re.sub(r"\W+", " ", screen), "the route of all nodes", SSH_TIMEOUT)
     app.keys("C-s")
     assert "walknet" not in lab.manager.docker("network", "ls", "--format", "{{.Name}}")
     # WHEN the suggested subnet is accepted THEN the network is created with it, attachable
