@@ -50,7 +50,8 @@ def with_problems(past: Past, incidents: Sequence[Incident], updates: Sequence[P
         for index in set(shown):
             if health.state == "failing" and result[index].kind is IncidentKind.TASK_FAILED:
                 result[index] = replace(result[index], end=None)
-            if known is not None and result[index].lanes[0].id == id:
+            # That a service is recovering does not explain its failures.
+            if known is not None and known.cause != "recovering" and result[index].lanes[0].id == id:
                 result[index] = _diagnosed(result[index], past.service_name(id), known.sentence)
     return result
 

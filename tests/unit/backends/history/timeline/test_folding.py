@@ -96,7 +96,7 @@ def fold(
         swarm=Swarm(id="swarm", created=1),
         nodes={each.id: each for each in nodes},
         services={each.id: each for each in services},
-        diagnoses={"db": KnownCause(cause="any", sentence=why)} if why else {},
+        diagnoses={"db": KnownCause(cause=why, sentence=why)} if why else {},
         clocks={} if ahead is None else {"w": ClockOffset(ahead=ahead, error=0.01, at=NOW)},
     )
     read = {"m": manager or node(), "w": worker or node()}
@@ -783,6 +783,7 @@ def test_a_task_that_cannot_proceed_is_an_open_incident(created: int, state: str
 def test_an_earlier_failure_keeps_its_own_cause() -> None:
     tasks = failed("a", 1, 2000, 1), failed("b", 2000, 5000, 2)
     assert [incident.cause for incident in fold(*tasks, why="the cause").incidents] == ["exit 1", "the cause"]
+    assert [incident.cause for incident in fold(*tasks, why="recovering").incidents] == ["exit 1", "exit 2"]
 
 
 @pytest.mark.parametrize(("back", "title"), [(2045, "was down for at least 45 s"), (2003, "missed 1 heartbeat")])
