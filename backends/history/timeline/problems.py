@@ -8,6 +8,7 @@ from collections.abc import Container, Iterator, Sequence
 
 from msgspec.structs import replace
 
+from backends.diagnosis.why.causes import ServiceCause
 from backends.history.timeline.deploys import PastUpdate
 from backends.history.timeline.incident import Incident, IncidentKind, Observation
 from backends.history.timeline.past import TOLERANCE, Past
@@ -51,7 +52,7 @@ def with_problems(past: Past, incidents: Sequence[Incident], updates: Sequence[P
             if health.state == "failing" and result[index].kind is IncidentKind.TASK_FAILED:
                 result[index] = replace(result[index], end=None)
             # That a service is recovering does not explain its failures.
-            if known is not None and known.cause != "recovering" and result[index].lanes[0].id == id:
+            if known is not None and known.cause != ServiceCause.RECOVERING and result[index].lanes[0].id == id:
                 result[index] = _diagnosed(result[index], past.service_name(id), known.sentence)
     return result
 
