@@ -112,7 +112,7 @@ class DemoNodes:
     """
 
     local, remote, automatic = True, False, False
-    relay_image = spare_image = ""
+    relay_image = ""
     waiting = ()
     confirmation = ""
     _OBSTACLE = SshObstacle(
@@ -123,7 +123,7 @@ class DemoNodes:
         self._cluster, self._without_ssh = cluster, without_ssh
         self.relay_service, self.connect_all = self, cluster.connect_all
         self.refusal = "This session is read-only." if readonly else ""
-        self.served = frozenset[str]()
+        self.served, self.spare_images = frozenset[str](), dict[str, str]()
 
     def refuses(self, node_id: str) -> bool:
         return node_id not in self.served and self._cluster.snapshot.node_name(node_id) in self._without_ssh

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncGenerator, AsyncIterable, Awaitable, Callable, Iterable
+from collections.abc import AsyncGenerator, AsyncIterable, Awaitable, Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any, Generic, TypeVar
 
@@ -98,25 +98,33 @@ class NodesNeeded(Unreachable):
     """Raised if a procedure cannot reach some nodes. The UI then offers ways to connect."""
 
     ids: tuple[str, ...] = ()
+    spare_image: str = ""
 
 
-def offer_image(cluster: Cluster, image: str) -> None:
-    """Lets the relay service fall back on ``image``, if there is one."""
-    if image and cluster.nodes is not None:
-        cluster.nodes.relay_service.spare_image = image
+@contextlib.contextmanager
+def offering(cluster: Cluster, image: str, node_ids: Iterable[str]) -> Iterator[None]:
+    """Lets the relay service fall back on ``image`` for these nodes, if there is one."""
+    spare = cluster.nodes.relay_service.spare_images if image and cluster.nodes else {}
+    spare.update(offers := dict.fromkeys(node_ids, image))
+    try:
+        yield
+    finally:
+        for id in offers:
+            spare.pop(id, None)
 
 
-async def reach(cluster: Cluster, node_ids: Iterable[str]) -> dict[str, Engine]:
+async def reach(cluster: Cluster, node_ids: Iterable[str], spare_image: str = "") -> dict[str, Engine]:
     """Returns the nodes' engines by node ID. Raises ``NodesNeeded``."""
     ids = sorted(set(node_ids))
-    results = await asyncio.gather(*(unprompted_engine(cluster, id) for id in ids), return_exceptions=True)
+    with offering(cluster, spare_image, ids):
+        results = await asyncio.gather(*(unprompted_engine(cluster, id) for id in ids), return_exceptions=True)
     by_node = dict(zip(ids, results, strict=True))
     failed = {id: each for id, each in by_node.items() if isinstance(each, BaseException)}
     for error in failed.values():
         if not isinstance(error, BackendError):
             raise error
         needed = NodesNeeded(str(error), hint=error.hint, nodes=sorted(map(cluster.snapshot.node_name, failed)))
-        needed.ids = tuple(failed)
+        needed.ids, needed.spare_image = tuple(failed), spare_image
         raise needed
     return {id: each for id, each in by_node.items() if not isinstance(each, BaseException)}
 
@@ -325,7 +333,6 @@ class ProcedureRun(Generic[S]):
         return ChangeStatus.FAILING if cause else ChangeStatus.DONE, f"{cause}{message}"
 
     async def _begin(self) -> None:
-        offer_image(self.cluster, self.state.spare_image)
         for name in sorted(set(self.state.locks)) if self.prepared.snapshot.is_manager else ():
             self._locks.append(StackLock(self.cluster.engine, name))
             await self._locks[-1].acquire()

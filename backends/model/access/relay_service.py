@@ -105,8 +105,8 @@ class RelayControl(Protocol):
     When the relay's state changes, listeners are notified just as they are when ``Nodes.access_status`` changes.
     """
 
-    spare_image: str
-    """The image to propose for a node that has no other candidate."""
+    spare_images: dict[str, str]
+    """By node ID, the image to propose if the node has no other candidate."""
 
     @property
     def refusal(self) -> str:

@@ -62,7 +62,9 @@ class RelayProvider(LinkProvider):
         self._cluster, self._logins, self._engine_for, self.policy = cluster, logins, engine_for, policy
         self._consent = Consent(policy.mode is ViaSwarm.ALWAYS, policy.image)
         self._links: dict[str, SwitchingLink] = {}
-        self.spare_image = ""
+        self.spare_images: dict[str, str] = {}
+        self._last_images: dict[str, str] = {}
+        """For each node, the image of its last relay task."""
         self._image_ids: dict[str, str] = {}
         """For each node, the ID of the digest-pinned image that its relay task last used.
 
@@ -233,6 +235,7 @@ class RelayProvider(LinkProvider):
         except ImageMissing:
             self._image_ids.pop(node_id, None)
             raise
+        self._last_images[node_id] = image
         self._record("connection", [self._started.get(node_id, node.name)])
         key = connection.get_server_host_key()
         link = RelayNodeLink(node, connection, self._engine_for, labels, None if route is Route.HOST else start_hub)
@@ -298,9 +301,9 @@ class RelayProvider(LinkProvider):
         nodes = self._cluster.snapshot.nodes
         # Stopping a service to copy its data deletes its tasks, which may have been the only ones on their node.
         held = (each.image for each in self._cluster.snapshot.services.values() if HELD_LABEL in each.labels)
-        spare = self.spare_image or min(held, default="")
+        spare = dict.fromkeys(ids, min(held, default="")) | self._last_images | self.spare_images
         return tuple(
-            planning.plan(nodes[id], by_node[id], self.policy.image, prefer, spare) for id in ids if id in nodes
+            planning.plan(nodes[id], by_node[id], self.policy.image, prefer, spare[id]) for id in ids if id in nodes
         )
 
     def _record_start(self, node_ids: Iterable[str]) -> None:

@@ -30,7 +30,7 @@ from backends.change.run.dispatch import execute
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import written_fields
-from backends.change.run.procedure import NodesNeeded, offer_image
+from backends.change.run.procedure import NodesNeeded, offering
 from backends.change.run.recovery import Recovery, prepare_recovery
 from backends.change.run.report import ChangeResult, target_noun
 from backends.change.run.watch import Goal, interest_for, is_watched
@@ -294,11 +294,11 @@ class ChangeFlow:
     async def _prepare_with_nodes(self, change: _Change) -> Batch | tuple[FlagError, ...]:
         """A procedure finds out while planning which nodes it needs. The user is asked once about each."""
         ui, asked = self._ui, set[str]()
-        state = change.request.procedure if isinstance(change.request, Recovery) else None
-        offer_image(ui.cluster, state.spare_image if state else "")
-        # A recovery can start the services without the nodes.
-        if state and not await ui.prompts.reach(state.nodes, optional=True, changes=True, to="recover this change"):
-            raise PlanningCancelled
+        if isinstance(change.request, Recovery) and (state := change.request.procedure):
+            with offering(ui.cluster, state.spare_image, state.nodes):
+                # A recovery can start the services without the nodes.
+                if not await ui.prompts.reach(state.nodes, optional=True, changes=True, to="recover this change"):
+                    raise PlanningCancelled
         while True:
             try:
                 return await WaitingForPlan(ui, change.request, self._underway).result(self._prepare(change))
@@ -306,8 +306,9 @@ class ChangeFlow:
                 if asked.issuperset(needed.ids):
                     raise
                 asked.update(needed.ids)
-                if not await ui.prompts.reach(needed.ids, to="reach the data"):
-                    raise PlanningCancelled from None
+                with offering(ui.cluster, needed.spare_image, needed.ids):
+                    if not await ui.prompts.reach(needed.ids, to="reach the data"):
+                        raise PlanningCancelled from None
 
     def _show_errors(self, errors: Sequence[FlagError], change: _Change) -> None:
         """Shows why a docker command is invalid. Errors in Compose files open a dialog from which the user can edit the

@@ -12,7 +12,7 @@ from backends.change.cli.flags import OptionSet, Source
 from backends.change.names import find_service, node_named
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict.inspector import Inspector
-from backends.change.run.procedure import ProcedureVerb, offer_image, reach
+from backends.change.run.procedure import ProcedureVerb, reach
 from backends.change.service import pinning
 from backends.change.service.check import checked_service
 from backends.change.stack.holding import released
@@ -57,7 +57,6 @@ async def draft(request: Move, inspector: Inspector, cluster: Cluster, env: Comm
         raise refuse(f"service {request.name} not found", "SERVICE", hint)
     node = inspector.snapshot.nodes[node_named(inspector.snapshot, request.destination, "NODE")]
     chosen = node_named(inspector.snapshot, text, "from") if (text := request.options.text("from")) else ""
-    offer_image(cluster, service.image)  # the destination needs it anyway
     await _read_history(service, chosen, inspector, cluster)
     services, sources = scope_of(service, inspector.snapshot, chosen)
     pin = pinning.constraint_for(node, inspector.snapshot)
@@ -66,6 +65,7 @@ async def draft(request: Move, inspector: Inspector, cluster: Cluster, env: Comm
         raise refuse(f"{service.name} has no local data to move", "SERVICE", f"to place it, run {command}")
     if {*sources.values()}.union(*(nodes_of(each, inspector.snapshot) for each in services)) == {node.id}:
         return Compiled(request, ())
+    await reach(cluster, (node.id, *sources.values()), service.image)  # the destination needs that image anyway
     stores, seconds = await _measured(request, sources, node, inspector.snapshot, cluster)
     places = [Place(each.source, kind_of(each.name), each.name) for each in stores]
     replaced = [Place(node.id, kind_of(each.name), each.name) for each in stores if each.existed]
@@ -106,7 +106,7 @@ async def _read_history(service: Service, chosen: str, inspector: Inspector, clu
     inspector.snapshot = replace(snapshot, tasks=tasks, listed={**snapshot.listed, Kind.TASK: cluster.clock()})
     ready = [node.id for node in snapshot.nodes.values() if node.state == "ready"]
     if not chosen and not any(task.service_id == service.id and task.node_id for task in tasks.values()):
-        await reach(cluster, ready)
+        await reach(cluster, ready, service.image)
     elif cluster.nodes is not None and cluster.nodes.relay_service.automatic:
         return  # the relay service starts only where it is needed
     await inspector.read_stores((), ready)

@@ -37,7 +37,7 @@ async def test_the_spare_image_comes_last_and_is_announced(configured: str) -> N
     provider = RelayProvider(
         cluster, Mock(), Mock(), RelayPolicy(mode=ViaSwarm.ALWAYS, image=configured, record=record)
     )
-    provider.spare_image = "db"
+    provider.spare_images["n1"] = "db"
     # WHEN its image is chosen THEN only the spare one causes a warning
     assert await provider.image_for("n1") == (configured or "db")
     assert ["may pull db" in text for text in warnings] == ([] if configured else [True])
