@@ -79,6 +79,8 @@ class MountSpec(Value, frozen=True, kw_only=True):
     """The host path behind a volume with the option ``o=bind``."""
     labels: tuple[str, ...] = ()
     """The volume's ``storage_labels``."""
+    external: bool = False
+    """True if the spec only names the volume, which may have been created beforehand with any options."""
 
     @property
     def holds_data(self) -> bool:
@@ -202,6 +204,8 @@ class Service(Value, frozen=True, kw_only=True):
     update: UpdateStatus | None = None
     previous_image: str = ""
     """Image of the previous spec; empty if there is none."""
+    previous_mounts: tuple[MountSpec, ...] | None = None
+    """Mounts of the previous spec; ``None`` unless the last update changed them."""
     last_changed: tuple[str, ...] = ()
     """The settings that differ from the previous spec, such as ``environment``; without the image and replicas."""
     iteration: int = 0

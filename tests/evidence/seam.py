@@ -32,6 +32,9 @@ class Seam(ABC):
     def set_findings(self, findings: object) -> None:  # noqa: B027
         """Only the UI reads them."""
 
+    async def read_storage(self, nodes: Iterable[str], **options: Any) -> None:
+        await self.exchange("storage", {}, None, lambda real: real.read_storage(nodes, **options))
+
     async def inspect(self, key: Key) -> Any:
         return await self.exchange("inspect", {"key": key}, Any, lambda real: real.inspect(key))
 

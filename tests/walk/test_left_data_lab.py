@@ -102,3 +102,45 @@ def test_an_advised_rollback_keeps_the_data(site):
     # THEN the service is still confined to its data
     assert pin in site.docker("service", "inspect", "-f", "{{.Spec.TaskTemplate.Placement}}", site.name)
     assert "orders" in site.home.docker("exec", site.container(site.home), "ls", "/d")
+
+
+@pytest.mark.slow
+def test_no_fix_unmounts_data_after_a_crash_loop(site):
+    # GIVEN a service with data, which then misses a file until its history has only failures
+    site.home.docker("exec", site.container(site.home), "touch", "/d/orders")
+    flags = ("--restart-delay", "1s", "--args", "cat /d/index.html")
+    site.docker("service", "update", "-d", "--no-resolve-image", *flags, site.name)
+    site.until(lambda: site.docker("service", "ps", "--no-trunc", site.name).count("non-zero exit") > 3)
+    time.sleep(3)
+    # WHEN it is diagnosed, THEN removing the mount is advice with a condition, and its plan is a loss
+    entry = site.why()
+    condition, _, command = entry["advice"].rpartition(", run: ")
+    assert (entry["fix"], command) == ("", f"docker service update --mount-rm /d {site.name}")
+    assert condition.endswith(f"Only if the service needs no data in {site.name}")
+    assert json.loads(site.run("plan", "--json", "--", *command.split()))[0]["risk"] == "loses"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_shared", [True, False])
+def test_a_trace_pins_only_an_external_volume_that_is_local(lab, tmp_path, is_shared):
+    # GIVEN a service on a worker, whose volume was created on every node beforehand
+    site = Site(lab, tmp_path)
+    for node in lab.engines:
+        node.docker("volume", "create", f"--label=dnet-tui.shared={is_shared}", site.name)
+    site.docker("network", "create", "-d", "overlay", site.name)
+    create = f"service create -q --no-resolve-image --init --update-monitor 1s --name {site.name}"
+    try:
+        site.docker(
+            *f"{create} --constraint node.role==worker --mount src={site.name},dst=/d lab/box:1 sleep 999".split()
+        )
+        site.docker(*f"{create}-db --network {site.name} lab/box:1 sleep 999".split())
+        # WHEN a trace suggests restarting it, THEN the fix has a pin only if it needs one
+        fix = json.loads(site.run("trace", "--json", site.name, f"{site.name}-db:80", code=1))["fix"]
+        assert "--network-add" in fix
+        assert ("pin" in fix) is not is_shared
+    finally:
+        site.docker("service", "rm", *site.docker("service", "ls", "-qf", f"name={site.name}").split())
+        for node in lab.engines:
+            site.until(lambda node=node: not node.docker("ps", "-aqf", f"name={site.name}").strip())
+            node.docker("volume", "rm", "-f", site.name)
+        site.docker("network", "rm", site.name)

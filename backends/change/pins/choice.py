@@ -22,8 +22,9 @@ from backends.model import STACK_LABEL, Node, Service, Snapshot
 from backends.model.base import PINNED_LABEL
 from backends.model.spec import as_object
 from backends.state.constraints import matching_nodes, platform_fits
+from backends.state.data.current import possible_homes
 from backends.state.data.mounts import named_mounts
-from backends.state.data.stores import DataStore, has_pin, possible_homes, store, stores_of
+from backends.state.data.stores import DataStore, has_pin, store, stores_of
 from backends.state.placement import placement_after_update, reserved
 from backends.state.relations import relations
 from backends.util.wording import listing

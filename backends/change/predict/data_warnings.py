@@ -44,6 +44,8 @@ def _sentence(group: Sequence[PredictedEffect], stop_first: str) -> str:
         case Action.ABANDON if first.returns_to:
             left = f"the data {'it' if s else 'they'} left in {data} on {first.returns_to}"
             return f"{who} return{s} to {left}. What was written on {nodes} since then stays there."
+        case Action.ABANDON if first.certain and not nodes:
+            return f"{who} start{s} without the data in {data}: {first.note}."
         case Action.ABANDON if first.certain:
             return f"The data in {data} stays on {nodes}{first.note and f': {who} start{s} {first.note}'}."
         case Action.ABANDON:

@@ -32,7 +32,8 @@ async def new_network_mounts(plan: Plan, snapshot: Snapshot, cluster: Cluster) -
     planned = written_services(plan.compiled).values()
     services = [*planned, *(s for s in snapshot.services.values() if s.name in at_risk)]
     stores = (pair for service in services for pair in stores_of(service, snapshot))
-    if paths := {m.device or data.name for m, data in stores if data.sharing == "unknown" and not m.read_only}:
+    unknown = (m.device or data.name for m, data in stores if data.sharing == "unknown" and not m.read_only)
+    if paths := {path for path in unknown if path.startswith("/")}:
         await cluster.read_storage(snapshot.nodes, paths=paths, connects=False)
     found = cluster.snapshot.network_mounts
     return found if any(found.values()) and found != snapshot.network_mounts else {}
@@ -82,10 +83,14 @@ def _with_history(snapshot: Snapshot, before: Snapshot, ids: set[str]) -> Snapsh
 
 
 def _is_loss(problem: DataProblem) -> bool:
-    """Without history, as after a stop, it is a loss if the only replica has just got a new volume."""
-    return problem.is_certain or any(
-        (copy := data.copy_on(stray.use.node_id)) and copy.first >= stray.since
+    """A volume counts as local unless it is known to be shared.
+
+    Without history, as after a stop, it is a loss if the only replica has just got a new volume.
+    """
+    return any(
+        stray.witnessed
+        or (problem.service.replicas == 1 and (copy := data.copy_on(stray.use.node_id)) and copy.first >= stray.since)
         for data in problem.stores
         for stray in data.strays
-        if data.sharing == "local" and problem.service.replicas == 1 and stray in problem.strays
+        if (data.sharing == "local" or data.kind == "volume") and stray in problem.strays
     )

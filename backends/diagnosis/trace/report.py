@@ -10,9 +10,9 @@ from enum import StrEnum
 from typing import Any
 
 from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
-from backends.diagnosis.faults.keeping_data import fault_keeping_data
+from backends.diagnosis.faults.keeping_data import fault_keeping_data, read_unchecked
 from backends.diagnosis.fix import NO_FIX
-from backends.model import Snapshot
+from backends.nodes.cluster_api import Cluster
 from backends.nodes.probe.probes import NodeAccess
 from backends.util.redaction import redacted_text
 
@@ -115,8 +115,10 @@ class TraceReport:
     losses: tuple[str, ...] = ()
     """Signs of packet loss, as clauses for the message of a trace that succeeds."""
 
-    def keeping_data(self, snapshot: Snapshot) -> TraceReport:
+    async def keeping_data(self, cluster: Cluster) -> TraceReport:
         """Returns a copy whose fixes leave no data behind."""
+        await read_unchecked(cluster, (*(one.fault for one in self.paths), *self.remarks))
+        snapshot = cluster.snapshot
         paths = (replace(one, fault=one.fault and fault_keeping_data(one.fault, snapshot)) for one in self.paths)
         return replace(
             self, paths=tuple(paths), remarks=tuple(fault_keeping_data(one, snapshot) for one in self.remarks)

@@ -88,7 +88,7 @@ async def trace(
         if onward.verdict is TraceVerdict.BLOCKED:
             message = f"docker-proxy accepts connections to {name}, but cannot reach its container. {onward.message}"
             merged = replace(onward, target=name, message=message)
-    return replace(merged.keeping_data(cluster.snapshot), seconds=time.monotonic() - started, at=time.time())
+    return replace(await merged.keeping_data(cluster), seconds=time.monotonic() - started, at=time.time())
 
 
 def _grouped(

@@ -13,7 +13,6 @@ from backends.diagnosis.why.explain import explain
 from backends.diagnosis.why.last_change import LastChange, as_attempted, last_change, own_update, repeated
 from backends.diagnosis.why.stages.program.log import error_line, excerpt
 from backends.diagnosis.why.stages.program.settings import empty_variables
-from backends.state.data.advice import advised_rollback
 from backends.state.secrets import service_secrets
 from backends.state.service_health import Problem
 from backends.util.redaction import HIDDEN, SecretValues, redacted_text, secrets_of
@@ -74,8 +73,9 @@ def _diagnose(case: Case) -> Diagnosis:
             "Image" in change.fields
             and stage is not TaskStage.IMAGE
             and explanation.cause is not ServiceCause.DATA_VERSION
+            and (rollback := keeping_data(change.rollback, case.snapshot))
         ):
-            advice = f"Or return to the previous image: {advised_rollback(case.service, case.snapshot)}"
+            advice = f"Or return to the previous image: {rollback}"
             explanation = replace(explanation, advice=joined_advice(explanation.advice, advice))
     if case.service.stack and (fix := explanation.fix).adds_group:
         warning = f"{fix.warning} A stack file cannot express --group-add, so the next deploy undoes this fix."

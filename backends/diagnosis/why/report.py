@@ -100,8 +100,8 @@ def why_entries(snapshot: Snapshot, key: Key | None, now: float) -> list[WhyEntr
 def _data(snapshot: Snapshot, key: Key | None, now: float) -> list[WhyEntry]:
     entries = []
     for problem in data_problems(snapshot):
-        service = problem.service
-        if key is None or key.id in (service.id, service.stack, *problem.nodes):
+        service, nodes = problem.service, (copy.node_id for data in problem.stores for copy in data.copies)
+        if key is None or key.id in (service.id, service.stack, *nodes):
             diagnosis = diagnose_data(problem, snapshot, now)
             entry = WhyEntry(
                 service.key, service.name, problem.state, diagnosis.explanation.sentence, True, check="data"

@@ -94,6 +94,11 @@ def resources(wire: api.ResourcesWire | None) -> Resources:
     )
 
 
+def _mounts(spec: api.ServiceSpec) -> tuple[MountSpec, ...]:
+    container = spec.TaskTemplate and spec.TaskTemplate.ContainerSpec
+    return tuple(map(_mount, container.Mounts)) if container and container.Mounts else ()
+
+
 def _mount(mount: api.MountWire) -> MountSpec:
     volume = mount.VolumeOptions or api.VolumeOptionsWire()
     driver = volume.DriverConfig or api.VolumeDriverWire()
@@ -107,6 +112,7 @@ def _mount(mount: api.MountWire) -> MountSpec:
         subpath=volume.Subpath,
         device=bound_path(driver.Options or {}),
         labels=storage_labels(volume.Labels or {}),
+        external=mount.Type == "volume" and not (volume.Labels or driver.Name or driver.Options),
     )
 
 
@@ -199,7 +205,7 @@ def _service(s: api.ServiceWire) -> Service:
         init=bool(container.Init),
         cap_add=tuple(container.CapabilityAdd or ()),
         cap_drop=tuple(container.CapabilityDrop or ()),
-        mounts=tuple(map(_mount, container.Mounts or ())),
+        mounts=_mounts(spec),
         configs=tuple((c.ConfigName, c.File.Name if c.File else "") for c in container.Configs or ()),
         secrets=tuple((c.SecretName, c.File.Name if c.File else "") for c in container.Secrets or ()),
         config_ids=tuple(c.ConfigID for c in container.Configs or ()),
@@ -217,6 +223,7 @@ def _service(s: api.ServiceWire) -> Service:
         driver_options=_driver_options(task, container),
         update=_update(s.UpdateStatus),
         previous_image=image_of(s.PreviousSpec.TaskTemplate) if s.PreviousSpec else "",
+        previous_mounts=_mounts(s.PreviousSpec) if s.PreviousSpec and old["mounts"] != new["mounts"] else None,
         last_changed=tuple(name for name in new if new[name] != old[name]),
         iteration=s.JobStatus.JobIteration.Index if s.JobStatus and s.JobStatus.JobIteration else 0,
         created=rfc3339.parse(s.CreatedAt),

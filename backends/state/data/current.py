@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from backends.model import Service, Snapshot
+from backends.state.constraints import matching_nodes
+from backends.state.data.mounts import named_mounts
 from backends.state.data.stores import DataStore
 from backends.state.placement import matches
 
@@ -43,3 +45,11 @@ def copies_to_move(data: DataStore, nodes: set[str]) -> set[str]:
     only = nodes if len(nodes) == 1 else set()
     current = only if only and (data.kind == "bind" or not data.current) else {*data.current}
     return current | {stray.home for stray in data.strays} | (only & {*data.unknown})
+
+
+def possible_homes(data: DataStore, service: Service | None, snapshot: Snapshot) -> set[str]:
+    """Returns the IDs of the nodes on which an existing service may have left its data, if no history tells."""
+    if service is None or data.has_history or data.name not in dict(named_mounts(service)):
+        return set()
+    allowed = {node.id for node in matching_nodes(snapshot.nodes.values(), service.constraints)}
+    return allowed & {*data.current, *data.unknown}

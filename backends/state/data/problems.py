@@ -34,12 +34,11 @@ class DataProblem(Value, frozen=True, kw_only=True):
         return min((stray.since for stray in self.strays), default=None)
 
     @property
-    def nodes(self) -> set[str]:
-        return {copy.node_id for data in self.stores for copy in data.copies}
-
-    @property
     def subject(self) -> str:
         return listing([f"{'volume ' * (data.kind == 'volume')}{data.name}" for data in self.stores], 3)
+
+    def witnesses(self, snapshot: Snapshot) -> set[str]:
+        return {id for data in self.stores for id in data.witnesses(snapshot)}
 
     def sentence(self, snapshot: Snapshot) -> str:
         """Leaves out the service's own name."""

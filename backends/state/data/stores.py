@@ -62,7 +62,7 @@ class DataStore(Value, frozen=True, kw_only=True):
 
     name: str
     sharing: Sharing
-    """``unknown`` for a host path on a node whose mount table was not read."""
+    """``unknown`` for a host path on a node whose mount table was not read, or an external volume that was not seen."""
     disposable: bool
     services: tuple[Service, ...]
     """Those whose spec mounts it, read-only or not."""
@@ -112,6 +112,10 @@ class DataStore(Value, frozen=True, kw_only=True):
         is_apart = any(one.isdisjoint(other) for one in written for other in nodes.values())
         return nodes if is_apart and self.at_risk and self.kind == "volume" else {}
 
+    def witnesses(self, snapshot: Snapshot) -> set[str]:
+        """Returns the IDs of the nodes to ask about the store. The connected one may know that it is shared."""
+        return {snapshot.node_id, *(copy.node_id for copy in self.copies)}
+
     def copy_on(self, node_id: str) -> DataCopy | None:
         return next((copy for copy in self.copies if copy.node_id == node_id), None)
 
@@ -137,12 +141,13 @@ def store(snapshot: Snapshot, name: str, planned: Service | None = None) -> Data
     labels = {label for service, mount in mounts for label in mount_labels(service, mount, name)}
     settings = [_as_mount(copy.volume) for copy in copies if copy.volume]
     if not copies or len(settings) < len(copies):  # an existing volume ignores the options in a spec
-        settings += sorted((m for _, m in mounts), key=lambda m: (m.filesystem, m.device, m.driver))[-1:]
+        declared = (mount for _, mount in mounts if not mount.external)
+        settings += sorted(declared, key=lambda m: (m.filesystem, m.device, m.driver))[-1:]
     labels.update(label for mount in settings for label in mount.labels)
     nodes = [copy.node_id for copy in copies]
-    sharing = "shared" if SHARED_LABEL in labels else _sharing(snapshot, name, settings, nodes)
+    unread = [id for id in snapshot.nodes if name.startswith("/") or (Kind.VOLUME, id) not in snapshot.listed_on]
+    sharing = "shared" if SHARED_LABEL in labels else _sharing(snapshot, name, settings, nodes, unread)
     disposable = DISPOSABLE_LABEL in labels or {mount.filesystem for mount in settings} == {"tmpfs"}
-    unread = (id for id in snapshot.nodes if name.startswith("/") or (Kind.VOLUME, id) not in snapshot.listed_on)
     return DataStore(
         name=name,
         sharing=sharing,
@@ -169,14 +174,6 @@ def local_data(service: Service, snapshot: Snapshot) -> list[MountSpec]:
     return [*{mount: None for mount, data in stores_of(service, snapshot) if data.at_risk and not mount.read_only}]
 
 
-def possible_homes(data: DataStore, service: Service | None, snapshot: Snapshot) -> set[str]:
-    """Returns the IDs of the nodes on which an existing service may have left its data, if no history tells."""
-    if service is None or data.has_history or data.name not in dict(named_mounts(service)):
-        return set()
-    allowed = {node.id for node in matching_nodes(snapshot.nodes.values(), service.constraints)}
-    return allowed & {*data.current, *data.unknown}
-
-
 def _mounts_of(service: Service, name: str, snapshot: Snapshot) -> list[MountSpec]:
     slots = range(1, (service.replicas or 1) + 1) if not service.mode.is_global else (0,)
     return [mount for known, mount in named_mounts(service) if known == name] or [
@@ -199,7 +196,11 @@ def _as_mount(volume: Volume) -> MountSpec:
     return MountSpec(driver=volume.driver, filesystem=filesystem, device=device, labels=storage_labels(volume.labels))
 
 
-def _sharing(snapshot: Snapshot, name: str, settings: Sequence[MountSpec], nodes: Sequence[str]) -> Sharing:
+def _sharing(
+    snapshot: Snapshot, name: str, settings: Sequence[MountSpec], nodes: Sequence[str], unread: Sequence[str]
+) -> Sharing:
+    if unread and not settings and not name.startswith("/"):
+        return "unknown"
     local = [mount for mount in settings if mount.type != "cluster" and not is_shared(mount.driver, mount.filesystem)]
     paths = {name} if name.startswith("/") else {mount.device for mount in local}
     if not paths or "" in paths:

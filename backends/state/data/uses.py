@@ -46,6 +46,25 @@ def uses_of(snapshot: Snapshot, name: str) -> list[DataUse]:
     return sorted((*uses, *_by_containers(snapshot, name)), key=lambda use: (use.start, use.key))
 
 
+def has_stored_nothing(service: Service, mount: MountSpec, snapshot: Snapshot) -> bool:
+    """Returns whether task history proves that a service has no data in a mount.
+
+    The history must reach back to a task without the mount, or else show that no task ever got a container: a new
+    service may continue with the data of a removed one. Swarm keeps few tasks, so a crash loop soon erases the proof.
+    """
+    tasks = relations(snapshot).tasks_of(service.id)
+    names = {store_name(mount, service, task.slot, snapshot.nodes.get(task.node_id)) for task in tasks} - {""}
+    uses = (use for name in names for use in uses_of(snapshot, name) if use.service_id == service.id)
+    if not tasks or any(use.writes and use.started and not use.is_brief(snapshot.taken) for use in uses):
+        return False
+    never_started = not any(task.container_id for task in tasks)
+    return all(
+        all(each.source != mount.source for each in oldest.mounts)
+        or (never_started and (oldest.created or 0.0) - (service.created or 0.0) < _FALSE_START)
+        for oldest in {task.replica: task for task in tasks}.values()
+    )
+
+
 def _by_tasks(snapshot: Snapshot, service: Service, name: str) -> Iterator[DataUse]:
     index = relations(snapshot)
     tasks = [task for task in reversed(index.tasks_of(service.id)) if task.node_id in snapshot.nodes]

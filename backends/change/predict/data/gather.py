@@ -7,7 +7,15 @@ from dataclasses import replace
 from functools import partial
 
 from backends.change.effects import Action, PredictedEffect
-from backends.change.predict.data.hazards import Hazards, Paths, is_stopping, rejections, unmounted, unpinned
+from backends.change.predict.data.hazards import (
+    Hazards,
+    Paths,
+    is_stopping,
+    missing_shares,
+    rejections,
+    unmounted,
+    unpinned,
+)
 from backends.change.predict.data.starts import Start, starts_of
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.node_queries import query_nodes
@@ -45,6 +53,7 @@ async def of_services(
     for name in sorted(names & users.keys()):
         if (data := store(after, name)).at_risk:
             hazards += Hazards(data, before, ended, paths).of_tasks(users[name])
+        hazards += missing_shares(data, users[name], before)
     hazards += [effect for pair in updates for effect in unpinned(*pair, before)]
     hazards += [effect for pair in remounted for effect in unmounted(*pair, before)]
     return [*dict.fromkeys(hazards)]

@@ -61,7 +61,7 @@ async def trace_url(cluster: Cluster, url: TracedUrl, source: Key | None = None)
     result = report(evidence)
     if client.id and not evidence.addresses and "." not in url.host:
         result = replace(await trace(cluster, key, url.host, url.port), target=str(url))  # knows Docker's names
-    return replace(result.keeping_data(cluster.snapshot), seconds=time.monotonic() - started, at=time.time())
+    return replace(await result.keeping_data(cluster), seconds=time.monotonic() - started, at=time.time())
 
 
 def _client(snapshot: Snapshot, source: Key | None) -> TraceEndpoint | None:

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 from msgspec.structs import replace as changed
 
-from backends.change.effects import RiskLevel, danger_of
+from backends.change.effects import Action, RiskLevel, danger_of
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.summary import warnings
 from backends.change.prediction import predicted
@@ -29,6 +29,7 @@ GLOBAL, START_FIRST = {"Mode": {"Global": {}}}, {"UpdateConfig": {"Order": "star
 MAY_MISS = "db may start on another node, without the data in data"
 MISSES = "The data in data stays on w1: db starts without it."
 STALE = "The data in data stays on w1: db starts on an older copy on w2."
+NO_SHARE = "that shared volume does not exist on"
 FLOATS = "Nothing keeps db from changing nodes"
 
 
@@ -114,7 +115,8 @@ def node_update(node, availability="drain"):
         (Swarm(""), spec(on="w1"), (NONE,)),
         (Swarm("mgr w1 w2"), spec(), (NONE, f"{MAY_MISS}: mgr, w1 and w2 each have a copy")),
         (Swarm(), spec(on="w1"), (NONE,)),
-        (Swarm(options={"type": "nfs"}), spec(), (NONE,)),
+        (Swarm("mgr w1 w2", options={"type": "nfs"}), spec(), (NONE,)),
+        (Swarm("mgr w1", options={"type": "nfs"}), spec(), (NONE, f"{MAY_MISS}: {NO_SHARE} w2")),
         (Swarm(), spec(**GLOBAL), (NONE,)),
         (Swarm(), spec(replicas=0), (NONE,)),
         (Swarm(), spec(), (STOPS, f"{MAY_MISS} (on w1).")),
@@ -193,8 +195,10 @@ def test_no_false_alarm(mount, more):
         (Swarm(), DATA, (LOSES, MISSES)),
         (Swarm("", "w1 w2"), DATA, (LOSES, MISSES)),
         (Swarm(), NFS, (LOSES, MISSES)),
-        (Swarm(options={"type": "nfs"}), DATA, (STOPS,)),
-        (Swarm("mgr", "w1", {"type": "nfs"}), DATA, (LOSES, "The data in data stays on w1")),
+        (Swarm("mgr w1 w2", options={"type": "nfs"}), DATA, (STOPS,)),
+        (Swarm("mgr", "w1 w2", {"type": "nfs"}), DATA, (STOPS,)),
+        (Swarm("mgr", "w1", {"type": "nfs"}), DATA, (STOPS, f"{MAY_MISS}: {NO_SHARE} w2")),
+        (Swarm(options={"type": "nfs"}), DATA, (LOSES, f"db starts without the data in data: {NO_SHARE} mgr and w2")),
         (Swarm("", "w1"), NFS, (STOPS,)),
         (Swarm("w1 w2"), DATA, (LOSES, f"{MISSES[:-1]}, or on an older copy on w2.")),
         (Swarm(), BIND, (LOSES, "The data in /srv/db stays on w1.", "db cannot start on mgr and w2: /srv/db does not")),
@@ -203,6 +207,16 @@ def test_no_false_alarm(mount, more):
 )
 def test_drain(swarm, mount, expected):
     swarm.running(spec(mount), "w1").check(node_update("w1"), *expected)
+
+
+@pytest.mark.parametrize(("created", "risk"), [(2.0, NONE), (NOW, LOSES)])
+def test_a_path_counts_as_mistyped_only_while_the_history_is_complete(created, risk):
+    # GIVEN rejected tasks, which have or have not pushed earlier ones out of the history
+    swarm = Swarm("").running(spec(BIND, on="w1"), "w1", state="rejected")
+    rejected = (changed(one, container_id="", created=created) for one in swarm.snapshot.tasks.values())
+    swarm.snapshot = replace(swarm.snapshot, tasks=by_id(*rejected))
+    # WHEN the mount is removed, THEN only a service that never ran loses nothing
+    assert danger_of([e for e in swarm.effects(spec(None, on="w1")) if e.action is Action.UNMOUNT]) is risk
 
 
 def test_removal_of_the_node_with_the_data():

@@ -21,6 +21,8 @@ from backends.state.findings import findings
 T = 1_800_000_000.0
 NOW = T + 100_000
 DATA = MountSpec(source="data", target="/d")
+EXTERNAL = changed(DATA, external=True)
+NFS = Volume(name="data", node_id="c", options={"type": "nfs"})
 
 
 def swarm(*paths: str, mount: MountSpec = DATA, volumes: str | None = None, step: float = 100, **spec) -> Snapshot:
@@ -96,6 +98,10 @@ CASES = {
     "read-only": (swarm("ab", mount=changed(DATA, read_only=True)), ""),
     "nfs": (swarm("ab", mount=changed(DATA, filesystem="nfs")), ""),
     "nfs in the spec, but local volumes": (swarm("ab", mount=changed(DATA, filesystem="nfs"), volumes="ab"), "a"),
+    "external, not seen": (swarm("ab", mount=EXTERNAL), "a?"),
+    "external, local": (swarm("ab", mount=EXTERNAL, volumes="ab"), "a"),
+    "external, local on the manager": (replace(swarm("ab", mount=EXTERNAL, volumes="a"), listed_on={}), "a"),
+    "external, nfs on the manager": (replace(swarm("ab", mount=EXTERNAL), volumes={NFS.id: NFS}), ""),
     "plugin": (swarm("ab", mount=changed(DATA, driver="rexray")), ""),
     "cluster volume": (swarm("ab", mount=changed(DATA, type="cluster")), ""),
     "disposable volume": (swarm("ab", mount=changed(DATA, labels=("dnet-tui.disposable",))), ""),

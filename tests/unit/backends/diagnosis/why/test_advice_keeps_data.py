@@ -1,15 +1,21 @@
 """No fix may start a task without its data, or beside another writer."""
 
+import dataclasses
+from unittest.mock import AsyncMock, Mock
+
 import pytest
 from msgspec.structs import replace
 
 from backends.change.line import parse_line
+from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.faults.fix_plan import plan_fix
 from backends.diagnosis.faults.keeping_data import keeping_data
 from backends.diagnosis.fix import Fix, FixEffect
 from backends.diagnosis.trace.repairs import remedy_fix
+from backends.diagnosis.trace.report import TraceReport
 from backends.diagnosis.why.conclude import diagnose
-from backends.model import MountSpec
+from backends.model import MountSpec, Task, Volume
 from backends.model.service import RolloutConfig
 from backends.state.constraints import matching_nodes
 from backends.state.data.advice import advised, advised_rollback
@@ -18,6 +24,8 @@ from backends.state.remedies import remedies
 from tests.unit.backends.diagnosis.why.cases import NODES, NOW, case_of
 
 VOLUME = MountSpec(type="volume", source="data", target="/data")
+BIND = MountSpec(type="bind", source="/srv/db", target="/data")
+REJECTED = {"state": "rejected", "container_id": ""}
 RUNNING = {"state": "running", "desired_state": "running", "error": ""}
 
 
@@ -41,11 +49,12 @@ def nodes_after(case, fix):
     return [node.name for node in matching_nodes(nodes.values(), [*constraints])]
 
 
-@pytest.mark.parametrize("mount", [VOLUME, MountSpec(type="bind", source="/srv/db", target="/data")])
+@pytest.mark.parametrize("mount", [VOLUME, BIND])
 @pytest.mark.parametrize("flags", ["--force", "--network-add back", "--env-add 'A=b c'", "--limit-memory 1G"])
 def test_a_restart_stays_with_the_data(mount, flags):
     # GIVEN a service that starts new tasks first, on any node
-    case = with_data(mount, RUNNING, running=1, update_config=RolloutConfig(order="start-first"))
+    rollout, tables = RolloutConfig(order="start-first"), {"network_mounts": {"n1": ()}}
+    case = with_data(mount, RUNNING, running=1, update_config=rollout, snapshot=tables)
     # WHEN a fix replaces its task
     fix = checked(case, f"update {flags} app")
     # THEN the new one starts on the same node, after the old one has stopped
@@ -107,11 +116,64 @@ def test_a_rollback_may_remove_the_constraint():
     assert parse_line(advised_rollback(case.service, case.snapshot)).pin_data
 
 
-@pytest.mark.parametrize("flags", ["--mount-rm /data", "--mount-add type=volume,source=other,target=/data"])
-def test_a_mount_is_removed_only_if_the_service_never_ran_with_it(flags):
-    assert not checked(with_data(), f"update {flags} app")
-    for task in ({}, RUNNING):
-        assert checked(with_data(task={**task, "created": NOW - 3}), f"update {flags} app")
+@pytest.mark.parametrize("mount", [replace(VOLUME, external=True), BIND])
+def test_storage_that_may_be_shared_is_left_to_the_plan(mount):
+    fix = checked(with_data(mount, RUNNING), "update --publish-add PORT --force app")
+    assert str(fix) == "dnet-tui do --pin-data -- docker service update --publish-add PORT --force app"
+    assert "may have local data on w1" in fix.warning
+
+
+@pytest.mark.parametrize(("mount", "reads"), [(replace(VOLUME, external=True), 1), (BIND, 1), (VOLUME, 0)])
+async def test_a_trace_asks_the_nodes_about_unknown_storage(mount, reads):
+    # GIVEN a fix for a service whose storage turns out to be shared
+    cluster = Mock(snapshot=with_data(mount, RUNNING).snapshot)
+    nfs = Volume(name="data", node_id="n0", options={"type": "nfs"})
+
+    async def read_storage(nodes, connects):
+        assert (nodes, connects) == ({cluster.snapshot.node_id, "n1"}, False)
+        cluster.snapshot = dataclasses.replace(
+            cluster.snapshot, volumes={nfs.id: nfs}, network_mounts={"n0": ("/srv",)}
+        )
+
+    cluster.read_storage = AsyncMock(side_effect=read_storage)
+    fix = Fix.of(FixEffect.REPLACE_TASKS, "docker service update --force app")
+    fault = NetworkFault(FaultCause.NO_COMMON_NETWORK, "", fix=fix)
+    # WHEN the report is completed, THEN only a volume that is declared local gets a pin
+    report = await TraceReport("a", "b", "", remarks=(fault,)).keeping_data(cluster)
+    assert (cluster.read_storage.await_count, report.remarks[0].fix == fix) == (reads, bool(reads))
+
+
+BRIEF = {"created": NOW - 3}
+EARLIER = {"tasks": {"t0": Task(id="t0", service_id="s1", node_id="n1", slot=1, state="shutdown", created=NOW - 50)}}
+
+
+@pytest.mark.parametrize(
+    "command", ["update --mount-rm /data", "update --mount-add type=volume,source=other,target=/data", "rollback"]
+)
+@pytest.mark.parametrize(
+    ("task", "fields", "is_offered"),
+    [
+        pytest.param({}, {}, False, id="it ran"),
+        pytest.param({}, {"mount": replace(VOLUME, filesystem="nfs")}, False, id="it ran on shared storage"),
+        pytest.param(BRIEF, {}, False, id="a crash loop replaced the history"),
+        pytest.param(BRIEF | REJECTED, {}, False, id="rejected tasks replaced the history"),
+        pytest.param(BRIEF, {"created": NOW - 3}, False, id="it may continue a removed service"),
+        pytest.param(BRIEF | REJECTED, {"created": NOW - 3}, True, id="it never started"),
+        pytest.param(BRIEF, {"snapshot": EARLIER}, True, id="it fails since it got the mount"),
+        pytest.param({}, {"labels": {"dnet-tui.disposable": "true"}}, True, id="disposable"),
+    ],
+)
+def test_a_fix_unmounts_only_what_is_known_to_hold_no_data(command, task, fields, is_offered):
+    case = with_data(task=task, previous_mounts=(), **fields)
+    fix = checked(case, f"{command} app")
+    assert bool(fix) is is_offered
+    assert is_offered or fix.warning.startswith("Only if the service needs no data in data, run: ")
+    assert parse_line(advised_rollback(case.service, case.snapshot)).pin_data is not is_offered
+
+
+def test_a_volume_with_options_may_get_another_name():
+    mount = "type=volume,source=data-2,target=/data,volume-opt=type=nfs"
+    assert checked(with_data(replace(VOLUME, filesystem="nfs"), REJECTED), f"update --mount-add {mount} app")
 
 
 def test_a_mount_may_get_other_options():
