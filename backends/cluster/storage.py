@@ -100,7 +100,7 @@ async def watch_data(cluster: Cluster) -> None:
         oldest = now - _MAX_AGE if len(writers) <= MAX_SERVICES else 0.0
         due = [w.id for w in writers if max(s.tasks_of.get(w.id, 0.0), s.listed.get(Kind.TASK, 0.0)) <= oldest]
         connected, read = _connected(s), {key: at for key, at in read.items() if at > now - _MAX_AGE}
-        wanted = {(id, problem.subject) for problem in data_problems(s) for id in problem.witnesses(s) & connected}
+        wanted = {(id, problem.subject) for problem in data_problems(s) for id in problem.nodes_to_ask(s) & connected}
         if (new := wanted - read.keys()) or due:
             read |= dict.fromkeys(new, now)
             await cluster.read_storage({id for id, _ in new}, due[:MAX_SERVICES], connects=False, limit=10.0)

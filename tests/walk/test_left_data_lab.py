@@ -114,9 +114,9 @@ def test_no_fix_unmounts_data_after_a_crash_loop(site):
     time.sleep(3)
     # WHEN it is diagnosed, THEN removing the mount is advice with a condition, and its plan is a loss
     entry = site.why()
-    condition, _, command = entry["advice"].rpartition(", run: ")
+    condition, _, command = entry["advice"].rpartition(" Only then run: ")
     assert (entry["fix"], command) == ("", f"docker service update --mount-rm /d {site.name}")
-    assert condition.endswith(f"Only if the service needs no data in {site.name}")
+    assert condition.endswith(f"can do without the data in {site.name}.")
     assert json.loads(site.run("plan", "--json", "--", *command.split()))[0]["risk"] == "loses"
 
 

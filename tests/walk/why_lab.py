@@ -21,7 +21,7 @@ _TIMEOUT = float(os.environ.get("DNET_WHY_TIMEOUT", "150"))
 #: Seconds between API calls, and for which the tasks must stay the same.
 _POLL, _STEADY = 0.4, 3.0
 #: A command that unmounts a store is only advice.
-_IF_NO_DATA = r"Only if the service needs no data in .+, run: (.+)"
+_CONDITIONAL = r"Only then run: (.+)"
 _COMMAND = r"""(?:'[^']*'|"[^"]*"|\\.|[^;&])+"""
 
 
@@ -91,7 +91,7 @@ def _check(bench, fault):
     assert alone["cause"] == (fault.alone or fault.cause)
     # WHEN the fix is run
     report = alone if fault.fixed_alone else report
-    fix, retry = report["fix"] or "".join(re.findall(_IF_NO_DATA, report["advice"])), report.get("retry", "")
+    fix, retry = report["fix"] or "".join(re.findall(_CONDITIONAL, report["advice"])), report.get("retry", "")
     if fault.other_fix:
         (line,) = (line for line in report["evidence"] if fault.other_fix in line)
         fix = line.removeprefix("another fix: ").partition("  # ")[0]

@@ -31,6 +31,7 @@ from backends.model import RUNNING, Container, Kind, Network, Snapshot
 from backends.model.ip_routes import SubnetRoute
 from backends.model.network import LAN_DRIVERS
 from backends.model.spec import mapping
+from backends.state.data.advice import advised_update
 from backends.state.relations import relations
 from backends.util.quoting import command_line
 from backends.util.wording import listing, plural
@@ -338,10 +339,11 @@ def _check_container(container: Container, network: Network, snapshot: Snapshot)
             f"{message} and cannot be connected to another.", "CONTAINER", "use a container with its own network stack"
         )
     if container.service_name:
+        service = snapshot.services.get(container.service_id)
         yield warning(
             f"{container.name} is a task of {container.service_name}: the next task will not be on {network.name}.",
             "CONTAINER",
-            f"run {command_line('docker service update --network-add', network.name, container.service_name)}",
+            f"run {advised_update(container.service_name, service, snapshot, '--network-add', network.name)}",
         )
     if container.state not in ("running", "paused"):
         message = (

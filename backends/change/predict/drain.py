@@ -12,6 +12,7 @@ import msgspec
 from backends.change.effects import Action, PredictedEffect
 from backends.change.predict.tasks import displaced, moves_away
 from backends.model import Kind, Node, Service, Snapshot, Task
+from backends.state.data.advice import WITH_PLAN
 from backends.state.data.stores import local_data
 from backends.state.placement import placement, reserved
 from backends.state.relations import Relations, relations
@@ -167,9 +168,10 @@ class Drain:
         for moved in self.moved:
             name = moved.service.name
             if moved.out_of_attempts:
+                command = command_line("docker service update --restart-max-attempts 0", name)
                 yield (
                     f"{name} may stop for good: a move counts as a restart, and its restart attempts are used up. "
-                    f"First run {command_line('docker service update --restart-max-attempts 0', name)}."
+                    f"First run {WITH_PLAN * bool(moved.data)}{command}."
                 )
             yield from moved.pending()
             if moved.failing and not (moved.other_tasks or moved.stranded):

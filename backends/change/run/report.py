@@ -15,6 +15,7 @@ from backends.change.steps import Compiled, SpecChange
 from backends.change.verbs import verb_of
 from backends.model import KnownCause
 from backends.model.spec import nested
+from backends.state.data.advice import WITH_PLAN
 from backends.util.quoting import command_line
 from backends.util.wording import listing, plural
 
@@ -106,7 +107,8 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
         )
         no_rollback = is_replaced or not any(map(_restarts, compiled.targets))
         has_data = compiled.request.pin_data or any(effect.wants_pin for effect in compiled.effects)
-        undo = f"To undo it, run {'dnet-tui do --pin-data -- ' * has_data}docker service rollback."
+        needs_plan = has_data or any(map(_remounts, compiled.targets))
+        undo = f"To undo it, run {WITH_PLAN * needs_plan}docker service rollback."
         hint = bad.hint or ("" if no_rollback or outcome.revision else undo)
         is_move = target_noun(compiled.request) == "node" and outcome.failed_services
         message = f"{name} {done_text(compiled)}, but {bad.message}" if is_move else bad.message
@@ -152,6 +154,11 @@ def _with_rollback_hint(hint: str, compiled: Compiled, outcome: Outcome) -> str:
 
 def _restarts(target: SpecChange) -> bool:
     before, after = (nested(spec, "TaskTemplate") for spec in (target.before, target.after))
+    return bool(before != after)
+
+
+def _remounts(target: SpecChange) -> bool:
+    before, after = (nested(spec, "TaskTemplate", "ContainerSpec", "Mounts") for spec in (target.before, target.after))
     return bool(before != after)
 
 

@@ -22,7 +22,7 @@ from backends.model import Key, Kind, LinkState, Node, Service, Snapshot
 from backends.model.api import Interest
 from backends.model.spec import as_object
 from backends.nodes.cluster_api import Cluster
-from backends.state.data.advice import advised, advised_rollback
+from backends.state.data.advice import advised_rollback, advised_update
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.relations import relations
 from backends.util.quoting import command_line
@@ -310,7 +310,7 @@ def _retry_hint(target: Watch, progress: ConvergenceState, snapshot: Snapshot) -
     name, service = target.name, snapshot.services.get(target.service_id)
     retry = (
         "The service needed no change, so it was not updated. "
-        f"To retry, run {advised(command_line('docker service update --force', name), service, snapshot)}"
+        f"To retry, run {advised_update(name, service, snapshot, '--force')}"
     )
     if progress is ConvergenceState.PAUSED:
         rollback = advised_rollback(service, snapshot) if service else command_line("docker service rollback", name)

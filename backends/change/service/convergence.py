@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from backends.model import Kind, Mode, Service, Snapshot, Task
-from backends.state.data.advice import advised
+from backends.state.data.advice import advised_update
 from backends.state.exits import ended_badly
 from backends.state.health_checks import has_health_check
 from backends.state.placement import placement
@@ -247,7 +247,7 @@ class _WatchedService:
         status = replace(self._failed(f"{message} {reason}".strip(), progress), failures=failures)
         if rollout == "rollback_paused":
             # Swarm drops the previous spec on an automatic rollback, and a second rollback would undo the first.
-            retry = advised("docker service update --force", service, self.snapshot)
+            retry = advised_update(service.name, service, self.snapshot, "--force")
             return replace(status, hint=f"Fix the cause, then continue with {retry}.")
         return status
 

@@ -25,10 +25,9 @@ from backends.model import Node, Snapshot, Task
 from backends.model.service import IMAGE_LABEL
 from backends.model.spec import Spec, as_object, image_of, nested, replicas
 from backends.model.wire import rfc3339
-from backends.state.data.advice import advised
+from backends.state.data.advice import advised_update
 from backends.state.placement import placement
 from backends.util.errors import BackendError
-from backends.util.quoting import command_line
 from backends.util.wording import listing, short_image
 
 _CONTAINERS = "/containers/json"
@@ -150,9 +149,7 @@ async def check_images(
         if stale := sorted({node for node, is_same in matches if is_same is False}):
             outdated.append(use.name)
             message = f"{use.image} has changed on {listing(stale)}, but the tasks there still run the old image"
-            restart = advised(
-                command_line("docker service update --force", use.name), find_service(snapshot, use.name), snapshot
-            )
+            restart = advised_update(use.name, find_service(snapshot, use.name), snapshot, "--force")
             problems.append((use.name, warning(message, suggestion=f"to start the new build, run {restart}")))
         problems += [(use.name, each) for each in (*_pull(use, answers, compiled, restores), *_builds(use, answers))]
         if use.failure is not None:

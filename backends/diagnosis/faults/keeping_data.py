@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
-
-from msgspec import structs
 
 from backends.diagnosis.faults.fault import NetworkFault
 from backends.diagnosis.fix import NO_FIX, Fix, FixEffect, FixStep
@@ -15,13 +13,14 @@ from backends.model.base import PINNED_LABEL
 from backends.nodes.cluster_api import Cluster
 from backends.state.constraints import matching_nodes
 from backends.state.data.advice import (
-    advised,
+    WITH_PLAN,
     can_leave_data,
     data_nodes,
     move_advice,
-    stores_at_risk,
     unmounted_data,
+    would_overlap,
 )
+from backends.state.data.stores import stores_at_risk, stores_of
 from backends.util import quoting
 from backends.util.wording import listing
 
@@ -30,11 +29,11 @@ if TYPE_CHECKING:
 
 
 async def read_unchecked(cluster: Cluster, faults: Iterable[NetworkFault | None]) -> None:
-    """Asks the connected nodes whether the data of the services that the fixes restart is on shared storage."""
+    """Adds to the cluster's snapshot whether the services that the fixes restart use shared storage."""
     snapshot = cluster.snapshot
     restarts = (_restart(step, snapshot) for fault in faults if fault for step in fault.fix.steps)
-    stores = (data for one in restarts if one for data in stores_at_risk(one.service, snapshot))
-    if nodes := {id for data in stores if data.sharing == "unknown" for id in data.witnesses(snapshot)}:
+    stores = (data for one in restarts if one for _, data in stores_at_risk(one.service, snapshot))
+    if nodes := {id for data in stores if data.sharing == "unknown" for id in data.nodes_to_ask(snapshot)}:
         await cluster.read_storage(nodes, connects=False)
 
 
@@ -44,24 +43,24 @@ def fault_keeping_data(fault: NetworkFault, snapshot: Snapshot) -> NetworkFault:
 
 
 def keeping_data(fix: Fix, snapshot: Snapshot) -> Fix:
-    """Adds a pin to a fix, and says so. If the fix could take a service off its data, only a warning remains."""
+    """Adds a pin to a fix, and says so. If a task could still miss its data, only a warning remains."""
     if fix.keeps_data:
         return fix
-    steps, notes, unmounted = [], list[str](), list[str]()
+    steps, notes, conditions = [], list[str](), list[str]()
     for step in fix.steps:
         line = step.command
         if restart := _restart(step, snapshot):
             if objection := _objection(restart, snapshot):
                 return NO_FIX.warned(objection)
-            unmounted += unmounted_data(restart.service, restart.after, snapshot)
+            conditions += _conditions(restart, snapshot)
             line, reasons = _amended(line, restart, snapshot)
             notes += reasons
         steps.append(replace(step, command=line))
     if FixEffect.STOP_ENGINE in fix.effects:
         notes.append(_restart_note(fix.node, snapshot))
     amended, new = replace(fix, steps=tuple(steps), keeps_data=True), [note for note in notes if note]
-    if unmounted:
-        return NO_FIX.warned(f"Only if the service needs no data in {listing(unmounted)}, run: {amended}")
+    if conditions:
+        return NO_FIX.warned(" ".join(filter(None, (fix.warning, *conditions, f"Only then run: {amended}"))))
     return amended.warned(" ".join((fix.warning, *new)).strip()) if new else fix
 
 
@@ -78,13 +77,29 @@ def _homes(service: Service, snapshot: Snapshot) -> list[Node]:
 
 
 def _is_local(service: Service, snapshot: Snapshot) -> bool:
-    return any(data.sharing == "local" for data in stores_at_risk(service, snapshot))
+    return any(data.sharing == "local" for _, data in stores_at_risk(service, snapshot))
+
+
+def _is_located(service: Service, snapshot: Snapshot) -> bool:
+    """Without history, a node that was not read may have a newer copy."""
+    return all(data.has_history or not data.unknown for _, data in stores_at_risk(service, snapshot))
 
 
 def _where(service: Service, snapshot: Snapshot) -> str:
     names = listing(sorted(node.name for node in _homes(service, snapshot)))
-    has = "has" if names and _is_local(service, snapshot) else "may have"
+    has = "has" if names and _is_local(service, snapshot) and _is_located(service, snapshot) else "may have"
     return f"{service.name} {has} local data{names and f' on {names}'}"
+
+
+def _conditions(restart: Restart, snapshot: Snapshot) -> Iterator[str]:
+    """Yields what the user must do before the command is safe."""
+    service, after = restart.service, restart.after
+    if names := unmounted_data(service, after, snapshot):
+        yield f"First make sure that {service.name} can do without the data in {listing(names)}."
+    eligible = [node.id for node in matching_nodes(snapshot.nodes.values(), after.constraints) if node.takes_tasks]
+    for mount, data in stores_of(after, snapshot):
+        if nodes := sorted(map(snapshot.node_name, data.lacking(mount, eligible))):
+            yield f"First create the shared volume {data.name} on {listing(nodes, 3)}, or tasks get an empty one."
 
 
 def _objection(restart: Restart, snapshot: Snapshot) -> str:
@@ -103,27 +118,23 @@ def _amended(line: str, restart: Restart, snapshot: Snapshot) -> tuple[str, list
     from backends.change.service.pinning import constraint_for
 
     after, flags, notes = restart.after, list[str](), []
-    if not stores_at_risk(after, snapshot):
-        return line, []
-    if can_leave_data(after, snapshot):
+    if needs_plan := can_leave_data(after, snapshot):
         homes, where = _homes(after, snapshot), _where(after, snapshot)
-        has_home = len(homes) == 1 and matching_nodes(homes, after.constraints) and (after.replicas or 0) <= 1
+        has_home = len(homes) == 1 and matching_nodes(homes, after.constraints) and _is_located(after, snapshot)
         if not _is_local(after, snapshot):
             notes.append(f"{where}: --pin-data keeps it there, unless the storage turns out to be shared.")
-        elif has_home and restart.is_update:
-            waits = "" if homes[0].takes_tasks else ", so its task waits for that node"
-            pin = constraint_for(homes[0], snapshot)
+        elif has_home and restart.is_update and (after.replicas or 0) <= 1:
+            pin, needs_plan = constraint_for(homes[0], snapshot), False
             flags += "--constraint-add", pin, "--label-add", f"{PINNED_LABEL}={pin}"
-            after = structs.replace(after, constraints=(pin,))
+            waits = "" if homes[0].takes_tasks else ", so its task waits for that node"
             notes.append(f"{where}: the constraint keeps it there{waits}.")
         else:
             notes.append(f"{where}: --pin-data keeps it there, or the plan says why it cannot.")
-    overlaps = after.running and after.update_config and after.update_config.order == "start-first"
-    if overlaps and restart.is_update and not {"update-order", "replicas"} & restart.flags.keys():
+    if restart.is_update and would_overlap(after, snapshot) and not {"update-order", "replicas"} & restart.flags.keys():
         flags += "--update-order", "stop-first"
         notes.append("With stop-first, two tasks do not write to its data at once.")
     *verb, rest = line.split(maxsplit=3)
-    return advised(f"{quoting.join((*verb, *flags))} {rest}", after, snapshot), notes
+    return f"{WITH_PLAN * needs_plan}{quoting.join((*verb, *flags))} {rest}", notes
 
 
 def _restart_note(node: str, snapshot: Snapshot) -> str:

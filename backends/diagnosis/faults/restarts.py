@@ -23,7 +23,7 @@ from backends.state.data.advice import rolled_back
 class Restart:
     service: Service
     after: Service
-    """The service with the mounts and constraints that it is sure to have afterwards."""
+    """The service with the mounts that it then has, and the constraints that it is sure to have."""
     is_update: bool
     flags: Mapping[str, Sequence[str]]
 

@@ -14,7 +14,7 @@ from backends.diagnosis.trace.ends import TraceEnd, TraceEndpoint
 from backends.diagnosis.trace.pair import HopOutcome, Pair, failed, in_namespace, passed, unknown
 from backends.model import Network
 from backends.model.network import LAN_DRIVERS
-from backends.util.quoting import command_line
+from backends.state.data.advice import advised_update
 from backends.util.wording import listing
 
 NETWORK = "network"
@@ -183,6 +183,6 @@ def _from_node(pair: Pair) -> HopOutcome:
     service, hint = pair.target.service, ""
     if service is not None:
         ports = [one.published for one in service.ports if one.target == pair.port]
-        publish = command_line("docker service update --publish-add", f"PORT:{pair.port or 80}", service.name)
+        publish = advised_update(service.name, service, pair.snapshot, "--publish-add", f"PORT:{pair.port or 80}")
         hint = f"connect to port {ports[0]} of a node" if ports else f"publish a port and connect to a node: {publish}"
     return pair.fail(NETWORK, FaultCause.NO_COMMON_NETWORK, message, hint)

@@ -195,7 +195,7 @@ def _published(pair: Pair) -> HopOutcome:
         message += " by a service (standalone containers were not checked)"
     protocol = pair.evidence.protocol
     fix = Fix.of(
-        FixEffect.SWARM,
+        FixEffect.REPLACE_TASKS,
         "docker service update --publish-add",
         f"{pair.port}:PORT/{protocol}",
         "SERVICE",
@@ -207,7 +207,7 @@ def _published(pair: Pair) -> HopOutcome:
         message += f", for {similar.protocol.upper()} only" if similar.protocol != protocol else ""
         if similar.service_id and (similar.mode == "ingress" or similar.protocol != protocol):
             port = f"published={pair.port},target={similar.target},protocol={protocol},mode={similar.mode}"
-            fix = Fix.of(FixEffect.SWARM, "docker service update --publish-add", port, similar.name)
+            fix = Fix.of(FixEffect.REPLACE_TASKS, "docker service update --publish-add", port, similar.name)
         else:
             fix = NO_FIX
     return pair.fail(PUBLISHED, FaultCause.PORT_NOT_PUBLISHED, f"{message}.", fix=fix, node=node)

@@ -365,7 +365,9 @@ def _republish(pair: Pair, port: int) -> Fix:
         return NO_FIX
     options = f"published={published_port.published},protocol={published_port.protocol},mode={published_port.mode}"
     old, new = f"{options},target={published_port.target}", f"{options},target={port}"
-    return Fix.of(FixEffect.SWARM, "docker service update --publish-rm", old, "--publish-add", new, service.name)
+    return Fix.of(
+        FixEffect.REPLACE_TASKS, "docker service update --publish-rm", old, "--publish-add", new, service.name
+    )
 
 
 def _format_socket(listener: responses.Socket) -> str:

@@ -15,6 +15,7 @@ from backends.diagnosis.why.nodes import diagnose_node
 from backends.diagnosis.why.run import CONNECT_LIMIT, diagnose_services
 from backends.model import Key, Kind, Service, Snapshot, Task
 from backends.nodes.cluster_api import Cluster
+from backends.state.data.advice import advised_update
 from backends.state.data.problems import data_problems
 from backends.state.evaluation import services_health
 from backends.state.exits import CANCELLED, SCHEDULE_DELAY
@@ -25,7 +26,6 @@ from backends.state.relations import relations
 from backends.state.severity import rank, severity
 from backends.state.slots import FAILURE_WINDOW, Problem
 from backends.util.errors import BackendError
-from backends.util.quoting import command_line
 from backends.util.wording import duration
 
 #: Seconds for the Compose lines of all fixes. The first few are worth waiting for a slow manager.
@@ -130,7 +130,7 @@ def _service(snapshot: Snapshot, id: str, now: float) -> WhyEntry:
         if last and (age := now - (last.since or 0.0)) < FAILURE_WINDOW:
             status += f"; a task failed {duration(age)} ago: {last.error or last.state}"
     if health.completed and not (is_problem or service.is_job):
-        status += f". {_exit_note(service, any(slot.current.is_delayed for slot in health.slots))}"
+        status += f". {_exit_note(service, snapshot, any(slot.current.is_delayed for slot in health.slots))}"
     sentence = service_cause(snapshot, id, now)
     return WhyEntry(
         service.key,
@@ -145,14 +145,14 @@ def _service(snapshot: Snapshot, id: str, now: float) -> WhyEntry:
     )
 
 
-def _exit_note(service: Service, runs_again: bool) -> str:
+def _exit_note(service: Service, snapshot: Snapshot, runs_again: bool) -> str:
     flags = "--restart-condition any" * (service.restart.condition != "any")
     flags += " --restart-max-attempts 0" * bool(service.restart.max_attempts)
     flags += " --restart-delay 5s" * (service.restart.delay >= SCHEDULE_DELAY)
     return (
         f"It exited with code 0{'' if runs_again else ' and will not be restarted'}. Swarm reports the same for a"
         " server that was stopped, even by its health check. Only if it should keep running:"
-        f" {command_line('docker service update', *flags.split(), service.name)}"
+        f" {advised_update(service.name, service, snapshot, *flags.split())}"
     )
 
 

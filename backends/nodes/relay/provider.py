@@ -153,7 +153,7 @@ class RelayProvider(LinkProvider):
             await asyncio.gather(*map(self._cluster.reset, self.served))
             return await self._finish(wait=True)
 
-        self._consent, self._image_ids = Consent(relay_image=self.policy.image), {}
+        self._consent, self._image_ids, self._last_images = Consent(relay_image=self.policy.image), {}, {}
         if self._ending is None or self._ending.done():
             self._ending = asyncio.create_task(end(), name="relay end")
         if problem := await asyncio.shield(self._ending):
@@ -170,7 +170,7 @@ class RelayProvider(LinkProvider):
         """
         snapshot = self._cluster.snapshot
         if Kind.NODE in changes.kinds and snapshot.nodes:
-            for known in (self._links, self._conditions, self._image_ids):
+            for known in (self._links, self._conditions, self._image_ids, self._last_images):
                 for id in known.keys() - snapshot.nodes.keys():
                     del known[id]
         if snapshot.relays:

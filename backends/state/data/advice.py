@@ -4,66 +4,65 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from backends.model import MountSpec, Service, Snapshot
+from backends.model import Service, Snapshot
 from backends.model.base import STOPPED_CONSTRAINT
 from backends.state.constraints import matching_nodes
-from backends.state.data.stores import DataStore, local_data, stores_of
-from backends.state.data.uses import has_stored_nothing
+from backends.state.data.stores import stores_at_risk
+from backends.state.data.unmounts import has_stored_nothing, unmounted_stores
 from backends.util.quoting import command_line
 
-_PLANNED = "dnet-tui do --pin-data -- "
-
-
-def stores_at_risk(service: Service, snapshot: Snapshot) -> list[DataStore]:
-    """Returns the stores that a service writes to, and that are not known to be shared or disposable."""
-    return [data for mount, data in stores_of(service, snapshot) if data.at_risk and not mount.read_only]
+#: Runs a docker command through its plan, with the pins that it needs.
+WITH_PLAN = "dnet-tui do --pin-data -- "
 
 
 def data_nodes(service: Service, snapshot: Snapshot) -> set[str]:
-    """Returns the IDs of the nodes that are known to have a service's current or left-behind local data."""
+    """Returns the IDs of the nodes that are known to have a service's current or left-behind local data.
+
+    Without history, a node that was not read may have a newer copy: see ``current.possible_homes``.
+    """
     stores = stores_at_risk(service, snapshot)
-    ids = {id for data in stores for id in (*data.current, *(stray.home for stray in data.strays))}
+    ids = {id for _, data in stores for id in (*data.current, *(stray.home for stray in data.strays))}
     return set() if service.mode.is_global else ids & snapshot.nodes.keys()
 
 
 def can_leave_data(service: Service, snapshot: Snapshot) -> bool:
     """Returns whether a service has local data, and its next task may start on any of several nodes."""
-    if service.mode.is_global or not local_data(service, snapshot):
+    if service.mode.is_global or not stores_at_risk(service, snapshot):
         return False
     constraints = [text for text in service.constraints if text != STOPPED_CONSTRAINT]
     return len(matching_nodes(snapshot.nodes.values(), constraints)) > 1
 
 
+def would_overlap(service: Service, snapshot: Snapshot) -> bool:
+    """Returns whether an update starts a second writer of local data before it stops the first."""
+    is_start_first = service.update_config is not None and service.update_config.order == "start-first"
+    return is_start_first and service.running > 0 and bool(stores_at_risk(service, snapshot))
+
+
 def unmounted_data(service: Service, after: Service, snapshot: Snapshot) -> list[str]:
-    """Returns the stores that ``after`` no longer mounts, and in which ``service`` may have data."""
-
-    def is_kept(mount: MountSpec, data: DataStore) -> bool:
-        # A volume with driver options is only a name for the storage that they describe.
-        is_alias = (mount.filesystem or mount.driver) and all(c.volume and c.volume.options for c in data.copies)
-        return any(
-            f"{new.source}/".startswith(f"{mount.source}/") or (is_alias and replace(new, source=mount.source) == mount)
-            for new in after.mounts
-        )
-
-    stores = ((m, data) for m, data in stores_of(service, snapshot) if not (m.read_only or data.disposable))
-    return [data.name for m, data in stores if not (is_kept(m, data) or has_stored_nothing(service, m, snapshot))]
+    """Returns the names of the stores that ``after`` no longer mounts, and in which ``service`` may have data."""
+    stores = unmounted_stores(service, after, snapshot)
+    return [data.name for mount, data in stores if not has_stored_nothing(service, mount, data, snapshot)]
 
 
 def rolled_back(service: Service) -> Service:
-    """Returns a service as a rollback may leave it. The previous spec may lack the present constraints."""
+    """Returns a service with its previous mounts, and without constraints, since the previous spec may lack them."""
     mounts = service.mounts if service.previous_mounts is None else service.previous_mounts
     return replace(service, constraints=(), mounts=mounts)
 
 
 def advised_rollback(service: Service, snapshot: Snapshot) -> str:
     """A rollback that may unmount data goes through a plan too, which then asks for confirmation."""
-    line, after = command_line("docker service rollback", service.name), rolled_back(service)
-    return _PLANNED + line if unmounted_data(service, after, snapshot) else advised(line, after, snapshot)
+    after = rolled_back(service)
+    needs_plan = can_leave_data(after, snapshot) or bool(unmounted_data(service, after, snapshot))
+    return WITH_PLAN * needs_plan + command_line("docker service rollback", service.name)
 
 
-def advised(quoted_line: str, service: Service | None, snapshot: Snapshot) -> str:
-    """Adds ``--pin-data`` to a docker command that replaces a service's tasks, if they could leave their data."""
-    return _PLANNED + quoted_line if service and can_leave_data(service, snapshot) else quoted_line
+def advised_update(name: str, service: Service | None, snapshot: Snapshot, *flags: str) -> str:
+    """Returns a command that replaces the tasks of the service ``name``, on their data and without a second writer."""
+    order = ("--update-order", "stop-first") if service and would_overlap(service, snapshot) else ()
+    needs_plan = service is not None and can_leave_data(service, snapshot)
+    return WITH_PLAN * needs_plan + command_line("docker service update", *order, *flags, name)
 
 
 def move_advice(service: Service) -> str:

@@ -37,8 +37,8 @@ class DataProblem(Value, frozen=True, kw_only=True):
     def subject(self) -> str:
         return listing([f"{'volume ' * (data.kind == 'volume')}{data.name}" for data in self.stores], 3)
 
-    def witnesses(self, snapshot: Snapshot) -> set[str]:
-        return {id for data in self.stores for id in data.witnesses(snapshot)}
+    def nodes_to_ask(self, snapshot: Snapshot) -> set[str]:
+        return {id for data in self.stores for id in data.nodes_to_ask(snapshot)}
 
     def sentence(self, snapshot: Snapshot) -> str:
         """Leaves out the service's own name."""

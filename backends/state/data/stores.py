@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal
 
 from backends.model import Key, Kind, MountSpec, Node, Service, Snapshot, Value, Volume
@@ -112,9 +112,15 @@ class DataStore(Value, frozen=True, kw_only=True):
         is_apart = any(one.isdisjoint(other) for one in written for other in nodes.values())
         return nodes if is_apart and self.at_risk and self.kind == "volume" else {}
 
-    def witnesses(self, snapshot: Snapshot) -> set[str]:
-        """Returns the IDs of the nodes to ask about the store. The connected one may know that it is shared."""
+    def nodes_to_ask(self, snapshot: Snapshot) -> set[str]:
+        """Even without a copy, the connected node may know that the storage is shared."""
         return {snapshot.node_id, *(copy.node_id for copy in self.copies)}
+
+    def lacking(self, mount: MountSpec, node_ids: Iterable[str]) -> set[str]:
+        """Returns the nodes on which ``mount`` would get an empty local volume in place of this shared one."""
+        if self.sharing != "shared" or self.disposable or not self.copies or mount.read_only or not mount.external:
+            return set()
+        return {*node_ids} - {*self.unknown, *(copy.node_id for copy in self.copies)}
 
     def copy_on(self, node_id: str) -> DataCopy | None:
         return next((copy for copy in self.copies if copy.node_id == node_id), None)
@@ -169,9 +175,13 @@ def stores_of(service: Service, snapshot: Snapshot) -> list[tuple[MountSpec, Dat
     return [(mount, store(snapshot, name, service)) for name, mount in names if name]
 
 
+def stores_at_risk(service: Service, snapshot: Snapshot) -> list[tuple[MountSpec, DataStore]]:
+    """Returns the writable stores whose data stays behind, or may do so, when a task moves to another node."""
+    return [(mount, data) for mount, data in stores_of(service, snapshot) if data.at_risk and not mount.read_only]
+
+
 def local_data(service: Service, snapshot: Snapshot) -> list[MountSpec]:
-    """Returns the writable mounts whose data stays behind, or may do so, when a task moves to another node."""
-    return [*{mount: None for mount, data in stores_of(service, snapshot) if data.at_risk and not mount.read_only}]
+    return [*dict.fromkeys(mount for mount, _ in stores_at_risk(service, snapshot))]
 
 
 def _mounts_of(service: Service, name: str, snapshot: Snapshot) -> list[MountSpec]:

@@ -11,7 +11,7 @@ from backends.state.grouping import Grouping
 from backends.state.relations import relations
 
 #: A program that gives up within this many seconds of its task's creation is taken to have stored nothing.
-_FALSE_START = 10.0
+FALSE_START = 10.0
 
 
 class DataUse(Value, frozen=True, kw_only=True):
@@ -35,7 +35,7 @@ class DataUse(Value, frozen=True, kw_only=True):
 
     def is_brief(self, now: float) -> bool:
         """Whether it was, or may yet turn out to be, a false start."""
-        return (self.end or now) - self.start < _FALSE_START
+        return (self.end or now) - self.start < FALSE_START
 
 
 def uses_of(snapshot: Snapshot, name: str) -> list[DataUse]:
@@ -44,25 +44,6 @@ def uses_of(snapshot: Snapshot, name: str) -> list[DataUse]:
     owners.update(SERVICES.ids(snapshot, name), _PER_NODE.ids(snapshot, ""))
     uses = [use for id in owners & snapshot.services.keys() for use in _by_tasks(snapshot, snapshot.services[id], name)]
     return sorted((*uses, *_by_containers(snapshot, name)), key=lambda use: (use.start, use.key))
-
-
-def has_stored_nothing(service: Service, mount: MountSpec, snapshot: Snapshot) -> bool:
-    """Returns whether task history proves that a service has no data in a mount.
-
-    The history must reach back to a task without the mount, or else show that no task ever got a container: a new
-    service may continue with the data of a removed one. Swarm keeps few tasks, so a crash loop soon erases the proof.
-    """
-    tasks = relations(snapshot).tasks_of(service.id)
-    names = {store_name(mount, service, task.slot, snapshot.nodes.get(task.node_id)) for task in tasks} - {""}
-    uses = (use for name in names for use in uses_of(snapshot, name) if use.service_id == service.id)
-    if not tasks or any(use.writes and use.started and not use.is_brief(snapshot.taken) for use in uses):
-        return False
-    never_started = not any(task.container_id for task in tasks)
-    return all(
-        all(each.source != mount.source for each in oldest.mounts)
-        or (never_started and (oldest.created or 0.0) - (service.created or 0.0) < _FALSE_START)
-        for oldest in {task.replica: task for task in tasks}.values()
-    )
 
 
 def _by_tasks(snapshot: Snapshot, service: Service, name: str) -> Iterator[DataUse]:
@@ -98,7 +79,7 @@ def _has_started(task: Task, snapshot: Snapshot, follows_false_start: bool) -> b
     container = snapshot.containers.get(task.container_id)
     if not task.container_id or task.state == "rejected" or (container and container.state == "created"):
         return False
-    is_brief = (task.since or 0.0) - (task.created or 0.0) < _FALSE_START
+    is_brief = (task.since or 0.0) - (task.created or 0.0) < FALSE_START
     if task.state == "failed":
         return task.message != "starting" and not (is_brief and (task.exit_code or 0) <= 128)
     # A task that waits out the restart delay already has a container.

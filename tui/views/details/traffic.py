@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from backends.model import Key, Kind, Service, Snapshot, Value
+from backends.state.data.advice import advised_update
 from backends.state.grouping import Memo
 from backends.state.relations import relations
 from backends.state.traffic.flow import Flow, FlowEndpoint, ListeningPort, Traffic, Via
@@ -285,7 +286,7 @@ def _unused_block(sheet: Sheet, traffic: Traffic) -> None:
         sheet.text(_unmet(unmet), hang=2)
         shared = next((network.name for network in related.networks_of(unmet.called) if not network.ingress), "")
         if unmet.no_shared_network and shared:
-            command = command_line("docker service update --network-add", shared, unmet.caller.name)
+            command = advised_update(unmet.caller.name, unmet.caller, sheet.ctx.snapshot, "--network-add", shared)
             sheet.text(("to connect them  ", "muted"), command, indent=2, hang=2)
     sheet.more(len(report.dependencies) - _MAX_ROWS)
     since = f"since {clock(traffic.since, sheet.ctx.now)}"

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from backends.model import Key, Kind, Snapshot
 from backends.model.api import Json
 from backends.nodes.cluster_api import Cluster
+from backends.state.data.advice import advised_update
 from backends.state.drivers import readable
 from backends.util.errors import BackendError
 
@@ -69,7 +70,7 @@ def _suggest_fix(document: Json, key: Key, snapshot: Snapshot) -> str:
     owners = {Kind.TASK: ("ServiceID",), Kind.CONTAINER: ("Config", "Labels", "com.docker.swarm.service.id")}
     service = snapshot.services.get(str(_lookup(document, owners[key.kind])) if key.kind in owners else key.id)
     if service is not None:
-        return f"for future logs: docker service update --log-driver json-file {service.name}"
+        return f"for future logs: {advised_update(service.name, service, snapshot, '--log-driver', 'json-file')}"
     return "for future logs: recreate the container with --log-driver json-file"
 
 

@@ -11,9 +11,10 @@ from backends.model import Kind, MountSpec, Service, Snapshot
 from backends.model.base import HELD_LABEL
 from backends.state.constraints import matching_nodes
 from backends.state.data.current import possible_homes
-from backends.state.data.mounts import named_mounts, store_name
-from backends.state.data.stores import DataStore, is_pinned_to, local_data, store, stores_of
-from backends.state.data.uses import DataUse, has_stored_nothing
+from backends.state.data.mounts import named_mounts
+from backends.state.data.stores import DataStore, is_pinned_to, local_data
+from backends.state.data.unmounts import full_source, has_stored_nothing, unmounted_stores
+from backends.state.data.uses import DataUse
 from backends.state.service_health import stop_reason
 from backends.util.wording import listing
 
@@ -223,32 +224,22 @@ def unpinned(old: Service, new: Service, snapshot: Snapshot) -> Iterator[Predict
 
 def unmounted(old: Service, new: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """Predicts which writable mounts an update removes, or gives another source."""
-
-    def source(mount: MountSpec, service: Service) -> str:
-        return "/".join(filter(None, (store_name(mount, service) or mount.source, mount.subpath)))
-
-    now = {mount.target: source(mount, new) for mount in new.mounts}
-    for mount, data in stores_of(old, snapshot):
-        was = source(mount, old)
-        is_kept = now[mount.target] == was if mount.target in now else was in now.values()
-        if is_kept or mount.read_only or data.disposable or store(snapshot, data.name, new).disposable:
-            continue
-        if data.copies or data.unknown or data.sharing == "shared":
-            never_ran = not data.copies and has_stored_nothing(old, mount, snapshot)  # as with a mistyped path
-            name, note = was if mount.subpath else data.name, now.get(mount.target, "")
-            effect = PredictedEffect(Action.UNMOUNT, data.kind, name, owner=old.name, path=mount.target)
-            yield replace(effect, advisory=never_ran, note=note and f"{mount.target} now comes from {note}")
+    now = {mount.target: full_source(mount, new) for mount in new.mounts}
+    for mount, data in unmounted_stores(old, new, snapshot):
+        name, note = full_source(mount, old) if mount.subpath else data.name, now.get(mount.target, "")
+        effect = PredictedEffect(Action.UNMOUNT, data.kind, name, owner=old.name, path=mount.target)
+        is_empty = has_stored_nothing(old, mount, data, snapshot)
+        yield replace(effect, advisory=is_empty, note=note and f"{mount.target} now comes from {note}")
 
 
 def missing_shares(
     data: DataStore, starts: Sequence[tuple[Start, MountSpec]], snapshot: Snapshot
 ) -> Iterator[PredictedEffect]:
     """Predicts where Docker creates an empty local volume, because a node lacks an external, shared one."""
-    known = {*data.unknown, *(copy.node_id for copy in data.copies)}
-    for start, mount in starts if data.sharing == "shared" and data.copies and not data.disposable else ():
-        if mount.external and not mount.read_only and (lacking := start.nodes - known):
+    for start, mount in starts:
+        if lacking := data.lacking(mount, start.nodes):
             nodes = listing(sorted(map(snapshot.node_name, lacking)), 3)
-            note = f"that shared volume does not exist on {nodes}, so Docker would create an empty local one"
+            note = f"that shared volume does not exist on {nodes}. Create it there, or Docker creates an empty one"
             effect = PredictedEffect(Action.ABANDON, "volume", data.name, owner=start.service.name, path=mount.target)
             certain = start.certain and lacking == start.nodes
             yield replace(effect, certain=certain, advisory=not start.origin, note=note)

@@ -8,7 +8,6 @@ from dataclasses import replace
 
 from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.faults.fault import NetworkFault, see
-from backends.diagnosis.fix import FixEffect
 from backends.diagnosis.proxy.checks import stopped
 from backends.diagnosis.proxy.model import RouteEffect, workload_of
 from backends.diagnosis.proxy.traefik import certificate_resolver, certificate_resolvers
@@ -107,7 +106,7 @@ def check_published(evidence: UrlEvidence) -> Step:
             and fault.cause is FaultCause.PORT_NOT_PUBLISHED
             and (port, evidence.url.tls) in route.bindings
         ):
-            fix = route.proxy.workload.update("--publish-add", f"{port}:{port}", effect=FixEffect.SWARM)
+            fix = route.proxy.workload.update("--publish-add", f"{port}:{port}")
             hint = f"{route.proxy.name} has a route for this URL on its port {port}"
             fault = replace(fault, fix=fix, evidence=(*fault.evidence, hint))
         return TraceHop(PUBLISHED, HopResult.FAIL, fault.message, tuple(details)), fault

@@ -40,6 +40,8 @@ def reworded(monkeypatch) -> None:
         object.__setattr__(fault, "evidence", ("?",) * len(fault.evidence))
         line = str(fault.fix)
         assert ("systemctl" in line) == (FixEffect.STOP_ENGINE in fault.fix.effects), line
+        restarts = re.search(r"docker service (rollback|update .*--(?!label-))", line)
+        assert not restarts or FixEffect.REPLACE_TASKS in fault.fix.effects, line
         assert set(re.findall(r"\b(?:MANAGER|NETWORK|PORT|SERVICE|TOKEN)\b", line)) == set(fault.fix.placeholders), line
 
     monkeypatch.setattr(NetworkFault, "__post_init__", reword)

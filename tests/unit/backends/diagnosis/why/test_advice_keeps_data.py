@@ -15,16 +15,17 @@ from backends.diagnosis.fix import Fix, FixEffect
 from backends.diagnosis.trace.repairs import remedy_fix
 from backends.diagnosis.trace.report import TraceReport
 from backends.diagnosis.why.conclude import diagnose
-from backends.model import MountSpec, Task, Volume
+from backends.model import Kind, MountSpec, Task, Volume
 from backends.model.service import RolloutConfig
 from backends.state.constraints import matching_nodes
-from backends.state.data.advice import advised, advised_rollback
+from backends.state.data.advice import advised_rollback, advised_update
 from backends.state.placement import placement
 from backends.state.remedies import remedies
 from tests.unit.backends.diagnosis.why.cases import NODES, NOW, case_of
 
 VOLUME = MountSpec(type="volume", source="data", target="/data")
 BIND = MountSpec(type="bind", source="/srv/db", target="/data")
+OLD = Volume(name="data", node_id="n0", created=NOW - 9000)
 REJECTED = {"state": "rejected", "container_id": ""}
 RUNNING = {"state": "running", "desired_state": "running", "error": ""}
 
@@ -103,7 +104,25 @@ def test_a_move_is_left_to_the_move_command():
 def test_commands_without_constraints_ask_for_a_pin(command):
     case = with_data()
     assert [request.pin_data for request in plan_fix(checked(case, command), case.snapshot).requests] == [True]
-    assert parse_line(advised(f"docker service {command}", case.service, case.snapshot)).pin_data
+
+
+def test_a_hint_asks_for_a_pin_and_one_writer():
+    case = with_data(task=RUNNING, running=1, update_config=RolloutConfig(order="start-first"))
+    request = parse_line(advised_update("app", case.service, case.snapshot, "--force"))
+    assert (request.pin_data, request.options.text("update-order")) == (True, "stop-first")
+
+
+def test_the_only_visible_copy_gets_no_pin_without_history():
+    fix = checked(with_data(task={"created": NOW - 3}, snapshot={"volumes": {OLD.id: OLD}}), "update --force app")
+    assert str(fix) == "dnet-tui do --pin-data -- docker service update --force app"
+
+
+def test_a_restart_waits_until_every_node_has_the_shared_volume():
+    nfs = Volume(name="data", node_id="n1", options={"type": "nfs"})
+    known = {"volumes": {nfs.id: nfs}, "listed_on": {(Kind.VOLUME, id): NOW for id in NODES}}
+    fix = checked(with_data(replace(VOLUME, external=True), RUNNING, snapshot=known), "update --force app")
+    assert not fix
+    assert fix.warning.startswith("First create the shared volume data on m1")
 
 
 def test_a_crash_loop_hides_where_the_data_is():
@@ -160,6 +179,7 @@ EARLIER = {"tasks": {"t0": Task(id="t0", service_id="s1", node_id="n1", slot=1, 
         pytest.param(BRIEF, {"created": NOW - 3}, False, id="it may continue a removed service"),
         pytest.param(BRIEF | REJECTED, {"created": NOW - 3}, True, id="it never started"),
         pytest.param(BRIEF, {"snapshot": EARLIER}, True, id="it fails since it got the mount"),
+        pytest.param(BRIEF, {"snapshot": EARLIER | {"volumes": {OLD.id: OLD}}}, False, id="the volume is older"),
         pytest.param({}, {"labels": {"dnet-tui.disposable": "true"}}, True, id="disposable"),
     ],
 )
@@ -167,13 +187,14 @@ def test_a_fix_unmounts_only_what_is_known_to_hold_no_data(command, task, fields
     case = with_data(task=task, previous_mounts=(), **fields)
     fix = checked(case, f"{command} app")
     assert bool(fix) is is_offered
-    assert is_offered or fix.warning.startswith("Only if the service needs no data in data, run: ")
+    assert is_offered or "can do without the data in data. Only then run: " in fix.warning
     assert parse_line(advised_rollback(case.service, case.snapshot)).pin_data is not is_offered
 
 
-def test_a_volume_with_options_may_get_another_name():
-    mount = "type=volume,source=data-2,target=/data,volume-opt=type=nfs"
-    assert checked(with_data(replace(VOLUME, filesystem="nfs"), REJECTED), f"update --mount-add {mount} app")
+@pytest.mark.parametrize("fields", ["source=data,volume-subpath=new", "type=bind,source=/srv/db/new"])
+def test_a_part_of_the_store_is_another_source(fields):
+    case = with_data(BIND if "bind" in fields else VOLUME)
+    assert not checked(case, f"update --mount-add {fields},target=/data app")
 
 
 def test_a_mount_may_get_other_options():
