@@ -217,6 +217,7 @@ class _RemedyFinder:
         is_label = wanted.equal and wanted.key.lower().startswith(_LABELS) and not rivals
         if wanted not in self.unmet or rivals:
             problem = f"no node meets {listing(list(self.constraints))} at once"
+            problem = problem if len(self.constraints) > 1 else f"{node.name} does not meet {wanted.text}"
         elif wanted.key.lower() not in attributes(node) and ".labels." not in wanted.key.lower():
             problem = f"Swarm does not know the constraint key {wanted.key}"
         else:

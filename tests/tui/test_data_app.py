@@ -54,7 +54,7 @@ async def test_the_new_copy_can_be_accepted() -> None:
         await s.see("f return to the data   a accept the copy in use")
         # WHEN its new copy is accepted
         await s.pilot.press("a")
-        await s.see("Accept the copy that shop_redis uses?")
+        await s.see("Accept the copy in use for shop_redis?")
         await s.see("The data on worker-1 stays there")
         await s.pilot.press("y")
         # THEN the problem ends

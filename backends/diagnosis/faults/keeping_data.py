@@ -105,8 +105,10 @@ def _conditions(restart: Restart, snapshot: Snapshot) -> Iterator[str]:
 def _objection(restart: Restart, snapshot: Snapshot) -> str:
     """Says why a command must not be offered, if it excludes the nodes with the data."""
     service, constraints, homes = restart.service, restart.after.constraints, _homes(restart.service, snapshot)
-    if restart.chooses_node or not homes or constraints == service.constraints or matching_nodes(homes, constraints):
+    if not homes or constraints == service.constraints or matching_nodes(homes, constraints):
         return ""
+    if restart.chooses_node and not any(data.has_history for _, data in stores_at_risk(service, snapshot)):
+        return ""  # the rule has asked the nodes, and the snapshot knows no better
     return f"{_where(service, snapshot)}. {move_advice(service)}"
 
 

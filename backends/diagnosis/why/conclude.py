@@ -66,9 +66,13 @@ def _diagnose(case: Case) -> Diagnosis:
         )
     elif case.is_dropped:
         explanation, retry = _with_retry(case, explanation)
+    if case.service.stack and (fix := explanation.fix).adds_group:
+        warning = f"{fix.warning} A stack file cannot express --group-add, so the next deploy undoes this fix."
+        explanation = replace(explanation, fix=fix.warned(warning.strip()))
+    explanation = _with_fix(explanation, explanation.fix, case)
     if problem is not None and change.rollback and change.may_explain(explanation.cause, stage):
         if not explanation.fix:
-            explanation = replace(explanation, fix=change.rollback)
+            explanation = _with_fix(explanation, change.rollback, case)
         elif (
             "Image" in change.fields
             and stage is not TaskStage.IMAGE
@@ -77,13 +81,7 @@ def _diagnose(case: Case) -> Diagnosis:
         ):
             advice = f"Or return to the previous image: {rollback}"
             explanation = replace(explanation, advice=joined_advice(explanation.advice, advice))
-    if case.service.stack and (fix := explanation.fix).adds_group:
-        warning = f"{fix.warning} A stack file cannot express --group-add, so the next deploy undoes this fix."
-        explanation = replace(explanation, fix=fix.warned(warning.strip()))
-    fix, retry = (keeping_data(one, case.snapshot) for one in (explanation.fix, retry))
-    if explanation.fix and not fix:
-        explanation = replace(explanation, advice=joined_advice(explanation.advice, fix.warning))
-    explanation = replace(explanation, fix=fix)
+    retry = keeping_data(retry, case.snapshot)
     unchecked, inaccessible = _unchecked(case)
     return Diagnosis(
         case.service.key,
@@ -102,6 +100,13 @@ def _diagnose(case: Case) -> Diagnosis:
         _without_secrets(retry, secrets),
         case.service.version,
     )
+
+
+def _with_fix(explanation: Explanation, fix: Fix, case: Case) -> Explanation:
+    """A fix that endangers data becomes advice."""
+    checked = keeping_data(fix, case.snapshot)
+    advice = joined_advice(explanation.advice, checked.warning) if fix and not checked else explanation.advice
+    return replace(explanation, fix=checked, advice=advice)
 
 
 def strongest(earlier: Diagnosis | None, new: Diagnosis) -> Diagnosis:

@@ -14,6 +14,7 @@ from backends.diagnosis.why import process
 from backends.diagnosis.why.case import Case
 from backends.model import MountSpec, Node, Snapshot
 from backends.model.spec import Spec
+from backends.state.constraints import matching_nodes
 from backends.state.data.stores import local_data
 from backends.state.placement import placement
 from backends.util import quoting
@@ -108,10 +109,12 @@ def pin_to(case: Case, nodes: Sequence[Node], present: str = "") -> Fix:
 
 
 def move(case: Case, constraint: str, present: str = "") -> Fix:
-    """Replaces the constraints on a node's identity and role, unless they keep the service with its data."""
+    """Replaces conflicting constraints on a node's identity and role, unless they keep the service with its data."""
     old = [each for each in case.service.constraints if re.match(r"\s*node\.(role|hostname|id)\b", each)]
     if _strands_data(case, present) and any("node.role" not in each for each in old):
         return NO_FIX
+    wanted = matching_nodes(case.snapshot.nodes.values(), [constraint])
+    old = [each for each in old if not matching_nodes(wanted, [each])]
     fix = case.update(*(word for each in old for word in ("--constraint-rm", each)), "--constraint-add", constraint)
     warning = f"Data in local volumes and bind mounts stays on {case.node}."
     return fix.warned(warning) if _strands_data(case, "") else fix

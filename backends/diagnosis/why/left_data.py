@@ -80,7 +80,7 @@ def _advice(problem: DataProblem, fix: Fix, snapshot: Snapshot) -> Iterator[str]
     if unknown := [data.name for data in problem.stores if data.sharing == "unknown"]:
         yield f"If the storage is shared, give the service the label {SHARED_LABEL}={','.join(unknown)}."
     else:
-        yield f"If its data may be lost, give the service the label {DISPOSABLE_LABEL}=true."
+        yield f"If you can afford to lose this data, give the service the label {DISPOSABLE_LABEL}=true."
     kept = "the new copy" if problem.strays else "separate copies"
     yield f"To keep {kept}: {'; '.join(accept_commands(problem, snapshot))}"
 

@@ -47,7 +47,11 @@ class ImageMissing(RelayFailed):
     """Raised if a node lacks, and cannot pull, the image of its relay task."""
 
     def __init__(self, image: str) -> None:
-        super().__init__("lacks the image", "Set relay_image to an image that the node has or can pull.", detail=image)
+        super().__init__(
+            "lacks the image",
+            "In config.toml, set relay_image to an image that the node has or can pull.",
+            detail=image,
+        )
 
 
 class DirectoryMissing(RelayFailed):
@@ -78,7 +82,7 @@ def plan(
         return RelayPlan(node.id, min(pinned))
     images = [*filter(None, [relay_image]), *sorted(running), *sorted({task.image for task in own})]
     if not (images or spare):
-        hint = "Set relay_image to any small image that the node has or can pull."
+        hint = "In config.toml, set relay_image to any small image that the node has or can pull."
         return RelayPlan(node.id, problem="has no known image to run the relay task from", hint=hint)
     image = min(images, key=lambda image: image not in prefer, default=spare)
     return RelayPlan(node.id, image, may_pull=not image.startswith("sha256:"), is_spare=not images)

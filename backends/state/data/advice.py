@@ -7,6 +7,7 @@ from msgspec.structs import replace
 from backends.model import Service, Snapshot
 from backends.model.base import STOPPED_CONSTRAINT
 from backends.state.constraints import matching_nodes
+from backends.state.data.current import copies_of
 from backends.state.data.stores import stores_at_risk
 from backends.state.data.unmounts import has_stored_nothing, unmounted_stores
 from backends.util.quoting import command_line
@@ -20,8 +21,7 @@ def data_nodes(service: Service, snapshot: Snapshot) -> set[str]:
 
     Without history, a node that was not read may have a newer copy: see ``current.possible_homes``.
     """
-    stores = stores_at_risk(service, snapshot)
-    ids = {id for _, data in stores for id in (*data.current, *(stray.home for stray in data.strays))}
+    ids = {id for _, data in stores_at_risk(service, snapshot) for id in copies_of(data, service)}
     return set() if service.mode.is_global else ids & snapshot.nodes.keys()
 
 

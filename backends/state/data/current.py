@@ -18,6 +18,13 @@ def is_spread(service: Service) -> bool:
     return not service.is_job and service.replicas not in (0, 1)
 
 
+def copies_of(data: DataStore, service: Service) -> set[str]:
+    """Returns the nodes with the copies that a service uses or has left behind, or else with the current ones."""
+    used = (copy for copy in data.copies if any(use.service_id == service.id for use in copy.uses))
+    own = {copy.node_id for copy in used if data.state_of(copy) != "old"}
+    return (own or {*data.current}) | {stray.home for stray in data.strays}
+
+
 def copies_to_read(data: DataStore, users: Sequence[Service], snapshot: Snapshot) -> list[str]:
     """Returns the nodes whose copies are current for ``users`` according to tasks, containers and marks."""
     ids, spread = {each.id for each in users}, {each.id: each for each in users if is_spread(each)}

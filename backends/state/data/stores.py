@@ -132,6 +132,8 @@ class DataStore(Value, frozen=True, kw_only=True):
             return "left behind"
         if self.sharing == "shared" or copy.first == math.inf:
             return "unused"
+        if any(use.latest for use in copy.uses) and copy.marked == max(one.marked for one in self.copies):
+            return "current"  # for a replica that is not running
         return "old" if copy.node_id not in self.current else "current" if copy.uses or copy.marked else "unused"
 
 
@@ -288,7 +290,7 @@ def _has_left(snapshot: Snapshot, service: Service, use: DataUse, here: DataCopy
     if not before and service.replicas != 1 and (there.uses or here.first < there.first + _SLACK):
         return False  # another replica's copy
     if there.marked > here.marked:
-        return True
+        return bool(before) or not there.in_use  # otherwise the volume is split
     if not before:
         # Only the age of the copies can tell. Other users explain a copy, and so does a replica that was removed.
         created = service.created or 0.0

@@ -106,6 +106,10 @@ class WhyPage(FactsPage):
         return frozenset(id for id, value in has.items() if not value)
 
     @property
+    def _copies(self) -> str:
+        return "copies" if self._accepts.steps[1:] else "copy"
+
+    @property
     def _accepts(self) -> Fix:
         return self._shown.diagnosis.accept if self._shown and self._shown.diagnosis else NO_FIX
 
@@ -215,7 +219,7 @@ class WhyPage(FactsPage):
             connect = hint("cause.again", f"connect to {listing(names, 3)} for more evidence") if names else ()
             if self._accepts and not self.ui.session.readonly:
                 back = hint("cause.fix", "return to the data") if entry.fix else ()
-                connect = spaced(back, hint("cause.accept", "accept the copy in use"), connect)
+                connect = spaced(back, hint("cause.accept", f"accept the {self._copies} in use"), connect)
             entry = replace(entry, compose=(*applied, *entry.compose))
             sheet.entry(entry, keys=spaced(run, hint("page.copy", "copy")), connect=connect)
             if entry.diagnosis is None:
@@ -267,7 +271,7 @@ class WhyPage(FactsPage):
 
     def _accept(self) -> None:
         if self._shown and self._accepts:
-            self._run(self._accepts, f"Accept the copy that {self._shown.name} uses")
+            self._run(self._accepts, f"Accept the {self._copies} in use for {self._shown.name}")
         else:
             self.ui.hint("there is no copy to accept")
 

@@ -13,6 +13,7 @@ from backends.diagnosis.why.left_data import diagnose_data
 from backends.history.timeline.folding import fold_timeline
 from backends.history.timeline.sources import Recorded, Sources
 from backends.model import Kind, Mode, MountSpec, Node, Service, Snapshot, Task, Volume
+from backends.state.data.current import copies_of
 from backends.state.data.marks import marks
 from backends.state.data.problems import data_problems
 from backends.state.data.stores import store
@@ -146,7 +147,16 @@ def test_a_split_is_reported_once_until_it_is_accepted() -> None:
     (problem,) = data_problems(both)
     assert "db on a and web on b" in problem.sentence(both)
     assert len(accept_commands(problem, both)) == 2
-    assert not data_problems(marked(both, "ab", 1))
+    assert [problem.strays for problem in data_problems(marked(both, "a", 1))] == [()]
+    both = marked(both, "ab", 1)
+    assert not data_problems(both)
+    # AND each stays the home of its service while that waits for its node
+    stopped = changed(both.tasks["web1.0"], state="shutdown", desired_state="shutdown", since=T + 50)
+    pending = Task(id="new", service_id="web", slot=1, state="pending", desired_state="running", created=T + 50)
+    both = replace(both, tasks={**both.tasks, stopped.id: stopped, pending.id: pending})
+    data = store(both, "data")
+    assert [data.state_of(copy) for copy in data.copies] == ["in use", "current"]
+    assert copies_of(data, both.services["web"]) == {"b"}
 
 
 def test_a_volume_on_the_only_readable_node_outranks_neither_history_nor_a_pin() -> None:

@@ -16,6 +16,9 @@ from backends.diagnosis.why.rules import is_typo, other_nodes
 from backends.diagnosis.why.stages.program.log import CONFIG_FILE, LogRule, path_in
 from backends.model import Kind, MountSpec, Node
 from backends.model.spec import nested
+from backends.state.data.current import copies_of
+from backends.state.data.mounts import store_name
+from backends.state.data.stores import store
 from backends.state.relations import relations
 from backends.util import quoting
 
@@ -132,7 +135,7 @@ def _not_in_mount(case: Case, path: str, mount: MountSpec) -> Explanation:
     if mount.target in uses or re.search(r"\.(js|py|jar|php|rb|sh|conf|types|html)$|package\.json|node_modules", path):
         message += f", and hides the image's {mount.target}"
         fix = case.update("--mount-rm", mount.target).warned(f"The program no longer sees the files in {name}.")
-        advice = f"Removing the mount helps if the image has the file. To keep it: {advice}"
+        advice = f"{advice} If the image has the file, you can remove the mount instead."
     return Explanation(Cause.NOT_IN_MOUNT, message, (), fix, advice, is_checked)
 
 
@@ -141,7 +144,13 @@ def _node_with_data(case: Case, mount: MountSpec) -> Node | None:
     tasks = relations(case.snapshot).tasks_of(case.service.id)
     failed = {task.node_id for task in (case.task, *tasks) if task.failed}
     used = {task.node_id for task in tasks if task.container_id and task.state in ("running", "shutdown")}
-    nodes = [node for node in case.snapshot.nodes.values() if node.id not in failed]
+    data = store(case.snapshot, store_name(mount, case.service, case.task.slot))
+    here = data.copy_on(case.task.node_id)
+    if data.has_history:
+        ruled_out = case.snapshot.nodes.keys() - copies_of(data, case.service)
+    else:  # a volume that is newer than this one is not where the data came from
+        ruled_out = {copy.node_id for copy in data.copies if here and copy.first > here.first}
+    nodes = [node for node in case.snapshot.nodes.values() if node.id not in failed | ruled_out]
     if mount.type == "volume" and used <= failed:
         used = {node.id for node in other_nodes(case) if case.ask(InspectQuery(node.id, Kind.VOLUME, mount.source))}
     return next((node for node in nodes if node.id in used), None)

@@ -14,11 +14,14 @@ from backends.diagnosis.faults.keeping_data import keeping_data
 from backends.diagnosis.fix import Fix, FixEffect
 from backends.diagnosis.trace.repairs import remedy_fix
 from backends.diagnosis.trace.report import TraceReport
+from backends.diagnosis.why.causes import ServiceCause
 from backends.diagnosis.why.conclude import diagnose
-from backends.model import Kind, MountSpec, Task, Volume
+from backends.diagnosis.why.queries import InspectQuery
+from backends.model import Kind, MountSpec, Snapshot, Task, Volume
 from backends.model.service import RolloutConfig
 from backends.state.constraints import matching_nodes
 from backends.state.data.advice import advised_rollback, advised_update
+from backends.state.data.marks import marks
 from backends.state.placement import placement
 from backends.state.remedies import remedies
 from tests.unit.backends.diagnosis.why.cases import NODES, NOW, case_of
@@ -92,6 +95,27 @@ def test_why_applies_the_check():
 def test_the_node_that_a_rule_chose_stays_a_plain_constraint():
     fix = checked(with_data(), "update --constraint-add node.hostname==w1 app")
     assert str(fix) == "docker service update --constraint-add node.hostname==w1 app"
+
+
+@pytest.mark.parametrize("is_marked", [True, False])
+def test_a_missing_file_does_not_send_a_service_to_a_newer_or_retired_volume(is_marked):
+    # GIVEN a crash loop on the original or chosen copy, and another volume on m1
+    nodes = {"n1": replace(NODES["n1"], labels=marks(["data"], Snapshot(), NOW - 30) if is_marked else {})}
+    copies = (replace(OLD, node_id="n1"), replace(OLD, created=NOW - 99000 if is_marked else NOW - 40))
+    case = case_of(
+        "cat: can't open '/data/a.txt': No such file or directory",
+        mounts=(VOLUME,),
+        task={"mounts": (VOLUME,)},
+        files={},
+        answers={InspectQuery("n0", Kind.VOLUME, "data"): {"Name": "data"}},
+        snapshot={"nodes": nodes, "volumes": {one.id: one for one in copies}},
+    )
+    # THEN the file is missing from its data
+    assert diagnose(case).explanation.cause is ServiceCause.NOT_IN_MOUNT
+
+
+def test_no_rule_overrides_task_history():
+    assert not checked(with_data(), "update --constraint-add node.hostname==m1 app")
 
 
 def test_a_move_is_left_to_the_move_command():
