@@ -6,6 +6,7 @@ import base64
 
 from backends.demo.engine_json import Obj, hex_id, swarm_id
 from backends.demo.world import FakeHost, World
+from backends.model import STACK_LABEL
 
 #: A volume's simulated size is this many bytes for each character of its name.
 VOLUME_SIZE = 48 << 20
@@ -106,6 +107,7 @@ def secret_ref(secret: Obj, name: str = "") -> Obj:
     }
 
 
-def volume_mount(name: str, target: str) -> Obj:
+def volume_mount(name: str, target: str, stack: str = "", **options: Obj) -> Obj:
     """Returns the entry of a service spec's ``Mounts`` that mounts the volume ``name`` at ``target``."""
-    return {"Type": "volume", "Source": name, "Target": target}
+    options |= {"Labels": {STACK_LABEL: stack}} if stack else {}
+    return {"Type": "volume", "Source": name, "Target": target} | ({"VolumeOptions": options} if options else {})

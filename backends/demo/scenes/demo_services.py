@@ -12,7 +12,6 @@ from backends.demo.make.service import SECOND, add_service, port, rollout, spec
 from backends.demo.make.storage import config_ref, secret_ref, volume_mount
 from backends.demo.scenes.demo_base import DAY, HOUR, NFS
 from backends.demo.world import World
-from backends.model import STACK_LABEL
 
 PERMISSION_DENIED = (
     "OCI runtime create failed: runc create failed: unable to start container process: "
@@ -134,7 +133,7 @@ def _edge(world: World) -> None:
             "--entrypoints.web.http.redirections.entryPoint.to=websecure",
             "--entrypoints.websecure.address=:443",
         ],
-        mounts=[volume_mount("edge_certificates", "/certificates")],
+        mounts=[volume_mount("edge_certificates", "/certificates", "edge")],
         secrets=[secret_ref(world.find("secret", "edge_dns_token"))],
         constraints=["node.role==manager"],
         health=_health(3, "CMD", "traefik", "healthcheck"),
@@ -156,14 +155,13 @@ def _edge(world: World) -> None:
 def _observe(world: World) -> None:
     metrics = _net(world, "observe_metrics")
     driver = {"Name": "local", "Options": dict(NFS)}
-    nfs = {"VolumeOptions": {"DriverConfig": driver, "Labels": {STACK_LABEL: "observe"}}}
     prometheus = spec(
         "observe_prometheus",
         pinned("prom/prometheus:v2.54.1"),
         stack="observe",
         networks=[(metrics, ["prometheus"]), (_net(world, "shop_backend"), ["prometheus"])],
         args=["--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.retention.time=30d"],
-        mounts=[volume_mount("observe_prometheus", "/prometheus") | nfs],
+        mounts=[volume_mount("observe_prometheus", "/prometheus", "observe", DriverConfig=driver)],
         configs=[config_ref(world.find("config", "observe_prometheus_yml"), "/etc/prometheus/prometheus.yml")],
         constraints=["node.labels.tier==web"],
         limits=(2.0, 4096),
@@ -176,7 +174,7 @@ def _observe(world: World) -> None:
         pinned("grafana/grafana:11.2.0"),
         stack="observe",
         networks=[(metrics, ["grafana"]), (_net(world, "edge_public"), ["grafana"])],
-        mounts=[volume_mount("observe_grafana", "/var/lib/grafana")],
+        mounts=[volume_mount("observe_grafana", "/var/lib/grafana", "observe")],
         secrets=[secret_ref(world.find("secret", "observe_grafana_admin"), "grafana_admin")],
         labels=_routed("grafana", "grafana", 3000),
         constraints=["node.role==manager"],
@@ -187,7 +185,7 @@ def _observe(world: World) -> None:
         pinned("grafana/loki:3.1.1"),
         stack="observe",
         networks=[(metrics, ["loki"])],
-        mounts=[volume_mount("loki-data", "/loki")],
+        mounts=[volume_mount("loki-data", "/loki", "observe")],
         configs=[config_ref(world.find("config", "observe_loki_yml"), "/etc/loki/local-config.yaml")],
         constraints=["node.labels.disk==ssd"],
         reserves=(1.0, 2048),
@@ -240,7 +238,7 @@ def _shop(world: World) -> None:
         pinned("postgres:16.4"),
         stack="shop",
         networks=[(backend, ["postgres"])],
-        mounts=[volume_mount("shop_pgdata", "/var/lib/postgresql/data")],
+        mounts=[volume_mount("shop_pgdata", "/var/lib/postgresql/data", "shop")],
         secrets=[secret_ref(db, "db_password")],
         constraints=["node.hostname==manager-3"],
         health=_health(3, "CMD-SHELL", "pg_isready -U shop"),
@@ -252,7 +250,7 @@ def _shop(world: World) -> None:
         pinned("redis:7.4-alpine"),
         stack="shop",
         networks=[(backend, ["redis"])],
-        mounts=[volume_mount("shop_redis", "/data")],
+        mounts=[volume_mount("shop_redis", "/data", "shop")],
     )
     add_service(world, redis, age=34 * DAY)
 
