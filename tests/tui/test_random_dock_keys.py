@@ -20,6 +20,7 @@ from textual import events
 
 from backends.engine.exec import HijackedExec
 from backends.model import Key
+from backends.state.relations import relations
 from tests.tui.stage import screen_text
 from tests.tui.test_dock_app import PREFIX, docked, open_shell
 from tests.tui.test_random_keys import KEY_SEQUENCES, SEED, Observer, with_stacks
@@ -128,12 +129,14 @@ class PaneObserver(Observer):
         return "list" if workspace.location.view in ("services", "nodes") else "other page"
 
     def _named(self, rows: Sequence[str]) -> frozenset[Key]:
-        """The services and nodes that these rows name, perhaps shortened."""
-        words = {word for row in rows if " no longer exists" not in row for word in re.findall(r"[\w…-]+", row)}
-        patterns = [word.replace("…", ".+") for word in words if word != "…"]
+        """The services, nodes and containers that these rows name, perhaps shortened."""
+        text = " ".join(row for row in rows if " no longer exists" not in row)
+        words = {*re.findall(r"[\w…-]+", text), *re.findall(r"[\w….-]+", text)}
+        patterns = [re.escape(word).replace("…", ".+") for word in words if word != "…"]
         snapshot = self.s.app.workspace.ctx.snapshot
-        objects = (*snapshot.services.values(), *snapshot.nodes.values())
-        return frozenset(one.key for one in objects if any(re.fullmatch(word, one.name) for word in patterns))
+        names = {one.key: one.name for one in (*snapshot.services.values(), *snapshot.nodes.values())}
+        names |= {c.key: relations(snapshot).short_name(c.name, c.task_id) for c in snapshot.containers.values()}
+        return frozenset(key for key, name in names.items() if any(re.fullmatch(word, name) for word in patterns))
 
     async def press(self, key: str) -> None:
         """Presses a key, and checks where it went."""
