@@ -118,8 +118,8 @@ async def run(connection: ConnectedCluster, args: CheckCommand) -> int:
         if is_patient and (left := deadline - _LINK_RESERVE - time.monotonic()) > 0:
             result = await settle(cluster, replace(need, everywhere=True), left)
     skipped = result.skipped
-    problems = data_problems(cluster.snapshot) if has_data else ()
-    if nodes := {id for problem in problems if not problem.is_certain for id in problem.nodes_to_ask(cluster.snapshot)}:
+    suspected = (one for one in (data_problems(cluster.snapshot) if has_data else ()) if not one.is_certain)
+    if nodes := {id for problem in suspected for id in problem.nodes_to_ask(cluster.snapshot)}:
         await cluster.read_storage(nodes, connects=False, limit=min(node_timeout, deadline - time.monotonic()))
     if needs_metrics:
         left = max(0.0, deadline - time.monotonic())
