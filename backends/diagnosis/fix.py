@@ -93,6 +93,10 @@ class Fix:
     """Whether it has ``--group-add``, which a stack file cannot express."""
     keeps_data: bool = False
     """Whether ``keeping_data`` has amended it."""
+    condition: str = ""
+    """What the user must do first, or a task may start without its data. ``keeping_data`` withholds such a fix."""
+    withheld: Fix | None = None
+    """On a fix without steps, the one that ``warning`` states with its condition."""
 
     @staticmethod
     def of(effect: FixEffect, start: LiteralString, *arguments: str | int, placeholders: tuple[str, ...] = ()) -> Fix:

@@ -82,6 +82,11 @@ class Task(Value, frozen=True, kw_only=True):
         return self.state in ("failed", "rejected", "orphaned")
 
     @property
+    def is_evicted(self) -> bool:
+        """True if Swarm ended the task because its node's labels or role changed. It calls that ``rejected`` too."""
+        return self.state == "rejected" and "no longer meets constraints" in self.error
+
+    @property
     def replica(self) -> tuple[int, str]:
         """Identifies the task's replica within its service: by slot or, in a global service, by node."""
         return (self.slot, "" if self.slot else self.node_id)

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from backends.model import Node, Resources, Service, Snapshot
 from backends.state.constraints import Constraint, attributes, parse_constraint, platform_fits, satisfies
-from backends.state.data.advice import data_nodes, move_advice
+from backends.state.data.advice import data_nodes, is_located, move_advice
 from backends.state.data.stores import local_data
 from backends.state.placement import (
     NodeVerdict,
@@ -54,6 +54,8 @@ class Remedy(Struct, frozen=True):
     """A better way than the commands, if the user has the means."""
     needs_pin: bool = False
     """True if the service must be pinned anew, to whichever node has its data."""
+    condition: str = ""
+    """What the user must check first, so that the task does not start without its data."""
     node_command: str = ""
     service_command: str = ""
 
@@ -156,6 +158,7 @@ class _RemedyFinder:
 
         remedy = replace(parts[0], problem=merged("problem", "; "), text=merged("text", " and "))
         remedy = replace(remedy, warning=merged("warning", " "), advice=merged("advice", " "))
+        remedy = replace(remedy, condition=merged("condition", " "))
         if self.homes:
             remedy = replace(remedy, advice=f"{remedy.advice} {move_advice(self.service)}".strip())
         if not all(part.flags or part.node_flags for part in parts):
@@ -236,11 +239,21 @@ class _RemedyFinder:
             if old := node.labels.get(name):
                 warning += f" Tasks that need {name}={old} leave {node.name}."
             label = ("--label-add", f"{name}={wanted.value}")
-            yield Remedy(node, "label", problem, "add the label to a node", (), label, warning.strip())
+            remedy = Remedy(node, "label", problem, "add the label to a node", (), label, warning.strip())
+            yield replace(remedy, condition=self._doubt(node))
         if wanted in self.pins:
             yield Remedy(node, "constraint", problem, "pin it to the node that has its data", needs_pin=True)
         elif self.pins or not (is_label and local_data(self.service, self.snapshot)):
             yield Remedy(node, "constraint", problem, "remove the constraint", remove, warning=self.elsewhere)
+
+    def _doubt(self, node: Node) -> str:
+        """Returns a condition, unless ``node`` is known to have the service's data, or there is none."""
+        service, snapshot = self.service, self.snapshot
+        homes = data_nodes(service, snapshot) or {node.id}
+        if service.mode.is_global or (node.id in homes and is_located(service, snapshot)):
+            return ""
+        names = listing([mount.source for mount in local_data(service, snapshot)], 3)
+        return f"First make sure that the data in {names} is on {node.name}, or that there is none yet."
 
     def _shortage(self, node: Node, total: int, amount: Callable[[Resources], int], show: Callable[[int], str]) -> str:
         if total < amount(self.service.resources):

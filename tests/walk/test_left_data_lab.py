@@ -28,8 +28,9 @@ class Site:
     def container(self, node):
         return node.docker("ps", "-qf", f"name={self.name}").strip()
 
-    def create(self, node, suffix=""):
-        flags = f"--name {self.name}{suffix} --constraint node.hostname=={node.name} --mount src={self.name},dst=/d"
+    def create(self, node, suffix="", constraint=""):
+        constraint = constraint or f"node.hostname=={node.name}"
+        flags = f"--name {self.name}{suffix} --constraint {constraint} --mount src={self.name},dst=/d"
         self.docker(
             *f"service create -d --no-resolve-image --init --update-monitor 1s {flags} lab/box:1 sleep 999".split()
         )
@@ -48,14 +49,19 @@ class Site:
 
 
 @pytest.fixture
-def site(lab, tmp_path):
+def empty_site(lab, tmp_path):
     site = Site(lab, tmp_path)
-    site.create(site.home)
     yield site
     site.docker("service", "rm", *site.docker("service", "ls", "-qf", f"name={site.name}").split())
-    for node in (site.home, site.other):
+    for node in lab.engines:
         site.until(lambda node=node: not node.docker("ps", "-aqf", f"name={site.name}").strip())
         node.docker("volume", "rm", "-f", site.name)
+
+
+@pytest.fixture
+def site(empty_site):
+    empty_site.create(empty_site.home)
+    return empty_site
 
 
 def test_our_change_fails_and_the_fix_returns_to_the_data(site):
@@ -112,35 +118,60 @@ def test_no_fix_unmounts_data_after_a_crash_loop(site):
     site.docker("service", "update", "-d", "--no-resolve-image", *flags, site.name)
     site.until(lambda: site.docker("service", "ps", "--no-trunc", site.name).count("non-zero exit") > 3)
     time.sleep(3)
-    # WHEN it is diagnosed, THEN removing the mount is advice with a condition, and its plan is a loss
+    # WHEN it is diagnosed, THEN the fix is a rollback; removing the mount is advice with a condition
     entry = site.why()
     condition, _, command = entry["advice"].rpartition(" Only then run: ")
-    assert (entry["fix"], command) == ("", f"docker service update --mount-rm /d {site.name}")
+    assert entry["fix"].endswith(f"docker service rollback {site.name}")
+    assert command == f"docker service update --mount-rm /d {site.name}"
     assert condition.endswith(f"can do without the data in {site.name}.")
-    assert json.loads(site.run("plan", "--json", "--", *command.split()))[0]["risk"] == "loses"
+    assert json.loads(site.run("plan", "--json", "--", *command.split()))[0]["danger"] == "loses"
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_shared", [True, False])
-def test_a_trace_pins_only_an_external_volume_that_is_local(lab, tmp_path, is_shared):
+def test_a_trace_pins_only_an_external_volume_that_is_local(empty_site, is_shared):
     # GIVEN a service on a worker, whose volume was created on every node beforehand
-    site = Site(lab, tmp_path)
-    for node in lab.engines:
+    site = empty_site
+    for node in site.lab.engines:
         node.docker("volume", "create", f"--label=dnet-tui.shared={is_shared}", site.name)
+    site.create(None, constraint="node.role==worker")
+    # WHEN a trace suggests restarting it, THEN the fix has a pin only if it needs one
     site.docker("network", "create", "-d", "overlay", site.name)
-    create = f"service create -q --no-resolve-image --init --update-monitor 1s --name {site.name}"
-    try:
-        site.docker(
-            *f"{create} --constraint node.role==worker --mount src={site.name},dst=/d lab/box:1 sleep 999".split()
-        )
-        site.docker(*f"{create}-db --network {site.name} lab/box:1 sleep 999".split())
-        # WHEN a trace suggests restarting it, THEN the fix has a pin only if it needs one
-        fix = json.loads(site.run("trace", "--json", site.name, f"{site.name}-db:80", code=1))["fix"]
-        assert "--network-add" in fix
-        assert ("pin" in fix) is not is_shared
-    finally:
-        site.docker("service", "rm", *site.docker("service", "ls", "-qf", f"name={site.name}").split())
-        for node in lab.engines:
-            site.until(lambda node=node: not node.docker("ps", "-aqf", f"name={site.name}").strip())
-            node.docker("volume", "rm", "-f", site.name)
-        site.docker("network", "rm", site.name)
+    flags = f"--name {site.name}-db --network {site.name}"
+    site.docker(*f"service create -q --no-resolve-image --init --update-monitor 1s {flags} lab/box:1 sleep 999".split())
+    fix = json.loads(site.run("trace", "--json", site.name, f"{site.name}-db:80", code=1))["fix"]
+    assert "--network-add" in fix
+    assert ("pin" in fix) is not is_shared
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_external", [False, True])
+def test_removing_a_node_label_reports_the_data_that_stays(empty_site, is_external):
+    # GIVEN a service on the first of two nodes with its label, and maybe volumes that are older than the service
+    site, label = empty_site, empty_site.name
+    for node in (site.home, site.other) if is_external else ():
+        node.docker("volume", "create", site.name)
+    time.sleep(3 * is_external)
+    site.docker("node", "update", "--label-add", f"{label}=1", site.other.name)
+    site.create(None, constraint=f"node.labels.{label}==1")
+    site.docker("node", "update", "--label-add", f"{label}=1", site.home.name)
+    # WHEN that node loses the label, THEN the change and check name it
+    said = site.run("do", "--yes", "--", "docker", "node", "update", "--label-rm", label, site.other.name, code=1)
+    assert f"behind on {site.other.name}" in said
+    assert f"behind on {site.other.name}" in site.run("check", "data", code=2)
+
+
+@pytest.mark.slow
+def test_a_missing_label_goes_to_the_node_with_the_data(empty_site):
+    # GIVEN a service that was stopped, and whose node has lost its label since
+    site, label = empty_site, empty_site.name
+    site.docker("node", "update", "--label-add", f"{label}=1", site.other.name)
+    site.create(None, constraint=f"node.labels.{label}==1")
+    site.docker("service", "scale", "-d", f"{site.name}=0")
+    site.until(lambda: not site.docker("service", "ps", "-q", site.name).strip())
+    site.docker("node", "update", "--label-rm", label, site.other.name)
+    site.docker("service", "scale", "-d", f"{site.name}=1")
+    site.until(lambda: "no suitable node" in site.docker("service", "ps", site.name))
+    # WHEN it is diagnosed, THEN the fix labels that node again
+    entry = site.why()
+    assert entry["fix"] == f"docker node update --label-add {label}=1 {site.other.name}", entry["advice"]

@@ -20,8 +20,8 @@ from tests.walk.test_headless_walk import objects
 _TIMEOUT = float(os.environ.get("DNET_WHY_TIMEOUT", "150"))
 #: Seconds between API calls, and for which the tasks must stay the same.
 _POLL, _STEADY = 0.4, 3.0
-#: A command that unmounts a store is only advice.
-_CONDITIONAL = r"Only then run: (.+)"
+#: A command that may start a task without its data is only advice.
+_CONDITIONAL = r"Only then run(?: on (\S+))?: (.+)"
 _COMMAND = r"""(?:'[^']*'|"[^"]*"|\\.|[^;&])+"""
 
 
@@ -91,7 +91,9 @@ def _check(bench, fault):
     assert alone["cause"] == (fault.alone or fault.cause)
     # WHEN the fix is run
     report = alone if fault.fixed_alone else report
-    fix, retry = report["fix"] or "".join(re.findall(_CONDITIONAL, report["advice"])), report.get("retry", "")
+    node, fix, retry = report["fix_on"], report["fix"], report.get("retry", "")
+    if not fix and (advised := re.search(_CONDITIONAL, report["advice"])):
+        node, fix = advised.groups()
     if fault.other_fix:
         (line,) = (line for line in report["evidence"] if fault.other_fix in line)
         fix = line.removeprefix("another fix: ").partition("  # ")[0]
@@ -103,7 +105,7 @@ def _check(bench, fault):
             assert isinstance(parsed := parse_line(command), Request), (command, parsed)
     fix, retry = (line.replace("dnet-tui do ", f"{sys.executable} -m dnet_tui do --yes ") for line in (fix, retry))
     run_steps(bench, fault.by_hand)
-    bench.lab.nodes[report["fix_on"] or M].run("sh", "-ec", fix, timeout=_TIMEOUT)
+    bench.lab.nodes[node or M].run("sh", "-ec", fix, timeout=_TIMEOUT)
     run_steps(bench, retry)
     # THEN Docker and ``why`` agree that it is healthy, and it stays so
     working = _await_steady(bench)

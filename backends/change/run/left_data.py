@@ -25,18 +25,17 @@ from backends.util.quoting import command_line
 
 
 async def new_network_mounts(plan: Plan, snapshot: Snapshot, cluster: Cluster) -> Mapping[str, tuple[str, ...]]:
-    """Reads the mount tables if a plan worries about a host path. Empty unless they may change the plan."""
+    """Reads the mount tables if a plan worries about storage that may be shared. Empty if nothing is new."""
     at_risk = {effect.service for effect in plan.effects if effect.wants_pin or effect.action is Action.OVERLAP}
     if plan.compiled is None or not (at_risk or plan.request.pin_data):
         return {}
     planned = written_services(plan.compiled).values()
     services = [*planned, *(s for s in snapshot.services.values() if s.name in at_risk)]
     stores = (pair for service in services for pair in stores_of(service, snapshot))
-    unknown = (m.device or data.name for m, data in stores if data.sharing == "unknown" and not m.read_only)
-    if paths := {path for path in unknown if path.startswith("/")}:
+    if paths := {m.device or data.name for m, data in stores if data.sharing == "unknown" and not m.read_only}:
         await cluster.read_storage(snapshot.nodes, paths=paths, connects=False)
     found = cluster.snapshot.network_mounts
-    return found if any(found.values()) and found != snapshot.network_mounts else {}
+    return found if found != snapshot.network_mounts else {}
 
 
 async def with_left_data(

@@ -34,7 +34,8 @@ def accept_commands(problem: DataProblem, snapshot: Snapshot) -> list[str]:
 
 def _mark(problem: DataProblem, node: Node, snapshot: Snapshot, *flags: str) -> str:
     # The time of the last task keeps the command the same from one moment to the next.
-    at = max((use.start for data in problem.stores for copy in data.copies for use in copy.uses), default=1.0)
+    uses = (use for data in problem.stores for copy in data.copies for use in copy.uses)
+    at = max((use.start for use in (*uses, *(stray.use for stray in problem.strays))), default=1.0)
     labels = marks((data.name for data in problem.stores), snapshot, at + 1)
     name = constraint_for(node, snapshot).partition("==")[2]
     return command_line("docker node update", *flags, *_repeated("--label-add", map("=".join, labels.items())), name)

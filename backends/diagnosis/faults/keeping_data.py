@@ -16,6 +16,7 @@ from backends.state.data.advice import (
     WITH_PLAN,
     can_leave_data,
     data_nodes,
+    is_located,
     move_advice,
     unmounted_data,
     would_overlap,
@@ -46,7 +47,7 @@ def keeping_data(fix: Fix, snapshot: Snapshot) -> Fix:
     """Adds a pin to a fix, and says so. If a task could still miss its data, only a warning remains."""
     if fix.keeps_data:
         return fix
-    steps, notes, conditions = [], list[str](), list[str]()
+    steps, notes, conditions = [], list[str](), [fix.condition] if fix.condition else []
     for step in fix.steps:
         line = step.command
         if restart := _restart(step, snapshot):
@@ -60,7 +61,9 @@ def keeping_data(fix: Fix, snapshot: Snapshot) -> Fix:
         notes.append(_restart_note(fix.node, snapshot))
     amended, new = replace(fix, steps=tuple(steps), keeps_data=True), [note for note in notes if note]
     if conditions:
-        return NO_FIX.warned(" ".join(filter(None, (fix.warning, *conditions, f"Only then run: {amended}"))))
+        amended = amended.warned(" ".join((fix.warning, *conditions)).strip())
+        command = f"Only then run{fix.node and f' on {fix.node}'}: {amended}"
+        return Fix(withheld=amended).warned(f"{amended.warning} {command}")
     return amended.warned(" ".join((fix.warning, *new)).strip()) if new else fix
 
 
@@ -80,14 +83,9 @@ def _is_local(service: Service, snapshot: Snapshot) -> bool:
     return any(data.sharing == "local" for _, data in stores_at_risk(service, snapshot))
 
 
-def _is_located(service: Service, snapshot: Snapshot) -> bool:
-    """Without history, a node that was not read may have a newer copy."""
-    return all(data.has_history or not data.unknown for _, data in stores_at_risk(service, snapshot))
-
-
 def _where(service: Service, snapshot: Snapshot) -> str:
     names = listing(sorted(node.name for node in _homes(service, snapshot)))
-    has = "has" if names and _is_local(service, snapshot) and _is_located(service, snapshot) else "may have"
+    has = "has" if names and _is_local(service, snapshot) and is_located(service, snapshot) else "may have"
     return f"{service.name} {has} local data{names and f' on {names}'}"
 
 
@@ -122,7 +120,7 @@ def _amended(line: str, restart: Restart, snapshot: Snapshot) -> tuple[str, list
     after, flags, notes = restart.after, list[str](), []
     if needs_plan := can_leave_data(after, snapshot):
         homes, where = _homes(after, snapshot), _where(after, snapshot)
-        has_home = len(homes) == 1 and matching_nodes(homes, after.constraints) and _is_located(after, snapshot)
+        has_home = len(homes) == 1 and matching_nodes(homes, after.constraints) and is_located(after, snapshot)
         if not _is_local(after, snapshot):
             notes.append(f"{where}: --pin-data keeps it there, unless the storage turns out to be shared.")
         elif has_home and restart.is_update and (after.replicas or 0) <= 1:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from backends.diagnosis.fix import Fix, FixEffect
 from backends.model import Mode, Service, Snapshot
@@ -17,7 +18,7 @@ _UPDATE_FAILURE_WINDOW = 60.0
 def remedy_fix(remedy: Remedy) -> Fix:
     steps = ((FixEffect.SWARM, remedy.node_command), (FixEffect.REPLACE_TASKS, remedy.service_command))
     fix = Fix.chain(*(Fix.quoted(effect, command) for effect, command in steps if command))
-    return fix and fix.warned(remedy.warning)
+    return fix and replace(fix, condition=remedy.condition).warned(remedy.warning)
 
 
 def scale_up(service: Service) -> Fix:

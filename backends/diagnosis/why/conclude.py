@@ -193,4 +193,4 @@ def _without_secrets(fix: Fix, secrets: SecretValues) -> Fix:
         step if text == step.command else replace(step, command=text, placeholders=(*step.placeholders, HIDDEN))
         for step, text in masked
     )
-    return replace(fix, steps=tuple(steps))
+    return replace(fix, steps=tuple(steps), withheld=fix.withheld and _without_secrets(fix.withheld, secrets))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import Any
 
 from backends.diagnosis.why.case import Case, Unanswered, internal_error
@@ -15,6 +15,9 @@ from backends.diagnosis.why.queries import GossipPortQuery, Query, RegistryQuery
 from backends.model import Kind, Snapshot, Task
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.unprompted import unprompted_engine
+from backends.state.data.advice import is_located
+from backends.state.data.problems import with_data
+from backends.state.data.stores import stores_at_risk
 from backends.state.evaluation import services_health
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Listing
@@ -124,6 +127,17 @@ async def _complete_snapshot(cluster: Cluster, kinds: set[Kind]) -> Snapshot:
     return snapshot
 
 
+async def _read_data(cluster: Cluster, ids: Collection[str], limit: float) -> None:
+    """Asks the nodes where the services' data is, and whether it is shared, unless that is known."""
+    snapshot, nodes = cluster.snapshot, set[str]()
+    for service in (one for one in with_data(snapshot) if one.id in ids):
+        stores = (data for _, data in stores_at_risk(service, snapshot))
+        nodes.update(id for data in stores if data.sharing == "unknown" for id in data.nodes_to_ask(snapshot))
+        nodes.update(() if is_located(service, snapshot) else snapshot.nodes)
+    if nodes:
+        await cluster.read_storage(nodes, limit=2 * limit)
+
+
 async def diagnose_services(
     cluster: Cluster,
     ids: Iterable[str],
@@ -133,6 +147,9 @@ async def diagnose_services(
     connects: bool = True,
 ) -> list[Diagnosis]:
     """The snapshot must have the nodes and services. ``task`` overrides the choice of a task."""
+    ids = list(ids)
+    if connects:
+        await _read_data(cluster, ids, limit)
     snapshot, now = (
         await _complete_snapshot(cluster, {Kind.NETWORK, Kind.TASK} if connects else {Kind.NETWORK}),
         cluster.clock(),

@@ -23,8 +23,6 @@ from backends.util.redaction import redacted_text, secrets_of
 from backends.util.wording import exit_text, size
 
 _EXIT = re.compile(r"task: non-zero exit \((-?\d{1,10})\)")
-#: The error of a running task that Swarm evicted from its node.
-_EVICTED = "no longer meets constraints"
 _CONTAINER_ID = re.compile(r"[0-9a-f]{64}")
 #: The exit codes of a container that was stopped with SIGINT, SIGKILL or SIGTERM.
 _STOPPED = frozenset({130, 137, 143})
@@ -156,7 +154,7 @@ class _FailureCollector:
             if (task.state in ("failed", "rejected") or has_exited) and CANCELLED not in task.error:
                 failure = self._new_of_task(task, past.ended(task))
                 failure.is_expected = has_exited and not self._ended_early(task)
-                failure.exit_code, failure.exited = task.exit_code, _EVICTED not in task.error
+                failure.exit_code, failure.exited = task.exit_code, not task.is_evicted
                 _set_error(failure, task.error)
                 failure.evidence.append(past.task_observation(task))
                 for text in past.sources.recorded.last_lines.get(task.id, ()):

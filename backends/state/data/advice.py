@@ -17,12 +17,17 @@ WITH_PLAN = "dnet-tui do --pin-data -- "
 
 
 def data_nodes(service: Service, snapshot: Snapshot) -> set[str]:
-    """Returns the IDs of the nodes that are known to have a service's current or left-behind local data.
-
-    Without history, a node that was not read may have a newer copy: see ``current.possible_homes``.
-    """
+    """Returns the IDs of the nodes known to have a service's current or left-behind data; see ``is_located``."""
     ids = {id for _, data in stores_at_risk(service, snapshot) for id in copies_of(data, service)}
     return set() if service.mode.is_global else ids & snapshot.nodes.keys()
+
+
+def is_located(service: Service, snapshot: Snapshot) -> bool:
+    """False if a node that was not read may have newer data. A task of a crash loop proves nothing."""
+    return all(
+        not data.unknown or any(c.marked or not all(u.is_brief(snapshot.taken) for u in c.uses) for c in data.copies)
+        for _, data in stores_at_risk(service, snapshot)
+    )
 
 
 def can_leave_data(service: Service, snapshot: Snapshot) -> bool:

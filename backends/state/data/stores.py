@@ -14,6 +14,7 @@ from backends.state.data.marks import marked_at, marked_nodes
 from backends.state.data.mounts import named_mounts, store_name
 from backends.state.data.uses import SERVICES, VOLUMES, DataUse, uses_of
 from backends.state.relations import relations
+from backends.util.versions import is_older
 
 Sharing = Literal["local", "shared", "unknown"]
 CopyState = Literal["in use", "current", "left behind", "old", "unused"]
@@ -147,11 +148,12 @@ def store(snapshot: Snapshot, name: str, planned: Service | None = None) -> Data
     users = tuple({service.name: service for service, _ in mounts}.values())
     copies = tuple(_copies(snapshot, name, uses, users))
     labels = {label for service, mount in mounts for label in mount_labels(service, mount, name)}
-    settings = [_as_mount(copy.volume) for copy in copies if copy.volume]
-    if not copies or len(settings) < len(copies):  # an existing volume ignores the options in a spec
+    settings = volumes = [_as_mount(copy.volume) for copy in copies if copy.volume]
+    if not copies or len(volumes) < len(copies):  # an existing volume ignores the options in a spec
         declared = (mount for _, mount in mounts if not mount.external)
-        settings += sorted(declared, key=lambda m: (m.filesystem, m.device, m.driver))[-1:]
-    labels.update(label for mount in settings for label in mount.labels)
+        settings = volumes + sorted(declared, key=lambda m: (m.filesystem, m.device, m.driver))[-1:]
+    labels.update(label for mount in settings for label in mount.labels if label != SHARED_LABEL)
+    labels.update([SHARED_LABEL] if volumes and all(SHARED_LABEL in mount.labels for mount in volumes) else ())
     nodes = [copy.node_id for copy in copies]
     unread = [id for id in snapshot.nodes if name.startswith("/") or (Kind.VOLUME, id) not in snapshot.listed_on]
     sharing = "shared" if SHARED_LABEL in labels else _sharing(snapshot, name, settings, nodes, unread)
@@ -300,12 +302,24 @@ def _has_left(snapshot: Snapshot, service: Service, use: DataUse, here: DataCopy
         # A pin counts only if the age of this copy is unknown.
         own = [text for text in service.constraints if text != service.labels.get(PINNED_LABEL) or not here.volume]
         return not is_explained and there.first < here.first and not _only(node, own, snapshot)
-    arrivals = [here.first] if service.replicas == 1 else [one.start for one in _own(here, use)]
-    if not here.marked and min(arrivals, default=math.inf) > there.first:
+    arrival = min((one.start for one in _own(here, use)), default=math.inf)
+    if service.replicas != 1:
+        is_later = arrival > there.first
+    elif all(_may_predate(copy, service, snapshot) for copy in (here, there)):  # their ages do not tell its origin
+        is_later = arrival > before[0].start
+    else:
+        is_later = here.first > there.first
+    if is_later and not here.marked:
         return True
     # The replica is back on its original copy.
     away = sum((one.end or use.start) - one.start for one in before if one.start > here.marked)
     return away > _ESTABLISHED and not _only(node, service.constraints, snapshot)
+
+
+def _may_predate(copy: DataCopy, service: Service, snapshot: Snapshot) -> bool:
+    """Before version 23, Docker reports a volume's last change as its creation."""
+    is_old_engine = is_older(snapshot.nodes[copy.node_id].engine_version, (23, 0))
+    return copy.volume is not None and (is_old_engine or copy.first < (service.created or 0.0) - _SLACK)
 
 
 def has_pin(service: Service) -> bool:

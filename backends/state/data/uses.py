@@ -52,9 +52,13 @@ def _by_tasks(snapshot: Snapshot, service: Service, name: str) -> Iterator[DataU
     latest = {t.replica: t for t in tasks if (t.container_id or t.state == "running") and not t.is_delayed}
     wanted = {task.replica for task in index.tasks_of(service.id) if task.is_desired}  # a removed replica keeps history
     failing: dict[tuple[int, str], bool] = {}
+    waits: dict[tuple[int, str], bool] = {}
     for task in tasks:
-        node, started = snapshot.nodes[task.node_id], _has_started(task, snapshot, failing.get(task.replica, False))
-        failing[task.replica] = task.failed and not started
+        is_first = (task.created or 0.0) - (service.created or 0.0) < FALSE_START
+        delay = service.restart.delay * waits.get(task.replica, not is_first)
+        follows = failing.get(task.replica, False)
+        node, started = snapshot.nodes[task.node_id], _has_started(task, snapshot, delay, follows)
+        failing[task.replica], waits[task.replica] = (task.failed or follows) and not started, task.failed
         if mounts := [mount for mount in task.mounts if store_name(mount, service, task.slot, node) == name]:
             # The tasks of a node that is down keep their last state.
             running = task.state in ("starting", "running") and node.state != "down"
@@ -73,17 +77,17 @@ def _by_tasks(snapshot: Snapshot, service: Service, name: str) -> Iterator[DataU
             )
 
 
-def _has_started(task: Task, snapshot: Snapshot, follows_false_start: bool) -> bool:
+def _has_started(task: Task, snapshot: Snapshot, delay: float, follows_false_start: bool) -> bool:
+    """``delay`` is the restart delay that the task may have waited out, for which it already has a container."""
     if not task.is_over:
         return task.state in ("starting", "running")
-    container = snapshot.containers.get(task.container_id)
-    if not task.container_id or task.state == "rejected" or (container and container.state == "created"):
+    container, is_refused = snapshot.containers.get(task.container_id), task.state == "rejected" and not task.is_evicted
+    if not task.container_id or is_refused or (container and container.state == "created"):
         return False
-    is_brief = (task.since or 0.0) - (task.created or 0.0) < FALSE_START
+    is_brief = (task.since or 0.0) - (task.created or 0.0) < FALSE_START + delay and (task.exit_code or 0) <= 128
     if task.state == "failed":
-        return task.message != "starting" and not (is_brief and (task.exit_code or 0) <= 128)
-    # A task that waits out the restart delay already has a container.
-    return not (is_brief and follows_false_start and not task.exit_code)
+        return task.message != "starting" and not is_brief
+    return not (is_brief and follows_false_start)
 
 
 def _by_containers(snapshot: Snapshot, name: str) -> Iterator[DataUse]:

@@ -102,8 +102,14 @@ class WhyPage(FactsPage):
 
     @property
     def idle_actions(self) -> frozenset[str]:
-        has = {"cause.fix": self._shown and self._shown.fix, "cause.next": self._others, "cause.accept": self._accepts}
+        has = {"cause.fix": self._runnable, "cause.next": self._others, "cause.accept": self._accepts}
         return frozenset(id for id, value in has.items() if not value)
+
+    @property
+    def _runnable(self) -> Fix:
+        """The fix, or else the command in the advice, whose confirmation repeats its condition."""
+        fix = self._shown.fix if self._shown else NO_FIX
+        return fix.withheld or fix
 
     @property
     def _copies(self) -> str:
@@ -220,6 +226,8 @@ class WhyPage(FactsPage):
             if self._accepts and not self.ui.session.readonly:
                 back = hint("cause.fix", "return to the data") if entry.fix else ()
                 connect = spaced(back, hint("cause.accept", f"accept the {self._copies} in use"), connect)
+            if entry.fix.withheld and not self.ui.session.readonly:
+                connect = spaced(hint("cause.fix", "preview the advised command"), connect)
             entry = replace(entry, compose=(*applied, *entry.compose))
             sheet.entry(entry, keys=spaced(run, hint("page.copy", "copy")), connect=connect)
             if entry.diagnosis is None:
@@ -277,7 +285,7 @@ class WhyPage(FactsPage):
 
     def _fix(self) -> None:
         entry = self._shown
-        self._run(entry.fix if entry else NO_FIX, f"Return {entry.name} to its data" if entry and self._accepts else "")
+        self._run(self._runnable, f"Return {entry.name} to its data" if entry and self._accepts else "")
 
     def _run(self, chosen: Fix, goal: str) -> None:
         from tui.screens.change.fix import FixOffer

@@ -110,7 +110,8 @@ class Hazards:
             is_older = copies.isdisjoint(self._current) and all(map(data.copy_on, copies))
             outcomes.append(f"on {'an older' if is_older else 'a different'} copy on {listing(self._names(copies), 3)}")
         certain = certain and leaves and bool(is_known)
-        effect = replace(effect, certain=certain, on_copy=bool(copies), note=", or ".join(outcomes))
+        doubt = ", unless the storage is shared" * bool(outcomes and data.sharing == "unknown")
+        effect = replace(effect, certain=certain, on_copy=bool(copies), note=", or ".join(outcomes) + doubt)
         if usable or leaves:
             yield from (replace(effect, node=name) for name in self._names(homes))
 

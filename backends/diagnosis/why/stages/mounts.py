@@ -18,6 +18,8 @@ from backends.diagnosis.why.rules import certain, is_typo, on_error, other_nodes
 from backends.model import Kind, Node
 from backends.model.spec import Spec, nested
 from backends.state.constraints import matching_nodes
+from backends.state.data.stores import DataStore, stores_of
+from backends.state.data.unmounts import has_stored_nothing
 from backends.state.relations import relations
 from backends.util.quoting import command_line
 from backends.util.wording import listing
@@ -104,6 +106,14 @@ def _elsewhere(case: Case, holders: list[Node]) -> str:
     return "".join(f"The path {verb} missing on {listing(sorted(names), 6)}. " for verb, names in groups if names)
 
 
+def _data_at_risk(case: Case, mount: Spec) -> DataStore | None:
+    """Returns the store behind a writable mount, unless the service is known to have no data in it."""
+    for own, data in () if case.service.mode.is_global else stores_of(case.service, case.snapshot):
+        if own.target == mount.get("Target") and not (own.read_only or data.disposable):
+            return None if has_stored_nothing(case.service, own, data, case.snapshot) else data
+    return None
+
+
 def _missing_path(case: Case, path: str, mount: Spec) -> Explanation:
     cause, message = Cause.BIND_SOURCE_MISSING, f"the bind source {path} does not exist on {case.node}"
     folder, name = posixpath.split(path.rstrip("/"))
@@ -114,6 +124,10 @@ def _missing_path(case: Case, path: str, mount: Spec) -> Explanation:
     if _mode(case, case.task.node_id, path):
         fix = case.update("--force") if case.service.running < case.service.desired else NO_FIX
         return certain(cause, f"the bind source {path} was missing, but exists now", fix=fix)
+    data = _data_at_risk(case, mount)
+    if data and (copy := data.copy_on(case.task.node_id)) and copy.uses:
+        advice = f"The service has used that path there. Restore it, or mount its file system on {case.node}."
+        return certain(cause, message, advice=advice)
     used = {one.source for service in case.snapshot.services.values() for one in service.mounts}
     near = [one for one in names if one != name and is_typo(name, one) and posixpath.join(folder, one) not in used]
     if near and not holders and mount.get("Source") == path:
@@ -131,6 +145,7 @@ def _missing_path(case: Case, path: str, mount: Spec) -> Explanation:
         more = (source for source, one in others.items() if _is_directory(source, one))
         fix = Fix.of(FixEffect.DIRECTORY, "mkdir -p", path, *more).on(case.node)
         fix = fix.warned("A new directory is empty. If it should hold data, copy or mount that instead.")
+        fix = replace(fix, condition="First make sure that the service had no data there.") if data else fix
         advice = "Swarm does not create bind sources: every node that may run the service needs the path and its data."
     if holders:
         message += f", only on {listing([node.name for node in holders], 2)}"

@@ -193,7 +193,7 @@ def test_no_false_alarm(mount, more):
     ("swarm", "mount", "expected"),
     [
         (Swarm(), DATA, (LOSES, MISSES)),
-        (Swarm("", "w1 w2"), DATA, (LOSES, MISSES)),
+        (Swarm("", "w1 w2"), DATA, (LOSES, f"{MISSES[:-1]}, unless the storage is shared.")),
         (Swarm(), NFS, (LOSES, MISSES)),
         (Swarm("mgr w1 w2", options={"type": "nfs"}), DATA, (STOPS,)),
         (Swarm("mgr", "w1 w2", {"type": "nfs"}), DATA, (STOPS,)),
@@ -318,7 +318,7 @@ def test_service_beside_a_container(state, writes):
     [
         ("mgr", "a:1", (STOPS, "old adds a second writer to data: db.1 is running on mgr.")),
         ("mgr", "other", (NONE, "old adds a second writer")),
-        ("w1", "a:1", (NONE, "The data in data stays on w1: old starts without it.")),
+        ("w1", "a:1", (NONE, "The data in data stays on w1: old starts without it, unless the storage is shared.")),
     ],
 )
 def test_container_beside_a_service(node, image, expected):

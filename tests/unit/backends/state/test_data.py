@@ -69,6 +69,14 @@ def bind(path: str, **tables: tuple[str, ...]) -> Snapshot:
     return replace(swarm("ab", mount=MountSpec(type="bind", source=path)), network_mounts=tables)
 
 
+def labelled(snapshot: Snapshot, ids: str) -> Snapshot:
+    shared = (
+        changed(one, labels={"dnet-tui.shared": "true"}) for one in snapshot.volumes.values() if one.node_id in ids
+    )
+    return replace(snapshot, volumes=snapshot.volumes | {one.id: one for one in shared})
+
+
+EVICTED, GAVE_UP = "assigned node no longer meets constraints", {"state": "failed", "exit_code": 1}
 #: The node with the data; with a question mark if that is only suspected.
 CASES = {
     "stayed": (swarm("aaa", volumes="a"), ""),
@@ -89,6 +97,12 @@ CASES = {
     "never started": (with_first_task(swarm("ab", volumes="ab"), state="failed", message="starting"), ""),
     "gave up at once": (with_first_task(swarm("ab", volumes="ab"), state="failed", exit_code=1, since=T + 2), ""),
     "crashed": (with_first_task(swarm("ab", volumes="ab"), state="failed", exit_code=1), "a"),
+    "node label removed": (with_first_task(swarm("ab", volumes="ab"), state="rejected", error=EVICTED), "a"),
+    "gave up after the restart delay": (with_first_task(swarm("ab", created=T - 99), **GAVE_UP, since=T + 12), ""),
+    "volumes made beforehand": (swarm("ba", volumes="ab", step=1, created=T + 50), "b"),
+    "volumes made beforehand, returned": (swarm("bab", volumes="ab", step=1, created=T + 50), ""),
+    "only one copy is labelled shared": (labelled(swarm("ab", volumes="ab"), "a"), "a"),
+    "all copies are labelled shared": (labelled(swarm("ab", volumes="ab"), "ab"), ""),
     "mount added by the update": (with_first_task(swarm("ab"), mounts=()), ""),
     "replicas swapped": (swarm("ab", "ba"), ""),
     "replicas swapped their own volumes": (swarm("ab", "ba", mount=MountSpec(source="d{{.Task.Slot}}")), "ab"),

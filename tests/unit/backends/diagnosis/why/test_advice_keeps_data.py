@@ -29,12 +29,14 @@ from tests.unit.backends.diagnosis.why.cases import NODES, NOW, case_of
 VOLUME = MountSpec(type="volume", source="data", target="/data")
 BIND = MountSpec(type="bind", source="/srv/db", target="/data")
 OLD = Volume(name="data", node_id="n0", created=NOW - 9000)
+OLD_TASK = Task(id="t0", service_id="s1", node_id="n1", slot=1, state="shutdown", created=NOW - 50)
 REJECTED = {"state": "rejected", "container_id": ""}
 RUNNING = {"state": "running", "desired_state": "running", "error": ""}
 
 
 def with_data(mount=VOLUME, task=(), **fields):
     """The data is on ``w1``."""
+    fields["snapshot"] = {"taken": NOW, **fields.get("snapshot", {})}
     return case_of(mounts=(mount,), task={"mounts": (mount,), "created": NOW - 9000, **dict(task)}, **fields)
 
 
@@ -114,6 +116,32 @@ def test_a_missing_file_does_not_send_a_service_to_a_newer_or_retired_volume(is_
     assert diagnose(case).explanation.cause is ServiceCause.NOT_IN_MOUNT
 
 
+def test_a_label_for_a_node_that_may_lack_the_data_has_a_condition():
+    case = with_data(task={"created": NOW - 3}, constraints=("node.labels.db==yes",))
+    fix = keeping_data(remedy_fix(remedies(placement(case.service, case.snapshot), case.snapshot)[0]), case.snapshot)
+    assert not fix
+    assert "First make sure that the data in data is on" in fix.withheld.warning
+    assert fix.warning.endswith(f"Only then run: {fix.withheld}")
+
+
+@pytest.mark.parametrize(
+    ("history", "advice"),
+    [
+        ({"created": NOW - 10}, ""),
+        ({}, "had no data there. Only then run on w1: mkdir -p /srv/db"),
+        (
+            {"snapshot": {"tasks": {"t0": replace(OLD_TASK, container_id="c0", mounts=(BIND,), since=NOW)}}},
+            "Restore it",
+        ),
+    ],
+)
+def test_a_bind_source_is_created_only_if_it_never_held_data(history, advice):
+    spec = {"ContainerSpec": {"Mounts": [{"Type": "bind", "Source": "/srv/db", "Target": "/data"}]}}
+    error, task = "bind source path does not exist: /srv/db", REJECTED | {"created": NOW - 10}
+    found = diagnose(with_data(BIND, task, error=error, spec=spec, **history)).explanation
+    assert (str(found.fix), advice in found.advice) == ("" if advice else "mkdir -p /srv/db", True)
+
+
 def test_no_rule_overrides_task_history():
     assert not checked(with_data(), "update --constraint-add node.hostname==m1 app")
 
@@ -187,7 +215,7 @@ async def test_a_trace_asks_the_nodes_about_unknown_storage(mount, reads):
 
 
 BRIEF = {"created": NOW - 3}
-EARLIER = {"tasks": {"t0": Task(id="t0", service_id="s1", node_id="n1", slot=1, state="shutdown", created=NOW - 50)}}
+EARLIER = {"tasks": {"t0": OLD_TASK}}
 
 
 @pytest.mark.parametrize(
