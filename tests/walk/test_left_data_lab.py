@@ -124,7 +124,8 @@ def test_no_fix_unmounts_data_after_a_crash_loop(site):
     assert entry["fix"].endswith(f"docker service rollback {site.name}")
     assert command == f"docker service update --mount-rm /d {site.name}"
     assert condition.endswith(f"can do without the data in {site.name}.")
-    assert json.loads(site.run("plan", "--json", "--", *command.split()))[0]["danger"] == "loses"
+    effects = json.loads(site.run("plan", "--json", "--", *command.split()))[-1]["effects"]
+    assert ("unmount", "loses") in [(effect["action"], effect["risk"]) for effect in effects]
 
 
 @pytest.mark.slow

@@ -23,11 +23,9 @@ def data_nodes(service: Service, snapshot: Snapshot) -> set[str]:
 
 
 def is_located(service: Service, snapshot: Snapshot) -> bool:
-    """False if a node that was not read may have newer data. A task of a crash loop proves nothing."""
-    return all(
-        not data.unknown or any(c.marked or not all(u.is_brief(snapshot.taken) for u in c.uses) for c in data.copies)
-        for _, data in stores_at_risk(service, snapshot)
-    )
+    """False if a node that was not read may have newer data."""
+    stores = (data for _, data in stores_at_risk(service, snapshot))
+    return all(not data.unknown or data.has_lasting_history(snapshot.taken) for data in stores)
 
 
 def can_leave_data(service: Service, snapshot: Snapshot) -> bool:

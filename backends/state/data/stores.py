@@ -113,6 +113,10 @@ class DataStore(Value, frozen=True, kw_only=True):
         is_apart = any(one.isdisjoint(other) for one in written for other in nodes.values())
         return nodes if is_apart and self.at_risk and self.kind == "volume" else {}
 
+    def has_lasting_history(self, now: float) -> bool:
+        """Like ``has_history``, but ignores a task that has only just started, as one in a crash loop often has."""
+        return any(copy.marked or not all(use.is_brief(now) for use in copy.uses) for copy in self.copies)
+
     def nodes_to_ask(self, snapshot: Snapshot) -> set[str]:
         """Even without a copy, the connected node may know that the storage is shared."""
         return {snapshot.node_id, *(copy.node_id for copy in self.copies)}
