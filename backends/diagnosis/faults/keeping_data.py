@@ -63,7 +63,7 @@ def keeping_data(fix: Fix, snapshot: Snapshot) -> Fix:
     if conditions:
         amended = amended.warned(" ".join((fix.warning, *conditions)).strip())
         command = f"Only then run{fix.node and f' on {fix.node}'}: {amended}"
-        return Fix(withheld=amended).warned(f"{amended.warning} {command}")
+        return Fix(withheld=amended).warned(" ".join((*conditions, command)))
     return amended.warned(" ".join((fix.warning, *new)).strip()) if new else fix
 
 
