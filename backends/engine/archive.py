@@ -21,8 +21,10 @@ from backends.engine.exec import Caller
 from backends.engine.paths import segment, target
 from backends.engine.responses import COMPRESSED_STREAM, EngineResponse, error_message, is_compressed, status_error
 from backends.engine.threads import LoopCalls
-from backends.model.api import EngineStream, PathStat
-from backends.util.errors import BadResponse, Disconnected, NotFound
+from backends.model.api import EngineStream, Json, PathStat
+from backends.model.spec import as_object, nested
+from backends.util.errors import BackendError, BadResponse, Disconnected, NotFound
+from backends.util.versions import is_older
 
 if TYPE_CHECKING:
     from backends.engine.sdk import SdkRequest
@@ -33,6 +35,9 @@ _IDLE_TIMEOUT = 120.0
 _BUFFER = 1024 * 1024
 #: Bytes per read from a socket, and per write through the event loop, which may have to encrypt them.
 _PIECE = 256 * 1024
+#: The API version of Docker 24.
+_LEAK_FIXED = (1, 43)
+MOUNT_LEAK = "The container mounts Docker's data root. Before Docker 24, the copy API then exhausts the node's mounts."
 #: Bits of Go's ``os.FileMode``.
 _GO_FOLDER, _GO_LINK = 1 << 31, 1 << 27
 #: Device, pipe, socket, character device, irregular.
@@ -162,9 +167,29 @@ def _archive(container_id: str) -> str:
     return f"/containers/{segment(container_id)}/archive"
 
 
+def doubles_mounts(inspected: Json, api_version: str) -> bool:
+    """Returns whether each archive request would double a container's mounts, until its node can mount nothing more.
+
+    Before Docker 24, that happens to a running container that mounts Docker's data root, as node-exporter does.
+    """
+    container = as_object(inspected)
+    root = str(nested(container, "GraphDriver", "Data", "MergedDir") or "")
+    sources = (mount.get("Source") for mount in container.get("Mounts") or () if mount.get("Type") == "bind")
+    is_inside = any(source and root.startswith(f"{source.rstrip('/')}/") for source in sources)
+    return is_inside and bool(nested(container, "State", "Running") and is_older(api_version, _LEAK_FIXED))
+
+
+async def _refuse_leak(engine: Caller, container_id: str) -> None:
+    if is_older(engine.api_version, _LEAK_FIXED):
+        inspected = await engine.request("GET", f"/containers/{segment(container_id)}/json")
+        if doubles_mounts(inspected, engine.api_version):
+            raise BackendError(MOUNT_LEAK)
+
+
 async def stat(engine: Caller, container_id: str, path: str) -> PathStat | None:
     """Returns the metadata of a path in a container, including a symlink's target; ``None`` if it is missing."""
     try:
+        await _refuse_leak(engine, container_id)
         request = target(_archive(container_id), engine.api_version, {"path": path})
         response = await engine.http.request("HEAD", request, _IDLE_TIMEOUT)
         path_stat = json.loads(base64.b64decode(response.headers.get("x-docker-container-path-stat") or "e30="))
@@ -198,6 +223,7 @@ async def read(engine: Caller, container_id: str, path: str, consume: Callable[[
         connection.perform("GET", _archive(container_id), {"path": path})
         return consume(io.BufferedReader(connection))
 
+    await _refuse_leak(engine, container_id)
     return await _in_thread(engine, request)
 
 
@@ -208,6 +234,7 @@ async def write(
 
     A file may replace a directory only if ``over_folders`` is set.
     """
+    await _refuse_leak(engine, container_id)
     params = ({} if over_folders else {"noOverwriteDirNonDir": "true"}) | {"path": folder}
     await _in_thread(engine, lambda connection: connection.perform("PUT", _archive(container_id), params, produce))
 

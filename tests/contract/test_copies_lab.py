@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 import subprocess
 import tempfile
@@ -33,6 +34,7 @@ from tui.headless.settle import ConnectedCluster
 pytestmark = pytest.mark.lab
 #: All containers share a 2 MB volume at /data. ``box`` holds the files to compare, and is used to inspect results.
 _CONTAINERS = {
+    "exporter": ("run", "-d", "-v", "/var/lib:/host:ro"),
     "box": ("run", "-d", "--tmpfs=/mem", "-v", "copy-inner:/data/site/inner"),
     "hardened": ("run", "-d", "--cap-drop=ALL", "--user=1000:1001", "--tmpfs=/mem:uid=1000,mode=700"),
     "bare": ("run", "-d", "--tmpfs=/mem"),
@@ -316,6 +318,19 @@ async def test_tmpfs_is_read_by_the_container_or_refused(
     # THEN copying a parent directory reports the skipped mount
     await bench.cp("copy-bare:/", str(tmp_path))
     assert "skipped: /mem is a tmpfs or kernel mount" in capsys.readouterr().err
+
+
+async def test_a_container_that_mounts_the_data_root_gains_no_mounts(bench: Bench, tmp_path: Path) -> None:
+    # GIVEN a container like node-exporter
+    bench.sh("echo data >/tmp/a", "exporter")
+    container, count = bench.container("exporter"), "wc -l /proc/self/mountinfo"
+    before = bench.sh(count, "exporter")
+    # WHEN its files are read, also past the file browser's own check, THEN its mounts stay the same
+    await bench.cp("copy-exporter:/tmp/a", str(tmp_path))
+    assert [entry.name for entry in (await list_folder(bench.cluster, container, "/tmp")).entries] == ["a"]
+    with contextlib.suppress(BackendError):
+        await bench.cluster.engine.path_stat(container.id, "/tmp/a")
+    assert ((tmp_path / "a").read_text(), bench.sh(count, "exporter")) == ("data\n", before)
 
 
 async def test_non_utf8_name_round_trips(bench: Bench, tmp_path: Path) -> None:
