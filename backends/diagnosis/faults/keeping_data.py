@@ -94,7 +94,8 @@ def _conditions(restart: Restart, snapshot: Snapshot) -> Iterator[str]:
     service, after = restart.service, restart.after
     if names := unmounted_data(service, after, snapshot):
         yield f"First make sure that {service.name} can do without the data in {listing(names)}."
-    eligible = [node.id for node in matching_nodes(snapshot.nodes.values(), after.constraints) if node.takes_tasks]
+    constraints = after.constraints if restart.is_update else service.constraints
+    eligible = [node.id for node in matching_nodes(snapshot.nodes.values(), constraints) if node.takes_tasks]
     for mount, data in stores_of(after, snapshot):
         if nodes := sorted(map(snapshot.node_name, data.lacking(mount, eligible))):
             yield f"First create the shared volume {data.name} on {listing(nodes, 3)}, or tasks get an empty one."

@@ -15,7 +15,6 @@ from backends.diagnosis.why.queries import GossipPortQuery, Query, RegistryQuery
 from backends.model import Kind, Snapshot, Task
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.unprompted import unprompted_engine
-from backends.state.data.advice import is_located
 from backends.state.data.problems import with_data
 from backends.state.data.stores import stores_at_risk
 from backends.state.evaluation import services_health
@@ -130,10 +129,11 @@ async def _complete_snapshot(cluster: Cluster, kinds: set[Kind]) -> Snapshot:
 async def _read_data(cluster: Cluster, ids: Collection[str], limit: float) -> None:
     """Asks the nodes where the services' data is, and whether it is shared, unless that is known."""
     snapshot, nodes = cluster.snapshot, set[str]()
-    for service in (one for one in with_data(snapshot) if one.id in ids):
-        stores = (data for _, data in stores_at_risk(service, snapshot))
-        nodes.update(id for data in stores if data.sharing == "unknown" for id in data.nodes_to_ask(snapshot))
-        nodes.update(() if is_located(service, snapshot) else snapshot.nodes)
+    for _, data in (pair for one in with_data(snapshot) if one.id in ids for pair in stores_at_risk(one, snapshot)):
+        if data.sharing == "unknown":
+            nodes |= data.nodes_to_ask(snapshot)
+        if data.kind == "volume" and not data.has_lasting_history(snapshot.taken):
+            nodes.update(data.unknown)
     if nodes:
         await cluster.read_storage(nodes, limit=2 * limit)
 
