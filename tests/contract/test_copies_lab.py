@@ -34,7 +34,6 @@ from tui.headless.settle import ConnectedCluster
 pytestmark = pytest.mark.lab
 #: All containers share a 2 MB volume at /data. ``box`` holds the files to compare, and is used to inspect results.
 _CONTAINERS = {
-    "exporter": ("run", "-d", "-v", "/var/lib:/host:ro"),
     "box": ("run", "-d", "--tmpfs=/mem", "-v", "copy-inner:/data/site/inner"),
     "hardened": ("run", "-d", "--cap-drop=ALL", "--user=1000:1001", "--tmpfs=/mem:uid=1000,mode=700"),
     "bare": ("run", "-d", "--tmpfs=/mem"),
@@ -79,9 +78,12 @@ def node(lab: Lab, request: pytest.FixtureRequest) -> Iterator[LabNode]:
         node.docker(
             "run", "-d", "--name=copy-mounted", "--network=none", "--cap-drop=ALL", "-v", bind, BOX, "sleep", "999"
         )
+        node.docker(
+            "run", "-d", "--name=copy-exporter", "--network=none", "-v", "/var/lib:/host:ro", BOX, "sleep", "999"
+        )
         yield node
     finally:
-        node.docker("rm", "-f", *(f"copy-{name}" for name in (*_CONTAINERS, "mounted")))
+        node.docker("rm", "-f", *(f"copy-{name}" for name in (*_CONTAINERS, "mounted", "exporter")))
         node.docker("volume", "rm", "-f", "copy-small", "copy-inner")
 
 
