@@ -29,6 +29,8 @@ from backends.util.wording import duration, listing
 _POLL, _STOP_MARGIN, _ASSIGN_TIMEOUT = 0.2, 60.0, 20.0
 #: Seconds beyond its grace period for a task that is on other data, whose node may be down.
 _KILL_MARGIN = 5.0
+#: Seconds after which a task without a node, or not accepted by it, is stalled. A crash loop passes these states too.
+_STALL = 3.0
 _KILLED = "137"
 
 
@@ -108,7 +110,7 @@ async def _start(run: ProcedureRun[Any], users: DataUsers) -> None:
     """
     problems, unhealthy = await launch(run, users)
     for user in users.services:
-        if user.id in unhealthy and _is_stalled(await tasks_of(run, user)):
+        if user.id in unhealthy and await _is_stalled(run, user):
             problems[user.id] = unhealthy.pop(user.id)
         if user.id not in problems:
             await release(run, [user], partial(_confined, run, user) if user.id in unhealthy else None)
@@ -117,15 +119,20 @@ async def _start(run: ProcedureRun[Any], users: DataUsers) -> None:
         raise BackendError(" ".join(problems.values()))
 
 
-def _is_stalled(tasks: Sequence[Task]) -> bool:
+async def _is_stalled(run: ProcedureRun[Any], user: ServiceUser) -> bool:
     """Whether Swarm may never start a replica by itself, so that ``recover`` must do it.
 
     A node with a full disk loses the tasks that it is assigned. Releasing a service would strand a pending replica.
     """
-    active = [task for task in tasks if task.is_active]
-    if any(task.state == "assigned" for task in active) or len({bool(task.node_id) for task in active}) > 1:
-        return True
-    return any(map(lacked_space, tasks)) and not (active and all(task.is_up for task in active))
+    deadline = run.clock.monotonic() + _STALL
+    while True:
+        tasks = await tasks_of(run, user)
+        active = [task for task in tasks if task.is_active]
+        if all(task.state != "assigned" for task in active) and len({bool(task.node_id) for task in active}) < 2:
+            return any(map(lacked_space, tasks)) and not (active and all(task.is_up for task in active))
+        if run.clock.monotonic() > deadline:
+            return True
+        await run.clock.sleep(_POLL)
 
 
 def _confined(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> Spec:
@@ -159,7 +166,7 @@ async def launch(run: ProcedureRun[Any], users: DataUsers) -> tuple[dict[str, st
     for user in users.services:
         with trying(user.id, user.name):
             if user.replicas != 0 and holder(spec := (await run.service(user.id)).get("Spec", {})):
-                if run.resumed and _is_stalled(await tasks_of(run, user)):
+                if run.resumed and await _is_stalled(run, user):
                     await hold(run, user)
                     spec = stopped(spec)
                 await _scale_up(run, user, spec)

@@ -114,7 +114,7 @@ async def test_a_service_that_stays_unhealthy_blocks_nothing(swarm, file, verb):
     swarm.server.world.failing.append(("nginx", 1, "corrupt"))
     # WHEN it is backed up or restored THEN that fails, but ends with the service pinned
     result, _ = await swarm.do(f"dnet-tui {verb} {file}")
-    assert (result.status, "recover" in result.text) == ("failing", False)
+    assert (result.status, "recover" in result.text) == ("failing", False), result.text
     assert swarm.spec("db")["Labels"] == {"dnet-tui.pinned": f"node.hostname=={SOURCE}"}
     # AND the next backup and restore work
     await run(swarm, f"backup db {file}.next")
