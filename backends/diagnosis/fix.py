@@ -139,6 +139,12 @@ class Fix:
     def warned(self, warning: str) -> Fix:
         return replace(self, warning=redacted_text(warning))
 
+    def only_after(self, *conditions: str) -> Fix:
+        """Withholds the steps. The result's warning states the conditions, and then the command."""
+        withheld = self.warned(" ".join((self.warning, *conditions)).strip())
+        command = f"Only then run{self.node and f' on {self.node}'}: {self}"
+        return Fix(withheld=withheld).warned(" ".join((*conditions, command)))
+
     def branch(self, operator: Literal["&&", "||"], other: Fix) -> Fix:
         """Makes one step of two commands, the second of which depends on the exit code of the first."""
         return Fix.chain(self, other)._as_step(f"{self} {operator} {other}")

@@ -45,7 +45,7 @@ class Site:
         return done.stdout if "--json" in args else done.stdout + done.stderr
 
     def why(self):
-        return json.loads(self.run("why", "--json", self.name, code=1))
+        return json.loads(self.run("why", "--json", "--timeout", "30", self.name, code=1))
 
 
 @pytest.fixture

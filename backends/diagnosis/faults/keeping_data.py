@@ -61,9 +61,7 @@ def keeping_data(fix: Fix, snapshot: Snapshot) -> Fix:
         notes.append(_restart_note(fix.node, snapshot))
     amended, new = replace(fix, steps=tuple(steps), keeps_data=True), [note for note in notes if note]
     if conditions:
-        amended = amended.warned(" ".join((fix.warning, *conditions)).strip())
-        command = f"Only then run{fix.node and f' on {fix.node}'}: {amended}"
-        return Fix(withheld=amended).warned(" ".join((*conditions, command)))
+        return amended.only_after(*conditions)
     return amended.warned(" ".join((fix.warning, *new)).strip()) if new else fix
 
 

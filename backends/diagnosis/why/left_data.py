@@ -51,7 +51,12 @@ def _fix(problem: DataProblem, snapshot: Snapshot) -> Fix:
         warning += f" Look at both copies first: the one on {home.name} is only known to be older."
     if home.state != "ready":
         warning += f" {home.name} is {home.state}, so the service stops until that node is back."
-    return Fix.chain(*map(Fix.quoted, (FixEffect.SWARM, FixEffect.REPLACE_TASKS), commands)).warned(warning)
+    fix = Fix.chain(*map(Fix.quoted, (FixEffect.SWARM, FixEffect.REPLACE_TASKS), commands)).warned(warning)
+    unread = {id for data in problem.stores for id in data.unknown}
+    if stray.witnessed or not unread:
+        return fix
+    names = listing(sorted(map(snapshot.node_name, unread)), 3)
+    return fix.only_after(f"First make sure that {home.name} has the data, and not {names}.")
 
 
 def _accept(problem: DataProblem, snapshot: Snapshot) -> Fix:
@@ -68,6 +73,8 @@ def _advice(problem: DataProblem, fix: Fix, snapshot: Snapshot) -> Iterator[str]
         yield "Constrain these services to the node with the copy that you need, or use shared storage."
     elif _is_returning(problem, snapshot):
         yield f"It is already pinned, and returns once {snapshot.node_name(problem.strays[0].home)} can run its task."
+    elif fix.withheld:
+        yield fix.warning
     elif not fix:
         yield "No constraint can bring each replica to its data. Use one pinned service per replica, or shared storage."
     else:

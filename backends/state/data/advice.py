@@ -23,9 +23,9 @@ def data_nodes(service: Service, snapshot: Snapshot) -> set[str]:
 
 
 def is_located(service: Service, snapshot: Snapshot) -> bool:
-    """False if a node that was not read may have newer data."""
+    """False if no history tells which of several nodes has the newest data, counting those that were not read."""
     stores = (data for _, data in stores_at_risk(service, snapshot))
-    return all(not data.unknown or data.has_lasting_history(snapshot.taken) for data in stores)
+    return all(data.has_lasting_history(snapshot.taken) or not (data.unknown or data.current[1:]) for data in stores)
 
 
 def can_leave_data(service: Service, snapshot: Snapshot) -> bool:

@@ -305,7 +305,7 @@ def _has_left(snapshot: Snapshot, service: Service, use: DataUse, here: DataCopy
         # Whoever named this node in a constraint has probably copied the data here.
         # A pin counts only if the age of this copy is unknown.
         own = [text for text in service.constraints if text != service.labels.get(PINNED_LABEL) or not here.volume]
-        return not is_explained and there.first < here.first and not _only(node, own, snapshot)
+        return use.started and not is_explained and there.first < here.first and not _only(node, own, snapshot)
     arrival = min((one.start for one in _own(here, use)), default=math.inf)
     if service.replicas != 1:
         is_later = arrival > there.first
@@ -323,7 +323,7 @@ def _has_left(snapshot: Snapshot, service: Service, use: DataUse, here: DataCopy
 def _may_predate(copy: DataCopy, service: Service, snapshot: Snapshot) -> bool:
     """Before version 23, Docker reports a volume's last change as its creation."""
     is_old_engine = is_older(snapshot.nodes[copy.node_id].engine_version, (23, 0))
-    return copy.volume is not None and (is_old_engine or copy.first < (service.created or 0.0) - _SLACK)
+    return copy.volume is not None and (is_old_engine or (copy.volume.created or 0.0) < (service.created or 0.0))
 
 
 def has_pin(service: Service) -> bool:

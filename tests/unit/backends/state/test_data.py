@@ -13,7 +13,7 @@ from backends.diagnosis.why.left_data import diagnose_data
 from backends.history.timeline.folding import fold_timeline
 from backends.history.timeline.sources import Recorded, Sources
 from backends.model import Kind, Mode, MountSpec, Node, Service, Snapshot, Task, Volume
-from backends.state.data.current import copies_of
+from backends.state.data.current import copies_of, possible_homes
 from backends.state.data.marks import marks
 from backends.state.data.problems import data_problems
 from backends.state.data.stores import store
@@ -76,6 +76,12 @@ def labelled(snapshot: Snapshot, ids: str) -> Snapshot:
     return replace(snapshot, volumes=snapshot.volumes | {one.id: one for one in shared})
 
 
+def failing(snapshot: Snapshot) -> Snapshot:
+    tasks = {id: changed(task, **GAVE_UP, since=task.created + 1) for id, task in snapshot.tasks.items()}
+    waiting = Task(id="new", service_id="db", slot=1, state="pending", desired_state="running", created=NOW)
+    return replace(snapshot, tasks={**tasks, waiting.id: waiting})
+
+
 EVICTED, GAVE_UP = "assigned node no longer meets constraints", {"state": "failed", "exit_code": 1}
 #: The node with the data; with a question mark if that is only suspected.
 CASES = {
@@ -100,6 +106,8 @@ CASES = {
     "node label removed": (with_first_task(swarm("ab", volumes="ab"), state="rejected", error=EVICTED), "a"),
     "gave up after the restart delay": (with_first_task(swarm("ab", created=T - 99), **GAVE_UP, since=T + 12), ""),
     "volumes made beforehand": (swarm("ba", volumes="ab", step=1, created=T + 50), "b"),
+    "volumes made just before": (swarm("ba", volumes="ab", step=0.1, created=T + 0.5), "b"),
+    "crash loop, history deleted": (failing(swarm("..bb", volumes="ab")), ""),
     "volumes made beforehand, returned": (swarm("bab", volumes="ab", step=1, created=T + 50), ""),
     "only one copy is labelled shared": (labelled(swarm("ab", volumes="ab"), "a"), "a"),
     "all copies are labelled shared": (labelled(swarm("ab", volumes="ab"), "ab"), ""),
@@ -193,6 +201,23 @@ def test_a_service_that_waits_for_its_data_uses_no_other_copy() -> None:
     # THEN it is no longer displaced, but the place of its data is still known
     assert not data_problems(snapshot)
     assert [stray.home for stray in store(snapshot, "data").strays] == ["a"]
+
+
+def test_an_older_volume_is_only_a_guess_while_nodes_are_unread() -> None:
+    snapshot = swarm("..bb", volumes="ab")
+    for listed_on, is_offered in ((snapshot.listed_on, True), ({}, False)):
+        known = replace(snapshot, listed_on=listed_on)
+        found = diagnose_data(data_problems(known)[0], known, NOW).explanation
+        assert (bool(found.fix), "has the data, and not c. Only then run" in found.advice) == (
+            is_offered,
+            not is_offered,
+        )
+
+
+def test_a_crash_loop_under_new_constraints_may_have_left_its_data_anywhere() -> None:
+    looping = swarm("..aa", volumes="a", constraints=("node.hostname==a",), last_changed=("constraints",))
+    snapshot = replace(failing(looping), listed_on={})
+    assert possible_homes(store(snapshot, "data"), snapshot.services["db"], snapshot) == {"a", "b", "c"}
 
 
 def test_the_fix_opens_the_way_back() -> None:

@@ -116,8 +116,12 @@ def test_a_missing_file_does_not_send_a_service_to_a_newer_or_retired_volume(is_
     assert diagnose(case).explanation.cause is ServiceCause.NOT_IN_MOUNT
 
 
-def test_a_label_for_a_node_that_may_lack_the_data_has_a_condition():
-    case = with_data(task={"created": NOW - 3}, constraints=("node.labels.db==yes",))
+@pytest.mark.parametrize("holders", [(), NODES])
+def test_a_label_for_a_node_that_may_lack_the_data_has_a_condition(holders):
+    # GIVEN no history, and nodes that were not read or that each have a copy
+    copies = (replace(OLD, node_id=id) for id in holders)
+    known = {"volumes": {one.id: one for one in copies}, "listed_on": {(Kind.VOLUME, id): NOW for id in holders}}
+    case = with_data(task={"created": NOW - 3}, constraints=("node.labels.db==yes",), snapshot=known)
     fix = keeping_data(remedy_fix(remedies(placement(case.service, case.snapshot), case.snapshot)[0]), case.snapshot)
     assert not fix
     assert "First make sure that the data in data is on" in fix.withheld.warning
