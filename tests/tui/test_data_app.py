@@ -120,3 +120,21 @@ def test_backups_are_offered_newest_first(tmp_path: Path) -> None:
         os.utime(tmp_path / name, (time, time))
     assert [Path(path).name for path in backups(f"{tmp_path}/")] == ["b.tar", "a.tar"]
     assert backups(f"{tmp_path}/notes")
+
+
+async def test_a_command_with_a_condition_is_previewed_with_it() -> None:
+    async with stage() as s:
+        # GIVEN a new service with a volume, whose label no node has
+        container = {"Image": "nginx", "Mounts": [{"Type": "volume", "Source": "ledger", "Target": "/d"}]}
+        template = {"ContainerSpec": container, "Placement": {"Constraints": ["node.labels.db==yes"]}}
+        spec = {"Name": "ledger", "TaskTemplate": template, "Mode": {"Replicated": {"Replicas": 1}}}
+        await s.app.workspace.cluster.engine.call("POST", "/services/create", body=spec)
+        await s.until(lambda: any(one.name == "ledger" for one in s.app.workspace.ctx.snapshot.services.values()), "it")
+        # WHEN it is explained THEN labelling a node is only advice
+        await s.line("why ledger")
+        await s.see("f preview the advised command")
+        # WHEN that is previewed THEN the confirmation has the command and its condition
+        await s.pilot.press("f")
+        await s.see("esc cancel")
+        await s.see("▲ The task then starts on a node")
+        await s.see("--label-add db=yes")
