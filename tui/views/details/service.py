@@ -326,7 +326,7 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
     if stores := data_of(service, ctx.snapshot):
         data = max(stores, key=lambda data: (bool(data.strays), data.at_risk))
         where = "shared" if data.sharing == "shared" else copies_line(data, ctx.snapshot)
-        name = f"{data.kind} {data.name}" + (f" +{len(stores) - 1}" if stores[1:] else "")
+        name = f"in {data.name}" + (f" +{len(stores) - 1}" if stores[1:] else "")
         rows.append(one_row("data", spaced(where, muted(name)), cells=cells))
     if load := load_row(ctx, service.key, cells):
         rows.append(load)
