@@ -34,6 +34,7 @@ from backends.change.transfer.users import (
     write_effects,
 )
 from backends.model import Kind, Node, Service, Snapshot
+from backends.model.api import Engine
 from backends.model.spec import Spec
 from backends.model.storage import is_shared
 from backends.nodes.cluster_api import Cluster
@@ -65,8 +66,8 @@ async def draft(request: Move, inspector: Inspector, cluster: Cluster, env: Comm
         raise refuse(f"{service.name} has no local data to move", "SERVICE", f"to place it, run {command}")
     if {*sources.values()}.union(*(nodes_of(each, inspector.snapshot) for each in services)) == {node.id}:
         return Compiled(request, ())
-    await reach(cluster, (node.id, *sources.values()), service.image)  # the destination needs that image anyway
-    stores, seconds = await _measured(request, sources, node, inspector.snapshot, cluster)
+    engines = await reach(cluster, (node.id, *sources.values()), service.image)  # the destination needs it anyway
+    stores, seconds = await _measured(request, sources, node, engines, inspector.snapshot, cluster)
     places = [Place(each.source, kind_of(each.name), each.name) for each in stores]
     replaced = [Place(node.id, kind_of(each.name), each.name) for each in stores if each.existed]
     users = await find_users(inspector, cluster, services, places, returns=False)
@@ -113,10 +114,15 @@ async def _read_history(service: Service, chosen: str, inspector: Inspector, clu
 
 
 async def _measured(
-    request: Move, sources: Mapping[str, str], node: Node, snapshot: Snapshot, cluster: Cluster
+    request: Move,
+    sources: Mapping[str, str],
+    node: Node,
+    engines: Mapping[str, Engine],
+    snapshot: Snapshot,
+    cluster: Cluster,
 ) -> tuple[tuple[MovedStore, ...], float]:
     """Returns the stores that are not on shared storage, and the seconds that copying them may take."""
-    engines, stores, seconds, taken = await reach(cluster, (node.id, *sources.values())), [], 0.0, 0
+    stores, seconds, taken = [], 0.0, 0
     relayed = cluster.nodes is not None and not cluster.nodes.relay_service.served.isdisjoint(engines)
     for name, source_id in sources.items():
         source = NodeData(engines[source_id], name, snapshot.node_name(source_id))
