@@ -66,14 +66,17 @@ def outline(plan: Plan, snapshot: Snapshot, *, full: bool = False) -> Outline:
         losses += plan.drain.losses()
     omitted = severe.union(() if full else plan.asides)
     rows = [*_quorum(plan), *_moves(plan, snapshot, full), *_settings(plan, snapshot), *_objects(plan, snapshot)]
+    rows = sorted(rows, key=lambda row: (not row.removes, -row.risk))
+    # These keep their order when the user changes one of them.
+    rows = [Row(row.name, row.now, row.after, row.note, row.risk) for row in plan.rows] or rows
     removes = plan.compiled is not None and any(step.method == "DELETE" for step in plan.compiled.writes)
     return Outline(
         losses,
         [text for text in warnings if text not in omitted],
-        sorted(rows, key=lambda row: (not row.removes, -row.risk)),
+        rows,
         [text for text in (*plan.main, *plan.notes) if text not in omitted],
         any(effect.action is Action.EXPOSE for effect in plan.effects) if plan.services else removes,
-        _downtime(plan.effects, snapshot),
+        "" if plan.rows else _downtime(plan.effects, snapshot),
         [(label, text) for label, text in plan.facts if text not in omitted],
     )
 

@@ -338,7 +338,8 @@ def preview(
         facts.append(("undo", how))
         asides += (how,) if undo.possible else ()
     from_file = isinstance(request, StackDeploy)
-    cautions = (*summary.warnings(effects, moves=description.drain is None, from_file=from_file), *description.cautions)
+    has_table = description.drain is not None or bool(description.rows)
+    cautions = (*summary.warnings(effects, moves=not has_table, from_file=from_file), *description.cautions)
     cautions += tuple(text for pair in pairs for text in unregistered_aliases(*pair, snapshot))
     full_description = replace(description, facts=tuple(facts), cautions=cautions, asides=asides)
     return Plan.of(

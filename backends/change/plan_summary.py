@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from enum import StrEnum
 
+from backends.change.effects import RiskLevel
 from backends.change.predict.drain import Drain
 from backends.change.predict.quorum import QuorumChange
 from backends.change.request import Request, RequestSequence
@@ -94,6 +95,21 @@ class ServiceChange:
 
 
 @dataclass(frozen=True, slots=True)
+class ServiceRow:
+    """How a drain, maintenance or rebalancing treats one service."""
+
+    name: str
+    now: str
+    after: str
+    note: str = ""
+    risk: RiskLevel = RiskLevel.NONE
+    choices: tuple[str, ...] = ()
+    """The values that ``--service NAME=…`` accepts, the current one first."""
+    needs_decision: bool = False
+    """True if the service has local data, and the command does not say what happens to it."""
+
+
+@dataclass(frozen=True, slots=True)
 class Undo:
     """How to revert a docker command after it has been applied."""
 
@@ -134,6 +150,7 @@ class PlanSummary:
     values: tuple[ChangedValue, ...] = ()
     services: tuple[ServiceChange, ...] = ()
     """What happens to each service of a stack."""
+    rows: tuple[ServiceRow, ...] = ()
     footnotes: tuple[str, ...] = ()
     """Warnings that are shown last, so that they do not push the list of changes off the screen."""
     file_notes: tuple[FileNote, ...] = ()

@@ -42,7 +42,8 @@ def verbs_of(noun: str) -> Mapping[str, AnyVerb]:
         return MappingProxyType({})
     declared = [*_declared(f"backends.change.{package}").values()]
     if noun == OWN_PROGRAM:
-        declared += _declared("backends.change.transfer").values()
+        for other in ("transfer", "maintenance"):
+            declared += _declared(f"backends.change.{other}").values()
     verbs = {verb.words[1]: verb for verb in declared if verb.words[0] == noun}
     aliases = {"remove": "rm"} | ({"up": "deploy", "down": "rm"} if noun == "stack" else {})
     return MappingProxyType(verbs | {other: verbs[word] for other, word in aliases.items() if word in verbs})

@@ -110,6 +110,10 @@ class SwarmCluster(EngineCluster):
         return self.engine.link.is_local and self._runs_commands
 
     @property
+    def shares_machine(self) -> bool:
+        return self.engine.link.is_local
+
+    @property
     def _runs_commands(self) -> bool:
         return self.engine.link.lacks(Capability.COMMANDS, self.snapshot.engine) is None
 

@@ -52,14 +52,17 @@ class DemoTransport(SocketLink):
     def program(self, node_id: str, command: str) -> ExecSession:
         """Simulates running one of dnet-tui's helper programs on a node of the demo swarm.
 
-        ``command`` is the command line of either the metrics collector or the probe.
+        ``command`` is the command line of the metrics collector, the probe or a root shell.
         """
+        from backends.demo.host import FakeRootShell
         from backends.demo.metrics import FakeCollector
         from backends.demo.probe_program import FakeInside
         from backends.nodes.metrics.program import command as reads_load
 
         if self._server is None:
             raise Unreachable("The demo has ended.")
+        if command.endswith("exec sh"):
+            return FakeRootShell(self._server, node_id)
         return (FakeCollector if command == reads_load() else FakeInside)(self._server, node_id)
 
     async def host_logs(self, node_id: str) -> str:
@@ -111,7 +114,7 @@ class DemoNodes:
     service. Implements the ``Nodes`` and ``RelayControl`` protocols.
     """
 
-    local, remote, automatic = True, False, False
+    local, remote, automatic, shares_machine = True, False, False, False
     relay_image = ""
     waiting = ()
     confirmation = ""
@@ -127,6 +130,9 @@ class DemoNodes:
 
     def refuses(self, node_id: str) -> bool:
         return node_id not in self.served and self._cluster.snapshot.node_name(node_id) in self._without_ssh
+
+    def covers(self, node_id: str) -> bool:
+        return node_id in self.served
 
     def access_status(self, node_id: str) -> NodeAccessStatus | None:
         if node_id in self.served:

@@ -99,7 +99,7 @@ def load_report(world: World, node_id: str, at: float, interval: float, cpu_time
     cpu_times |= {"": busy} | {id: counters.cpu for id, counters in changed.items()}
     used = sum(counters.memory for counters in changed.values()) + 2 * _GIB
     totals = NodeCounters(busy / 1e9, cores, memory, min(memory, used), 98 * _GIB, 37 * _GIB)
-    return LoadReport(at, interval, 0.4, totals, changed, gone)
+    return LoadReport(at, interval, 0.4, totals, changed, gone, world.machine_of(node_id).needs_reboot)
 
 
 def usage(container: Obj, at: float) -> ContainerCounters:

@@ -57,6 +57,9 @@ class FakeHost:
     """Seconds by which the host's clock is ahead; affects the times in ``GET /info`` and in local events."""
     booted: float = 0.0
     """Time of the host's last boot; 0 stands for a boot several weeks ago."""
+    needs_reboot: bool = False
+    jobs: dict[str, str] = field(default_factory=dict)
+    """The output of each maintenance command since the boot."""
     system_log: list[tuple[float, str, str]] = field(default_factory=list)
     """Entries of the host's system log, as (time, source, message). The source is ``engine`` or ``kernel``."""
 

@@ -58,5 +58,13 @@ STOPPED_LABEL = "dnet-tui.stopped"
 HELD_LABEL = "dnet-tui.held"
 #: Lists the temporary constraints that keep such a service with its data.
 HELD_CONSTRAINTS_LABEL = f"{HELD_LABEL}.constraints"
+#: Set by users on a service that must never get a temporary extra replica.
+SINGLETON_LABEL = "dnet-tui.singleton"
+#: On a service that is scaled for a moment: its own replica count and the temporary one, as in ``1:2``.
+SURGE_LABEL = "dnet-tui.surge"
+#: On a service that waits for a drained node: its own maximum of replicas per node, and the temporary constraints.
+CONFINED_LABEL = "dnet-tui.confined"
+#: On the node that a drain or maintenance has taken out: who started that, and the ID of its record.
+MAINTENANCE_LABEL = "dnet-tui.maintenance"
 #: No node meets this constraint. It stops a global service, which has no replica count to set to 0.
 STOPPED_CONSTRAINT = "node.id==dnet-tui-stopped"

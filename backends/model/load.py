@@ -122,6 +122,8 @@ class NodeLoad(msgspec.Struct, frozen=True, kw_only=True):
     """
     network_hidden: bool = False
     """True if the containers' network counters are not accessible."""
+    reboot_required: bool = False
+    """True if ``/var/run/reboot-required`` exists."""
     problem: str = ""
     """Why there are no metrics, as a sentence fragment."""
 

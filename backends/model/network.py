@@ -70,6 +70,11 @@ class Network(Value, frozen=True, kw_only=True):
     created: float | None = None
 
     @property
+    def balancer_namespace(self) -> str:
+        """The name of the network namespace that contains an overlay's load balancer."""
+        return "ingress_sbox" if self.ingress else f"lb_{self.id[:9]}"
+
+    @property
     def key(self) -> Key:
         return Key(Kind.NETWORK, self.id)
 

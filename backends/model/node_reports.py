@@ -84,6 +84,7 @@ class LoadReport(msgspec.Struct, frozen=True):
     node: NodeCounters
     changed: dict[str, ContainerCounters] = {}
     gone: tuple[str, ...] = ()
+    reboot_required: bool = False
 
 
 class SocketChanges(msgspec.Struct, frozen=True):

@@ -25,9 +25,11 @@ def is_shared(driver: str, filesystem: str) -> bool:
 
 def storage_labels(labels: Mapping[str, str]) -> tuple[str, ...]:
     """Returns which of ``DISPOSABLE_LABEL`` and ``SHARED_LABEL`` are set to true."""
-    return tuple(
-        name for name in (DISPOSABLE_LABEL, SHARED_LABEL) if labels.get(name, "no").lower() in ("", "1", "true", "yes")
-    )
+    return tuple(name for name in (DISPOSABLE_LABEL, SHARED_LABEL) if is_set(labels, name))
+
+
+def is_set(labels: Mapping[str, str], name: str) -> bool:
+    return labels.get(name, "no").lower() in ("", "1", "true", "yes")
 
 
 def bound_path(options: Mapping[str, str]) -> str:

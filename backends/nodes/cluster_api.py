@@ -51,6 +51,10 @@ class Nodes(Protocol):
         """True if the Docker engine that dnet-tui connected to runs on this machine."""
 
     @property
+    def shares_machine(self) -> bool:
+        """Like ``local``, but false in the demo: a reboot of the connected node would end this process."""
+
+    @property
     def waiting(self) -> tuple[tuple[Question, int], ...]:
         """The login prompts that the user has not answered yet, such as a request for a key's passphrase.
 

@@ -50,7 +50,7 @@ function round(    own, cpu, every, mean, name, counters, changed) {
     }
     write(sprintf("{\"load\":{\"at\":%.2f,\"every\":%.2f,\"cost\":%.2f,\"node\":[%s]", \
         now, every, now > began ? (cpu - before) / (now - began) * 100 : 0, node()) \
-        ",\"changed\":{" substr(changed, 2) "},\"gone\":[" substr(gone, 2) "]}}") # mawk formats 8,192 characters at most
+        ",\"changed\":{" substr(changed, 2) "},\"gone\":[" substr(gone, 2) "]" reboot() "}}") # mawk formats 8,192 characters at most
     gone = ""
     rounds++
     due = now + every - 0.1 # lines come each second
@@ -183,6 +183,12 @@ function space(path,    line, parts, command, sizes) {
         }
     close(command)
     return sizes
+}
+
+function reboot(    path, line, exists) {
+    exists = (getline line < (path = "/var/run/reboot-required")) >= 0
+    close(path)
+    return exists ? ",\"reboot_required\":true" : ""
 }
 
 # Returns the fields of node_reports.NodeCounters.

@@ -463,7 +463,8 @@ class Program:
         processes = selected.list_processes() if selected else []
         if processes:  # otherwise it is on another node
             write({"processes": {"of": self.processes_of, "at": now, "processes": processes}})
-        self.load.end("load", node=self.node.read_counters(self.folders), changed=changed, gone=gone)
+        node, reboot = self.node.read_counters(self.folders), os.path.exists("/var/run/reboot-required")
+        self.load.end("load", node=node, changed=changed, gone=gone, reboot_required=reboot)
 
     def read_traffic(self, now: float) -> None:
         """Prints a report of the sockets that the containers have opened and closed since the last report.

@@ -119,6 +119,14 @@ class Commands:
         )
         return name and ("", self.pick(lines))
 
+    def maintenance(self):
+        node = self.node()
+        if any(each["Spec"]["Availability"] == "drain" for each in self.state.nodes.values()):
+            drained = (id for id, each in self.state.nodes.items() if each["Spec"]["Availability"] == "drain")
+            return "", f"dnet-tui activate {self.state.host(self.pick(drained))}"
+        lines = (f"drain --local-data wait {node}", "rebalance", f"maintain --local-data wait --run true {node}")
+        return "", f"dnet-tui {self.pick(lines)}"
+
     def service_update(self):
         if not (name := self.named("services")):
             return None
@@ -418,3 +426,4 @@ STACK_WEIGHTS = {
     **{"project_deploy": 12, "stack_rollback": 9, "stack_operate": 12, "stack_deploy": 3, "stack_rm": 0.3},
     **{"service_update": 4, "service_scale": 1, "service_rollback": 1, "service_rm": 1, "node_update": 3},
 }
+MAINTENANCE_WEIGHTS = {"service_create": 3, "data_create": 1, "service_rm": 1, "maintenance": 7}

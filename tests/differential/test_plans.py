@@ -17,7 +17,15 @@ from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.change.verbs import NOUNS, verbs_of
 from tests.differential import inventory
-from tests.differential.commands import DATA_WEIGHTS, DATABASE, QUICK, QUICK_ROLLOUT, TOO_MUCH, Commands
+from tests.differential.commands import (
+    DATA_WEIGHTS,
+    DATABASE,
+    MAINTENANCE_WEIGHTS,
+    QUICK,
+    QUICK_ROLLOUT,
+    TOO_MUCH,
+    Commands,
+)
 from tests.differential.markers import uses
 from tests.differential.projects import LabProject
 from tests.differential.trial import own_lab
@@ -78,6 +86,15 @@ async def test_stack_commands_on_data(trial, tmp_path):
     await warns("dnet-tui start -d st", "without the data in st_kept")
 
 
+@pytest.mark.slow
+async def test_random_maintenance(trial, tmp_path):
+    # WHEN nodes with random services are drained, activated and maintained THEN the fixture finds no difference
+    commands = Commands(trial.lab, int(os.environ.get("DNET_SEED", "1")), tmp_path, MAINTENANCE_WEIGHTS)
+    while trial.sent.total() < 30:
+        await trial.run(*commands.next(trial.state))
+    assert {f"dnet-tui {verb}" for verb in ("drain", "activate", "maintain")} <= {*trial.sent}, trial.refused
+
+
 async def test_every_verb(trial, tmp_path):
     await _anonymous_volumes(trial)
     await _inherited_volumes(trial)
@@ -85,6 +102,7 @@ async def test_every_verb(trial, tmp_path):
     await _data_stays_behind(trial)
     await _data_is_carried(trial, tmp_path)
     await _marked_nodes(trial)
+    await _maintenance(trial)
     await _no_capacity(trial)
     await _overcommitted(trial, tmp_path)
     await _in_use(trial, tmp_path)
@@ -239,6 +257,31 @@ async def _marked_nodes(trial):
     assert batch.whole.plan.verdict is ConfirmationLevel.CONFIRM
     assert "there is capacity for 1 of 2 tasks" in batch.whole.plan.cautions[0]
     await trial.run("", "service rm pair")
+
+
+async def _maintenance(trial):
+    async def run(line):
+        plan = await trial.run("", f"dnet-tui {line}")
+        assert not trial.refused or line not in trial.refused[-1], trial.refused
+        return {row.name: row.after for row in plan.rows}
+
+    # GIVEN a service with a volume and two without, all on one node
+    for node in ("manager1", "worker2"):
+        await trial.run("", f"node update --availability pause {node}")
+    for options in ("--name solo", "--name quad --replicas 4", "--name books --mount src=books,dst=/db"):
+        await trial.run("", f"service create {QUICK} {QUICK_ROLLOUT} {options} {BOX}")
+    await trial.run("", "node update --availability active worker2")
+    specs = {id: service["Spec"] for id, service in trial.state.services.items()}
+    # WHEN it is drained, activated and maintained, and the replicas are evened out
+    rows = {"books": "waits for node", "quad": "2 extra replicas", "solo": "extra replica"}
+    assert await run("drain --local-data wait worker1") == rows
+    await run("activate worker1")
+    assert await run("rebalance") == {"quad": "2/2"}
+    await run("maintain --local-data wait --run true worker1")
+    # THEN the plans were right, and the specs are as before
+    assert {id: service["Spec"] for id, service in trial.state.services.items()} == specs
+    await trial.run("", "service rm solo quad books")
+    await trial.run("", "node update --availability active manager1")
 
 
 async def _no_capacity(trial):

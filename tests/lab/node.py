@@ -75,6 +75,22 @@ until [ -e "$done" ]; do sleep 0.1; done
 END
 chmod +x /run/sbin/systemctl
 """
+#: The file /run/downtime holds the seconds for which the node stays down.
+_NEW_BOOT = """
+pkill -KILL -f '^sshd.*[@]'
+rm -rf /run/dnet-tui-* /run/reboot-required
+boot=$(mktemp /run/boot.XXXXXX); chmod 644 $boot; cat /proc/sys/kernel/random/uuid >$boot
+mount --bind $boot /proc/sys/kernel/random/boot_id
+sleep $(cat /run/downtime 2>/dev/null || echo 1)
+"""
+_REBOOT = """
+mkfifo /run/reboot
+export restart
+setsid sh -c 'while read -r _ </run/reboot; do sh -c "$restart"; done' </dev/null >/dev/null 2>&1 &
+[ -d /run/sbin ] || { cp -a /usr/local/sbin /run/sbin; mount --bind /run/sbin /usr/local/sbin; }
+printf '#!/bin/sh\\necho >/run/reboot\\n' >/run/sbin/reboot
+chmod +x /run/sbin/reboot
+"""
 
 
 class CommandError(Exception):
@@ -225,6 +241,11 @@ class LabNode:
         """Makes ``systemctl restart docker`` work inside. Call it after anything is mounted on ``/usr``."""
         restart = f"{_END_ENGINE}\n{self._engine_command()}\nuntil docker info; do sleep 0.1; done"
         self._shell(f"restart={shlex.quote(restart)}\n{_SYSTEMCTL}")
+
+    def add_reboot(self) -> None:
+        """Makes ``reboot`` work inside: it restarts the engine, drops the logins, and changes the boot ID."""
+        restart = f"{_END_ENGINE}\n{_NEW_BOOT}\n{self._engine_command()}"
+        self._shell(f"restart={shlex.quote(restart)}\n{_REBOOT}")
 
     def stop_sshd(self) -> None:
         """End sshd and its sessions."""

@@ -16,6 +16,7 @@ from tui.actions.inspection import INSPECTION, PAGE_KEYS
 from tui.actions.journal import JOURNAL
 from tui.actions.keys.form_keys import FORM_KEYS
 from tui.actions.keys.page_keys import PAGE_MODE_KEYS
+from tui.actions.maintenance import MAINTENANCE
 from tui.actions.navigate import EVERYWHERE, MOVES, PANES, VIEW_ACTIONS
 from tui.actions.network.capturing import CAPTURING
 from tui.actions.network.doctor import DOCTOR_ACTIONS
@@ -70,6 +71,7 @@ ACTIONS: tuple[ActionSpec, ...] = (
     *STACKS,
     *WHOLE_STACK,
     *DATA,
+    *MAINTENANCE,
     *PROJECTS,
     *FORM_ACTIONS,
     *ROLLOUTS,

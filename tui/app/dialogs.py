@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from backends.model import Key
 from tui.screens.change.add_to_service import AddToService
 from tui.screens.change.data_prompts import BackupPrompt, MovePrompt, RestorePrompt
+from tui.screens.change.maintenance import MaintainPrompt
 from tui.screens.change.network_connect import ConnectDialog, disconnect
 from tui.screens.change.network_in_use import remove
 from tui.screens.change.network_prune import open_prune
@@ -48,8 +49,10 @@ def open_prompt(workspace: Workspace, what: str, keys: tuple[Key, ...], label: s
             workspace.open_dialog(BackupPrompt(workspace, keys[0]))
         case "restore":
             workspace.open_dialog(RestorePrompt(workspace))
-        case "transfer":
-            workspace.parts.change_flow.show_transfer()
+        case "maintain":
+            workspace.open_dialog(MaintainPrompt(workspace, keys))
+        case "transfer" | "maintenance":
+            workspace.parts.change_flow.show_transfer(what)
         case "connect":
             workspace.open_dialog(ConnectDialog(workspace, keys[0]))
         case "disconnect":

@@ -17,6 +17,7 @@ from backends.change.run.report import ChangeResult
 from backends.change.run.watch import Goal, interest_for
 from backends.change.verbs import verb_of
 from backends.model.api import Json
+from backends.util.wording import listing
 from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.commands.spec import ChangeCommand, SwarmCommand, VerbCommand, WithConfirmation
@@ -108,6 +109,7 @@ async def confirm_and_send(batch: Batch, args: ChangeCommand, production: bool) 
     if prepared.changes:
         confirmed = False
         try:
+            _require_data_decision(plan, args, production)
             confirmed = await confirm(plan, args, production, in_full=for_stack or bool(prepared.compiled.procedure))
         finally:
             if not confirmed:
@@ -151,6 +153,15 @@ def _fail(args: ChangeCommand, code: int, *texts: str) -> int:
         plain.print_message(text)
     record_error("\n".join(texts), as_json=args.errors_as_json and args.json)
     return code
+
+
+def _require_data_decision(plan: Plan, args: WithConfirmation, production: bool) -> None:
+    """Raises ``UsageError`` if nobody would see what happens to local data."""
+    undecided = [row.name for row in plan.rows if row.needs_decision]
+    if undecided and not _prompts(plan, args, production):
+        choices = " or ".join(f"--local-data {choice}" for choice in plan.request.flags["local-data"].choices)
+        has = "have" if undecided[1:] else "has"
+        raise UsageError(f"{listing(undecided, 8)} {has} local data, and would stop; add {choices}, and see --plan")
 
 
 def _needs_name(plan: Plan, production: bool) -> bool:

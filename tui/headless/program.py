@@ -111,7 +111,8 @@ async def _with_signal_handlers(work: Coroutine[None, None, int], caught: list[i
                 finishing.append(loop.create_task(shutdown.finish_changes()))
                 doing = f"sending the remaining steps before exiting (up to {shutdown.LIMIT:g} s)"
                 if any(change.undoes for change in shutdown.running):
-                    doing = "starting the services again before exiting"
+                    suspends = any(change.suspends for change in shutdown.running)
+                    doing = f"{'saving its progress' if suspends else 'starting the services again'} before exiting"
                     task.cancel()  # a procedure delays this until it has ended
                 else:
                     finishing[0].add_done_callback(lambda _: task.cancel())

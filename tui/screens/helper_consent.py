@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.probe.helper import CAPABILITIES, equivalent_command, sweep
@@ -33,12 +34,14 @@ async def prepare_node_access(
     *,
     to: str = "inspect the network",
     optional: bool = True,
+    maintains: bool = False,
     on_ask: Callable[[], object] = lambda: None,
 ) -> bool:
     """Gets root access to nodes, asking the user first if a privileged container is needed.
 
     Set ``optional`` if the caller can also work without root access. The user may then skip the containers. ``on_ask``
-    is called just before the user is asked. ``to`` says what the user is trying to do.
+    is called just before the user is asked. ``to`` says what the user is trying to do, and ``maintains`` that this
+    changes the nodes.
 
     Returns ``False`` if the user cancels. ``True`` means that the caller may proceed, but some nodes may still be
     inaccessible.
@@ -58,7 +61,8 @@ async def prepare_node_access(
         return True
     await asyncio.gather(*(_sweep(cluster, node_id) for node_id in need_helper))
     on_ask()
-    return await ui.prompts.confirmed(lambda answer: HelperConsentDialog(ui, accesses, answer, to, optional=optional))
+    dialog = partial(HelperConsentDialog, ui, accesses, purpose=to, optional=optional, maintains=maintains)
+    return await ui.prompts.confirmed(dialog)
 
 
 async def _sweep(cluster: Cluster, node_id: str) -> None:
@@ -87,8 +91,10 @@ class HelperConsentDialog(ConfirmDialog):
         purpose: str,
         *,
         optional: bool,
+        maintains: bool = False,
     ) -> None:
         super().__init__(ui, answer)
+        self._maintains = maintains
         self._accesses, self._purpose, self._optional = accesses, purpose, optional
         self._inside = ui.cluster.inside
         engine = ui.cluster.snapshot.engine
@@ -104,10 +110,13 @@ class HelperConsentDialog(ConfirmDialog):
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         sheet, limit = Sheet(ctx, cells, label=_LABEL), len(self._accesses) if self.shows_details else 2
-        sheet.text(f"Access to network namespaces is needed to {self._purpose}.")
+        sheet.text(
+            f"{'Root access' if self._maintains else 'Access to network namespaces'} is needed to {self._purpose}."
+        )
         root = f"This is equivalent to root on {'that node' if len(self._need_helper) == 1 else 'those nodes'}: "
         scope = "a helper sees every process and every network there. "
         use = "It only reads state and sends test packets." if self._optional else "It cannot change the node's files."
+        use = "It runs your command, and the reboot." if self._maintains else use
         sheet.text((f"{sym('look')} ", "warn"), (root, "warn bold"), scope, use, hang=2)
         sheet.note("Applies to all nodes of this Swarm until you quit.", indent=2)
         sheet.gap()

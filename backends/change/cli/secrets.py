@@ -12,7 +12,7 @@ from backends.util.redaction.values import Sample
 #: of a config, which anyone with access to the swarm can read.
 _NAMING = ("constraint", "placement-pref", "secret", "config", "text")
 #: Flags whose value is a command line of its own.
-_COMMANDS = ("entrypoint", "health-cmd")
+_COMMANDS = ("entrypoint", "health-cmd", "run")
 #: Flags with free text, in which a secret from another flag is hidden too.
 _ASSIGNMENTS = ("env", "label", "container-label", "annotation", "log-opt", "opt", "driver-opt", "mount", "sysctl")
 _TEXTS = ("args", *_COMMANDS, "user", "hostname", "host", "host-add", "host-rm", "workdir")

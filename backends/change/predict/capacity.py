@@ -5,6 +5,7 @@ Considers resource reservations, host ports and ``--replicas-max-per-node``. Doe
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from operator import attrgetter
@@ -39,6 +40,23 @@ def needs_room(service: Service) -> bool:
     requested = service.resources
     host_port = any(port.mode == "host" and port.published for port in service.ports)
     return bool(requested.reserve_cpu or requested.reserve_memory or requested.reserve_generic or host_port)
+
+
+def with_new_tasks(service: Service, count: int, snapshot: Snapshot) -> tuple[list[str], Snapshot]:
+    """Places up to ``count`` more tasks as the scheduler would. Returns their node IDs, and the room that is left."""
+    index, chosen = relations(snapshot), list[str]()
+    own = Counter(task.node_id for task in index.tasks_of(service.id) if task.is_active)
+    fitting = placement(service, snapshot).fitting if count else ()
+    load = {node.id: sum(task.is_active for task in index.tasks_on(node.id)) for node in fitting}
+    while fitting and len(chosen) < count:
+        node_id = min((node.id for node in fitting), key=lambda id: (own[id], load[id]))
+        chosen.append(node_id)
+        own[node_id] += 1
+        if needs_room(service) or service.max_per_node:
+            task = Task(id=f"new {len(snapshot.tasks)}", service_id=service.id, node_id=node_id, state="running")
+            snapshot = replace(snapshot, tasks={**snapshot.tasks, task.id: task})
+            fitting = placement(service, snapshot).fitting
+    return chosen, snapshot
 
 
 def is_too_small(node: Node, resources: Resources) -> bool:

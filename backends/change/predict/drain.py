@@ -90,6 +90,24 @@ class DisplacedTasks:
             return "unknown"
         return f"~ {duration(max(1.0, self.start_time))}" if self.start_time is not None else "startup time"
 
+    @property
+    def attempts_warning(self) -> str:
+        command = command_line("docker service update --restart-max-attempts 0", self.service.name)
+        return (
+            f"{self.service.name} may stop for good: a move counts as a restart, and its restart attempts are used up. "
+            f"First run {WITH_PLAN * bool(self.data)}{command}."
+        )
+
+    def doubts(self) -> Iterator[str]:
+        """Yields the warnings that apply however the tasks get to another node."""
+        name = self.service.name
+        if self.failing and not (self.other_tasks or self.stranded):
+            yield f"Recent tasks of {name} failed: it may not start on another node."
+        if self.unknown:
+            yield f"{name} may stay pending: dnet-tui cannot check which nodes have {self.unknown}."
+        if self.ports and not self.stop_only:
+            yield f"Port {listing(self.ports)} of {name} moves to another node."
+
     def pending(self) -> Iterator[str]:
         if self.stranded and not self.rejected:
             reason = self.pending_reason + (self.outage and f"; {self.outage}")
@@ -166,20 +184,10 @@ class Drain:
     def warnings(self) -> Iterator[str]:
         """Yields one sentence for each risk of the drain, such as tasks that would stay pending."""
         for moved in self.moved:
-            name = moved.service.name
             if moved.out_of_attempts:
-                command = command_line("docker service update --restart-max-attempts 0", name)
-                yield (
-                    f"{name} may stop for good: a move counts as a restart, and its restart attempts are used up. "
-                    f"First run {WITH_PLAN * bool(moved.data)}{command}."
-                )
+                yield moved.attempts_warning
             yield from moved.pending()
-            if moved.failing and not (moved.other_tasks or moved.stranded):
-                yield f"Recent tasks of {name} failed: it may not start on another node."
-            if moved.unknown:
-                yield f"{name} may stay pending: dnet-tui cannot check which nodes have {moved.unknown}."
-            if moved.ports and not moved.stop_only:
-                yield f"Port {listing(moved.ports)} of {name} moves to another node."
+            yield from moved.doubts()
         if self.memory > self.free:
             yield f"Not enough memory on other nodes: {_gib(self.memory)} needed, {_gib(self.free)} free."
         if self.full_networks:
@@ -223,7 +231,7 @@ def drain(nodes: Sequence[Node], snapshot: Snapshot, effects: Sequence[Predicted
     ids = {node.id for node in nodes}
     services = {task.service_id for id in ids for task in index.tasks_on(id)} & snapshot.services.keys()
     leaving = {s: [task for id in ids for task in displaced(snapshot.services[s], id, snapshot)] for s in services}
-    without = _without(ids, snapshot)
+    without = emptied(ids, snapshot)
     load = Counter(task.node_id for task in without.tasks.values() if not task.is_over)
     rejections = [effect for effect in effects if effect.action is Action.REJECT]
     moved = [
@@ -265,7 +273,7 @@ def _free(node: Node, snapshot: Snapshot) -> int:
     return max(0, node.memory - reserved(node, relations(snapshot), attrgetter("reserve_memory")))
 
 
-def _without(ids: set[str], snapshot: Snapshot) -> Snapshot:
+def emptied(ids: set[str], snapshot: Snapshot) -> Snapshot:
     """Returns a copy of the cluster state in which the nodes with the given ``ids`` are drained and have no tasks."""
     nodes = {
         id: msgspec.structs.replace(node, availability="drain") if id in ids else node

@@ -150,7 +150,7 @@ def _effect(action: Action, task: Task, service: Service, snapshot: Snapshot, *,
     )
 
 
-def _deleted(tasks: Sequence[Task], service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+def deleted(tasks: Sequence[Task], service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     for task in tasks:
         yield _effect(Action.STOP if _is_active(task) else Action.REMOVE, task, service, snapshot, delayed=False)
 
@@ -188,7 +188,7 @@ def _reaped(slot: _ReplicaSlot, snapshot: Snapshot) -> Iterator[PredictedEffect]
     # Swarm's task reaper sorts by the time of the last status update. A task that is still pending will get another.
     times = sorted(task.since or 0.0 for task in past if task.state != "pending")
     cutoff = times[excess - 1] + _STATUS_DELAY if excess <= len(times) else float("inf")
-    yield from _as_uncertain(_deleted([task for task in past if (task.since or 0.0) <= cutoff], slot.service, snapshot))
+    yield from _as_uncertain(deleted([task for task in past if (task.since or 0.0) <= cutoff], slot.service, snapshot))
 
 
 def _replaced(
@@ -219,7 +219,7 @@ def created(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 def removed(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """Predicts that removing ``service`` deletes all its tasks, including those in the task history."""
     for slot in _slots(service, snapshot):
-        yield from _deleted(slot.tasks, service, snapshot)
+        yield from deleted(slot.tasks, service, snapshot)
 
 
 def _rolled(
@@ -265,11 +265,11 @@ def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) 
     if old.is_job:
         yield PredictedEffect(Action.RESTART, "service", old.name, old.id, note="it is a job, so any update reruns it")
         for slot in slots:
-            yield from _deleted([task for task in slot.tasks if _is_active(task)], old, snapshot)
+            yield from deleted([task for task in slot.tasks if _is_active(task)], old, snapshot)
             # Finished tasks of a replicated job stay as history.
             finished = [task for task in slot.tasks if not _is_active(task)]
             yield from (
-                _as_uncertain(_deleted(finished, old, snapshot)) if old.mode.is_global else _reaped(slot, snapshot)
+                _as_uncertain(deleted(finished, old, snapshot)) if old.mode.is_global else _reaped(slot, snapshot)
             )
         yield from created(new, snapshot)
     elif old.mode is Mode.GLOBAL:
@@ -281,17 +281,17 @@ def updated(old: Service, new: Service, update: SpecUpdate, snapshot: Snapshot) 
         undecided = _is_undecided(ranked, replicas)
         for position, (rank, slot, task) in enumerate(ranked):
             if undecided and rank == ranked[replicas][0]:
-                yield from _as_uncertain(_deleted(slot.tasks, old, snapshot))
+                yield from _as_uncertain(deleted(slot.tasks, old, snapshot))
                 yield from _as_uncertain(rolled(slot, task))
             elif position < replicas:
                 yield from rolled(slot, task)
             else:
-                yield from _deleted((task,), old, snapshot)
-                yield from _as_uncertain(_deleted([past for past in slot.tasks if past is not task], old, snapshot))
+                yield from deleted((task,), old, snapshot)
+                yield from _as_uncertain(deleted([past for past in slot.tasks if past is not task], old, snapshot))
         yield from _started(new, replicas - len(occupied))
         for slot in slots:
             if holder(slot) is None:
-                yield from _as_uncertain(_deleted(slot.tasks, old, snapshot))
+                yield from _as_uncertain(deleted(slot.tasks, old, snapshot))
         if old.replicas and not replicas:
             yield PredictedEffect(Action.STOP, "service", old.name, old.id, scaled_to_zero=True)
 
@@ -498,9 +498,7 @@ def new_ones_rejected(service: Service, snapshot: Snapshot) -> Iterator[Predicte
 def _history_lost(slot: _ReplicaSlot, snapshot: Snapshot) -> Iterator[PredictedEffect]:
     """Predicts which old tasks Swarm may drop from ``docker service ps`` if a replica keeps failing."""
     if not slot.service.is_job and _history_limit(slot.service, snapshot) >= 0:
-        yield from _as_uncertain(
-            _deleted([task for task in slot.tasks if not _is_active(task)], slot.service, snapshot)
-        )
+        yield from _as_uncertain(deleted([task for task in slot.tasks if not _is_active(task)], slot.service, snapshot))
 
 
 def forgotten(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:

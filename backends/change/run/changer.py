@@ -539,7 +539,7 @@ class Changer:
     ) -> ChangeResult:
         """Runs a prepared docker command, and waits until it has taken full effect or failed."""
         accepted = on_accepted or (lambda *_: None)
-        if prepared.compiled.procedure is not None and prepared.plan.verdict is not ConfirmationLevel.REFUSE:
+        if prepared.compiled.procedure and (override or prepared.plan.verdict is not ConfirmationLevel.REFUSE):
             operation = self.operation(prepared.plan.title, (prepared,))
             return await self.procedure(prepared, operation, on_progress, accepted).execute()
         assert self.tracker or not prepared.takes_over, "only dispatch.execute starts a takeover"

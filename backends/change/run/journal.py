@@ -140,6 +140,10 @@ class JournalEntry:
     """The process that is waiting for the result, if any."""
     procedure: bool = False
     """True if the command updated ``objects`` several times, such as a backup that stops and starts a service."""
+    record: str = ""
+    """For a procedure, an ID that it shares with the entries of its recovery."""
+    restarts: tuple[str, ...] = ()
+    """IDs of the nodes that a procedure was meant to restart."""
 
     def as_of_now(self) -> JournalEntry:
         """The result of an accepted change is unknown once no process waits for it."""

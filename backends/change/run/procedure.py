@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncGenerator, AsyncIterable, Awaitable, Callable, Iterable, Iterator
+from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Awaitable, Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any, Generic, TypeVar
 
@@ -22,7 +22,7 @@ from backends.change.effects import PredictedEffect
 from backends.change.predict.inspector import Inspector
 from backends.change.request import Request
 from backends.change.run.bound import Prepared
-from backends.change.run.journal import ChangeStatus, Journal
+from backends.change.run.journal import ChangeStatus, Journal, JournalEntry
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.progress import TransferProgress
 from backends.change.run.report import ChangeResult
@@ -33,6 +33,7 @@ from backends.change.service.convergence import Convergence, ConvergenceState, W
 from backends.change.stack.lock import StackLock
 from backends.change.steps import ApiCall, Compiled, Recorder, inspect
 from backends.change.verb import R, Verb
+from backends.model import KnownCause
 from backends.model.api import Engine
 from backends.model.spec import Spec, ensure_dict
 from backends.nodes.cluster_api import Cluster
@@ -59,6 +60,10 @@ class ProcedureState:
     """For the relay service on one of ``nodes`` that has no tasks."""
     committed: bool = False
     """True once it can only be finished: it is then neither cancelled nor undone."""
+    part: dict[str, Any] = field(default_factory=dict)
+    """The state of another procedure that runs as its current step."""
+    restarts: tuple[str, ...] = ()
+    """IDs of the nodes that it is meant to restart."""
 
 
 S = TypeVar("S", bound=ProcedureState)
@@ -92,6 +97,12 @@ class ProcedureVerb(Verb[R], Generic[R, S]):
     """Undoes whatever was done, and returns a sentence on the result. If it raises, the record is kept."""
     remaining: Callable[[S, bool], Remaining | str]
     """Describes finishing or, given ``True``, undoing. A string says why that is impossible."""
+    suspends: bool = False
+    """True if a termination signal leaves it to ``recover``, instead of undoing it."""
+
+
+class Halted(BackendError):
+    """Ends a procedure without undoing it. Its record is kept."""
 
 
 class NodesNeeded(Unreachable):
@@ -99,6 +110,10 @@ class NodesNeeded(Unreachable):
 
     ids: tuple[str, ...] = ()
     spare_image: str = ""
+
+
+class RootNeeded(NodesNeeded):
+    """Raised if only a helper container would give root on some nodes."""
 
 
 @contextlib.contextmanager
@@ -165,6 +180,11 @@ class ProcedureRun(Generic[S]):
     """Digests of objects by ID, with which steps detect other people's changes."""
     failures: list[str] = field(default_factory=list)
     """Sentences on services that stay unhealthy. They fail the procedure, but leave nothing to recover."""
+    causes: dict[str, KnownCause] = field(default_factory=dict)
+    """Why services failed, by name."""
+    suspended: str = ""
+    """If set, however the procedure ends, it is left to ``recover`` with this message."""
+    parent: ProcedureRun[Any] | None = None
     _warnings: list[str] = field(default_factory=list)
     _updated: set[str] = field(default_factory=set)
     _locks: list[StackLock] = field(default_factory=list)
@@ -174,6 +194,7 @@ class ProcedureRun(Generic[S]):
     def __post_init__(self) -> None:
         self.request: Request = self.compiled.request
         self.state: S = self.compiled.procedure
+        self._was_saved = self.parent is not None and bool(self.parent.state.part)
 
     @property
     def id(self) -> str:
@@ -181,7 +202,7 @@ class ProcedureRun(Generic[S]):
 
     @property
     def resumed(self) -> bool:
-        return self.operation.resumed
+        return self.operation.resumed if self.parent is None else self._was_saved
 
     @property
     def compiled(self) -> Compiled:
@@ -192,7 +213,10 @@ class ProcedureRun(Generic[S]):
         """Changes the state, on disk first. Raises ``BackendError``."""
         state = replace(self.state, **fields)
         try:
-            self.operation.save(state.phase, msgspec.to_builtins(state))
+            if self.parent is not None:
+                self.parent.save(part=msgspec.to_builtins(state), committed=state.committed)
+            else:
+                self.operation.save(state.phase, msgspec.to_builtins(state))
         except OSError as error:
             message = f"The progress cannot be saved in {folder_of(self.journal)}: {error.strerror or error}."
             raise BackendError(message) from error
@@ -210,6 +234,34 @@ class ProcedureRun(Generic[S]):
     async def confirm_locks(self) -> None:
         for lock in self._locks:
             await lock.confirm()
+
+    @contextlib.asynccontextmanager
+    async def locking(self, names: Iterable[str]) -> AsyncIterator[None]:
+        """Holds more locks for one step. Raises ``BackendError``."""
+        locks = [StackLock(self.cluster.engine, name) for name in sorted(set(names))]
+        self._locks += locks
+        try:
+            for lock in locks:
+                await lock.acquire()
+            yield
+        finally:
+            self._locks[:] = [lock for lock in self._locks if lock not in locks]
+            await uninterrupted(asyncio.gather(*(lock.release() for lock in locks)))
+
+    async def run_part(self, verb: ProcedureVerb[Any, Any], state: ProcedureState, *, undo: bool = False) -> str:
+        """Runs another procedure as one step, or undoes it. Its state is saved in ``part`` until it has ended."""
+        compiled = replace(self.compiled, procedure=state)
+        prepared = replace(self.prepared, plan=replace(self.prepared.plan, compiled=compiled))
+        part = replace(self, verb=verb, prepared=prepared, parent=self, observed={})
+        async with self.locking(state.locks):
+            if not self.state.part:
+                part.save()
+            try:
+                message = await (verb.back if undo else verb.forward)(part)
+            finally:
+                self._in_doubt |= part._in_doubt
+        self.save(part={}, committed=False)
+        return message
 
     async def metered(self, chunks: AsyncIterable[bytes], label: str, total: int) -> AsyncGenerator[bytes, None]:
         """Passes ``chunks`` on, and reports the progress. ``total`` is an estimate in bytes; 0 if unknown."""
@@ -254,27 +306,43 @@ class ProcedureRun(Generic[S]):
             self._updated.add(f"service/{id}")
             await self.send_recorded(recorder)
 
-    async def wait(self, service_ids: Iterable[str]) -> dict[str, str]:
-        """Waits until services are healthy. Returns a sentence for each that is not, by ID."""
+    async def update_node(self, id: str, change: Callable[[Spec], Spec]) -> None:
+        """Like ``update_service``."""
+        current, recorder = await inspect(self.cluster.engine, "nodes", id), Recorder(self.cluster.engine)
+        if current and (after := change(current["Spec"])) != current["Spec"]:
+            recorder.update("node", current, after, self.cluster.snapshot.node_name(id))
+            self._updated.add(f"node/{id}")
+            await self.send_recorded(recorder)
+
+    @property
+    def time_limit(self) -> float | None:
+        """The seconds that one wait may take."""
+        return self.request.value("wait-timeout", WAIT_TIMEOUT) / 1e9 or None
+
+    async def wait(self, service_ids: Iterable[str], ignored: frozenset[str] = frozenset()) -> dict[str, str]:
+        """Waits until services are healthy, not counting the failures of the ``ignored`` tasks. See ``follow``."""
         services = [service for id in service_ids if (service := await self.service(id))]
-        goals = tuple(
-            Watch(s["ID"], replaces=False, version=s["Version"]["Index"] - 1, name=s["Spec"]["Name"], written=False)
+        return await self.follow(
+            Watch(s["ID"], False, ignored, version=s["Version"]["Index"] - 1, name=s["Spec"]["Name"], written=False)
             for s in services
         )
+
+    async def follow(self, targets: Iterable[Goal]) -> dict[str, str]:
+        """Waits until goals are reached. Returns a sentence for each that is not, by service or node ID."""
+        goals, limit, until = tuple(targets), self.time_limit, self.operation.running.skip_waiting
         self.on_waiting(Outcome(self.request, OutcomeState.DONE, "", continues=True), goals)
-        limit, until = self.request.value("wait-timeout", WAIT_TIMEOUT) / 1e9, self.operation.running.skip_waiting
         statuses, shown = tuple[Convergence, ...](), ""
-        updates = watch_all(goals, self.cluster, clock=self.clock, limit=limit or None, until=until)
+        updates = watch_all(goals, self.cluster, clock=self.clock, limit=limit, until=until)
         async with contextlib.aclosing(updates):
             async for statuses in updates:
                 if (text := progress_text(goals, statuses)) not in ("", shown):
                     self.progress(shown := text)
-        late = "yet" if until.is_set() else f"after {duration(limit)}"
-        return {
-            goal.service_id: status.message if status.progress.ended else f"{goal.name} is not healthy {late}."
-            for goal, status in zip(goals, statuses, strict=True)
-            if status.progress is not ConvergenceState.CONVERGED
-        }
+        late, problems = "yet" if until.is_set() else f"after {duration(limit or 0)}", {}
+        for goal, status in zip(goals, statuses, strict=True):
+            id, wanted = (goal.service_id, "healthy") if isinstance(goal, Watch) else (goal.node_id, "empty")
+            if status.progress is not ConvergenceState.CONVERGED:
+                problems[id] = status.message if status.progress.ended else f"{goal.name} is not {wanted} {late}."
+        return problems
 
     async def execute(self, *, undo: bool = False) -> ChangeResult:
         """Runs the procedure, and undoes it if it fails or is cancelled.
@@ -282,14 +350,20 @@ class ProcedureRun(Generic[S]):
         Raises ``OSError`` if the journal cannot be written, and ``InUse``. In both cases nothing was sent.
         """
         with self.operation:
-            await self.journal.record_start(self.prepared.entry)
-            self.operation.running.undoes = True
+            await self.journal.record_start(self._entry)
+            self.operation.running.undoes, self.operation.running.suspends = True, self.verb.suspends
             work = asyncio.ensure_future(self._journaled(undo))
             try:
                 return await uninterrupted(work, self.operation.running.cancel.set)
             except asyncio.CancelledError:
                 self.progress(" ".join((work.result().text, *self._warnings)))
                 raise
+
+    @property
+    def _entry(self) -> JournalEntry:
+        entry, nodes = self.prepared.entry, (f"node/{id}" for id in self.state.restarts)
+        objects = tuple(dict.fromkeys((*entry.objects, *nodes)))  # for the timeline, should this process be killed
+        return replace(entry, objects=objects, procedure=True, record=self.id, restarts=self.state.restarts)
 
     async def _journaled(self, undo: bool) -> ChangeResult:
         started = self.clock.monotonic()
@@ -303,10 +377,10 @@ class ProcedureRun(Generic[S]):
         state = OutcomeState.DONE if status in (ChangeStatus.DONE, ChangeStatus.FAILING) else OutcomeState(status.value)
         outcome = Outcome(self.request, state, message, warnings=tuple(dict.fromkeys(self._warnings)))
         seconds = self.clock.monotonic() - started
-        entry = replace(self.prepared.entry, objects=tuple(sorted(self._updated)), procedure=True)
+        entry = replace(self._entry, objects=tuple(sorted(self._updated)))
         with contextlib.suppress(OSError):
             self.journal.append(with_outcome(entry, outcome).ended(status, message, seconds))
-        return ChangeResult(status, message, outcome, seconds)
+        return ChangeResult(status, message, outcome, seconds, causes=self.causes)
 
     async def _locked(self, undo: bool) -> tuple[ChangeStatus, str]:
         try:
@@ -319,7 +393,9 @@ class ProcedureRun(Generic[S]):
             try:
                 message = await (self.verb.back(self) if undo else self._forward())
             except Exception as error:  # even after a bug, the services must run again
-                if undo or self.state.committed:
+                if self.suspended:
+                    return ChangeStatus.UNKNOWN, self.suspended
+                if undo or self.state.committed or isinstance(error, Halted):
                     raise
                 cause = f"{self.operation.record.title} did not complete: {_sentence(error)} "
                 self.progress("undoing the completed steps")
@@ -353,6 +429,8 @@ class ProcedureRun(Generic[S]):
             cancel.cancel()
             work.cancel()
         if work.cancelled():
+            if self.verb.suspends and self.operation.running.signalled and not self.suspended:
+                self.suspended = f"It was interrupted while {self.state.phase}. To go on, run dnet-tui recover."
             raise BackendError("it was cancelled.")
         return work.result()
 

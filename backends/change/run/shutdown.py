@@ -33,6 +33,10 @@ class RunningChange:
     """True for a procedure, which obeys ``cancel``."""
     cancel: asyncio.Event = field(default_factory=asyncio.Event)
     """Asks a procedure to undo its steps, unless it can only be finished."""
+    suspends: bool = False
+    """True if a termination signal leaves it to ``recover`` instead."""
+    paused: bool = False
+    """Asks a rolling maintenance to wait before the next node."""
 
 
 running: set[RunningChange] = set()

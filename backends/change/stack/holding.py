@@ -32,13 +32,18 @@ def refuse_if_held(service: Service) -> None:
 def held(spec: Spec, title: str, homes: Collection[str], node_ids: Iterable[str]) -> Spec:
     """Returns a copy of ``spec`` that may run only on the nodes in ``homes``, or anywhere if there are none."""
     result = released(spec)
+    added = confining(result, homes, node_ids)
+    ensure_dict(result, "Labels").update({HELD_LABEL: title, HELD_CONSTRAINTS_LABEL: ",".join(added)})
+    return with_constraints(result, [*constraints_of(result), *added])
+
+
+def confining(spec: Spec, homes: Collection[str], node_ids: Iterable[str]) -> list[str]:
+    """Returns the constraints that ``spec`` lacks in order to run only on ``homes``."""
     if len(set(homes)) > 1:
         wanted = [f"node.id!={id}" for id in sorted(node_ids) if id not in homes]
     else:
         wanted = [f"node.id=={id}" for id in set(homes)]
-    added = [text for text in wanted if text not in constraints_of(result)]
-    ensure_dict(result, "Labels").update({HELD_LABEL: title, HELD_CONSTRAINTS_LABEL: ",".join(added)})
-    return with_constraints(result, [*constraints_of(result), *added])
+    return [text for text in wanted if text not in constraints_of(spec)]
 
 
 def released(spec: Spec) -> Spec:

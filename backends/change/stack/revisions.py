@@ -24,6 +24,7 @@ from backends.change.service.pinning import restored
 from backends.change.stack.holding import holder, released
 from backends.change.stack.last_deploy import LastDeploy, deploy_record
 from backends.change.stack.stopping import started
+from backends.change.stack.surging import own_spec
 from backends.change.steps import Lookup, filters, inspect, query
 from backends.model import REVISION_LABEL, STACK_LABEL
 from backends.model.own_configs import STATUS_LABEL
@@ -135,7 +136,7 @@ class StackState:
         ``dnet-tui stop`` has stopped appears as it was before the stop.
         """
         names = self.network_names
-        specs = {name: started(item["Spec"]) for name, item in sorted(self.services.items())}
+        specs = {name: started(own_spec(item["Spec"])) for name, item in sorted(self.services.items())}
         return {name: with_targets(released(spec) if holder(spec) else spec, names) for name, spec in specs.items()}
 
     @property

@@ -39,6 +39,7 @@ def _nodes(world: World) -> None:
 
     def add(name: str, address: str, zone: str, labels: dict[str, str] | None = None, **options: Any) -> None:
         add_node(world, name, address, role=name.partition("-")[0], labels={**(labels or {}), "zone": zone}, **options)
+        world.hosts[name].needs_reboot = name == "worker-2"
 
     key, web = swarm_id("node/manager-1", "k2v9x7m1q0r4wz8b"), {"tier": "web"}
     cgroup_v1 = {"CgroupVersion": "1", "CgroupDriver": "cgroupfs"}

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import copy
+import math
+from collections import Counter
 from collections.abc import Callable
 
 from backends.demo import container_ops
@@ -95,13 +97,12 @@ class Orchestrator:
         mode = service["Spec"]["Mode"]
         if "Replicated" in mode:
             replicas = mode["Replicated"].get("Replicas", 1)
-            slots = {t["Slot"] for t in live}
+            slots = _kept_first(live)[:replicas]
             for task in live if replicas else world.tasks_of(service["ID"]):  # at 0, the history goes too
-                if task["Slot"] > replicas:
+                if task["Slot"] not in slots:
                     self.end(task, "remove")
-            for slot in range(1, replicas + 1):
-                if slot not in slots:
-                    self.create_task(service, slot)
+            for slot in [slot for slot in range(1, replicas + 1) if slot not in slots][: replicas - len(slots)]:
+                self.create_task(service, slot)
         elif "Global" in mode:
             occupied = {t.get("NodeID") for t in live}
             for task in live:
@@ -357,6 +358,15 @@ class Orchestrator:
             if located := world.container_of(task):
                 container_ops.remove(world, *located)
             world.drop_task(task["ID"])
+
+
+def _kept_first(tasks: list[Obj]) -> list[int]:
+    """Orders slots as swarmkit does: a scale-down removes those without a node, then those on the fullest nodes."""
+    counts, ranks = Counter[str](), dict[int, float]()
+    for task in sorted(tasks, key=lambda task: (task["Status"]["State"] != "running", task["Slot"])):
+        counts[node := task.get("NodeID", "")] += 1
+        ranks.setdefault(task["Slot"], counts[node] if node else math.inf)
+    return sorted(ranks, key=ranks.__getitem__)
 
 
 def _replicas(spec: Obj) -> int:

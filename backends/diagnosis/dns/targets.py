@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 
 from backends.diagnosis.dns.compare import NameComparison
 from backends.diagnosis.dns.expected import ExpectedAddresses, expected_addresses
-from backends.diagnosis.faults.view import NetworkState, balancer_of
+from backends.diagnosis.faults.view import NetworkState
 from backends.diagnosis.trace.evidence import SMALL
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.probe import responses
@@ -80,7 +80,7 @@ async def ping_backends(cluster: Cluster, sets: Sequence[BackendSet]) -> dict[tu
 
     async def ping_from(node_id: str, addresses: ExpectedAddresses) -> dict[tuple[str, str], str]:
         to = [*addresses.tasks, *addresses.changing]
-        at = balancer_of(addresses.network)
+        at = addresses.network.balancer_namespace
         response = await cluster.inside.request(
             node_id, responses.PingResults, "ping", at=at, to=to, sizes=[SMALL], limit=1.0
         )

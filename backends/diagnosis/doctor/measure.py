@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from ipaddress import ip_interface, ip_network
 
-from backends.diagnosis.faults.view import NetworkState, Probes, balancer_of
+from backends.diagnosis.faults.view import NetworkState, Probes
 from backends.model import Network, Service
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.probe import responses
@@ -161,7 +161,12 @@ async def _overlays(
     async def ping_from(node: str, network: Network, to: dict[str, str]) -> Iterator[tuple[str, responses.PingResult]]:
         full = balancer_address(view, node, network)[1]
         smaller = [full - step for step in _STEPS] if any(frozenset((node, id)) in pairs for id in to.values()) else []
-        values = {"at": balancer_of(network), "to": list(to), "sizes": [SMALL, full, *smaller], "limit": PACKET_TIMEOUT}
+        values = {
+            "at": network.balancer_namespace,
+            "to": list(to),
+            "sizes": [SMALL, full, *smaller],
+            "limit": PACKET_TIMEOUT,
+        }
         done = await inside.request(node, responses.PingResults, "ping", timeout=_REQUEST_TIMEOUT, **values)
         return ((to[ping.host], ping) for ping in (done.pinged if done is not None else ()))
 

@@ -21,7 +21,7 @@ from backends.state.data.advice import (
     unmounted_data,
     would_overlap,
 )
-from backends.state.data.stores import stores_at_risk, stores_of
+from backends.state.data.stores import nodes_to_classify, stores_at_risk, stores_of
 from backends.util import quoting
 from backends.util.wording import listing
 
@@ -33,8 +33,7 @@ async def read_unchecked(cluster: Cluster, faults: Iterable[NetworkFault | None]
     """Adds to the cluster's snapshot whether the services that the fixes restart use shared storage."""
     snapshot = cluster.snapshot
     restarts = (_restart(step, snapshot) for fault in faults if fault for step in fault.fix.steps)
-    stores = (data for one in restarts if one for _, data in stores_at_risk(one.service, snapshot))
-    if nodes := {id for data in stores if data.sharing == "unknown" for id in data.nodes_to_ask(snapshot)}:
+    if nodes := nodes_to_classify((one.service for one in restarts if one), snapshot):
         await cluster.read_storage(nodes, connects=False)
 
 

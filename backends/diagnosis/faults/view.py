@@ -228,7 +228,9 @@ async def read(
         _each({node: query(node, responses.NodeNetState, "node") for node in probed}),
         _each({(node, one.id): inspect_network(node, one) for node in nodes for one in overlays}),
         _each({(node, one.id): query(node, responses.Overlay, "overlay", one.id[:10]) for node, one in pairs}),
-        _each({(node, one.id): query(node, responses.Balancer, "balancer", balancer_of(one)) for node, one in pairs}),
+        _each(
+            {(node, one.id): query(node, responses.Balancer, "balancer", one.balancer_namespace) for node, one in pairs}
+        ),
         _each(
             {id: query(node, responses.ContainerNetState, "container", id) for node, id in containers if node in probed}
         ),
@@ -238,11 +240,6 @@ async def read(
     engine = snapshot.engine
     clock_offset = engine.clock.significant if engine is not None and engine.clock is not None else 0.0
     return NetworkState(snapshot, access, results[0], hung, local_networks, *results[2:], at=time.time() + clock_offset)
-
-
-def balancer_of(network: Network) -> str:
-    """Returns the name of the network namespace that contains an overlay's load balancer."""
-    return "ingress_sbox" if network.ingress else f"lb_{network.id[:9]}"
 
 
 _Key = TypeVar("_Key")

@@ -10,7 +10,7 @@ from backends.diagnosis.faults.entering import in_named
 from backends.diagnosis.faults.fault import FaultLocation, NetworkFault, node_fault
 from backends.diagnosis.faults.names import with_stale_record_fix
 from backends.diagnosis.faults.node import ENABLE_FORWARDING
-from backends.diagnosis.faults.view import NetworkState, balancer_of
+from backends.diagnosis.faults.view import NetworkState
 from backends.model import Network, Service
 from backends.state.relations import relations
 from backends.util.wording import listing
@@ -26,7 +26,7 @@ def faults(view: NetworkState) -> Iterator[NetworkFault]:
         network = view.snapshot.networks.get(network_id)
         if network is None or not balancer.has_ipvs or not (balancer.marked or balancer.targets):
             continue
-        name, namespace = view.name(node_id), balancer_of(network)
+        name, namespace = view.name(node_id), network.balancer_namespace
         if not balancer.forwards:
             message = f"The load balancer of {network.name} on {name} does not forward: virtual IPs time out there."
             fix = in_named(view.dockerd(node_id).netns_dir, namespace, ENABLE_FORWARDING)
@@ -54,7 +54,7 @@ def _of_service(view: NetworkState, node_id: str, network: Network, service: Ser
                 FaultCause.VIP_WITHOUT_TASKS,
                 f"{start} has no backends, although tasks are running.",
                 fix=view.engine_restart(name),
-                evidence=(f"ipvsadm -L in {balancer_of(network)} lists no backends",),
+                evidence=(f"ipvsadm -L in {network.balancer_namespace} lists no backends",),
             )
         elif stale := sorted(targets - view.task_addresses(service.id, network.id)):
             message = f"{start} still points to {listing(stale)}, which no task uses any more."

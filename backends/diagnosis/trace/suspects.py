@@ -11,7 +11,6 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from itertools import cycle, islice
 
-from backends.diagnosis.faults.view import balancer_of
 from backends.diagnosis.firewall.matching import within
 from backends.diagnosis.firewall.owners import DOCKER_BRIDGE
 from backends.diagnosis.follow.explain import PacketFate
@@ -118,7 +117,7 @@ def plan(evidence: Evidence, path: SuspectPath) -> FollowPlan:
         spaces.append(namespace(node_id))
         for network in overlays:
             spaces.append(namespace(node_id, network.id[:10], f"overlay {network.name}"))
-            spaces.append(namespace(node_id, balancer_of(network), f"the load balancer of {network.name}"))
+            spaces.append(namespace(node_id, network.balancer_namespace, f"the load balancer of {network.name}"))
     servers = {address: one.node_id for one in (*candidates, *ends[1:]) for address in evidence.all_addresses(one)}
     if path.receiver is not None:
         servers[path.address] = path.receiver.node_id

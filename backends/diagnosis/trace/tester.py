@@ -17,7 +17,7 @@ import msgspec
 
 from backends.diagnosis.doctor.measure import ports_between
 from backends.diagnosis.faults.causes import FaultCause
-from backends.diagnosis.faults.view import NetworkState, balancer_of, read
+from backends.diagnosis.faults.view import NetworkState, read
 from backends.diagnosis.follow.collect import follow
 from backends.diagnosis.follow.explain import after_handshake, explain, large_segments
 from backends.diagnosis.trace import suspects
@@ -285,7 +285,7 @@ class Tester:
         sources = [port for one in inside.sockets for port in one.udp_ports]
         if not sources or not virtual(evidence.target.service, client.addresses):
             return
-        balancers = (balancer_of(one) for one in evidence.target.networks if one.id in client.addresses)
+        balancers = (one.balancer_namespace for one in evidence.target.networks if one.id in client.addresses)
         for at, port in product((client.id, *balancers), evidence.ports):
             tracked = await self._request(
                 replace(client, id=at), TrackedFlows, "tracked", port=port, source_ports=sources

@@ -16,7 +16,7 @@ from backends.model import Kind, Snapshot, Task
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.unprompted import unprompted_engine
 from backends.state.data.problems import with_data
-from backends.state.data.stores import stores_at_risk
+from backends.state.data.stores import nodes_to_classify, stores_at_risk
 from backends.state.evaluation import services_health
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Listing
@@ -128,10 +128,10 @@ async def _complete_snapshot(cluster: Cluster, kinds: set[Kind]) -> Snapshot:
 
 async def _read_data(cluster: Cluster, ids: Collection[str], limit: float) -> None:
     """Asks the nodes where the services' data is, and whether it is shared, unless that is known."""
-    snapshot, nodes = cluster.snapshot, set[str]()
-    for _, data in (pair for one in with_data(snapshot) if one.id in ids for pair in stores_at_risk(one, snapshot)):
-        if data.sharing == "unknown":
-            nodes |= data.nodes_to_ask(snapshot)
+    snapshot = cluster.snapshot
+    services = [one for one in with_data(snapshot) if one.id in ids]
+    nodes = nodes_to_classify(services, snapshot)
+    for _, data in (pair for one in services for pair in stores_at_risk(one, snapshot)):
         if data.kind == "volume" and not data.has_lasting_history(snapshot.taken):
             nodes.update(data.unknown)
     if nodes:

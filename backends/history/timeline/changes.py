@@ -5,6 +5,7 @@ Two sources supply further details: revisions and the journal.
 
 from __future__ import annotations
 
+import dataclasses
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
@@ -23,6 +24,10 @@ _ONE_DEPLOY = 20.0
 _LONGEST_DEPLOY = 1800.0
 _NOT_APPLIED = (ChangeStatus.CANCELLED, ChangeStatus.DRY, ChangeStatus.REFUSED, ChangeStatus.CONFLICT)
 _REQUESTED = (IncidentKind.DEPLOY, IncidentKind.ROLLBACK, IncidentKind.NODE_DRAINED)
+_RESTARTS = (
+    *(IncidentKind.NODE_LOST, IncidentKind.NODE_REBOOTED, IncidentKind.ENGINE_RESTARTED),
+    *(IncidentKind.LEADER_CHANGED, IncidentKind.QUORUM_LOST),
+)
 _MAX_SERVICES = 4
 
 
@@ -175,8 +180,11 @@ def with_journal(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
             for target in (*incident.lanes, *stack):
                 requested[target].append(index)
     replaced: set[int] = set()
-    for entry in _applied(past):
-        seen = Observation(at=entry.time, source="journal", text=f"{entry.line} ({entry.detail or entry.outcome})")
+    for entry, attempts in _with_recoveries(past):
+        seen, *later = (
+            Observation(at=each.time, source="journal", text=f"{each.line} ({each.detail or each.outcome})")
+            for each in attempts
+        )
         targets = (*entry.keys, Key(Kind.STACK, entry.name)) if entry.noun == Kind.STACK else entry.keys
         indexes = {index for target in targets for index in requested.get(target, ())}
         caused = [
@@ -186,6 +194,7 @@ def with_journal(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
             result[index] = replace(result[index], evidence=(*result[index].evidence, seen))
         # A procedure is one entry, instead of one for each of its stops and starts.
         steps = sorted(index for index in caused if entry.procedure and result[index].severity == "chg")
+        steps += _side_effects(entry, result) if entry.noun == Kind.NODE and entry.procedure else ()
         replaced.update(steps)
         if entry.procedure or not caused:
             result.append(
@@ -200,10 +209,37 @@ def with_journal(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
                     lanes=tuple(
                         key for key in (*entry.keys, Key(Kind.NODE, entry.node)) if key.id and key in past.names
                     ),
-                    evidence=(seen, *(each for index in steps for each in result[index].evidence if each != seen)),
+                    evidence=(seen, *later, *(e for index in steps for e in result[index].evidence if e != seen)),
                 )
             )
     return [incident for index, incident in enumerate(result) if index not in replaced]
+
+
+def _with_recoveries(past: Past) -> Iterator[tuple[JournalEntry, list[JournalEntry]]]:
+    """Yields each command as one entry that lasts until its last recovery has ended, and the entries that it joins."""
+    attempts: dict[object, list[JournalEntry]] = defaultdict(list)
+    for number, entry in enumerate(sorted(_applied(past), key=lambda entry: entry.time)):
+        attempts[entry.record or number].append(entry)
+    for entries in attempts.values():
+        first, last = entries[0], entries[-1]
+        objects = tuple(dict.fromkeys(text for entry in entries for text in entry.objects))
+        seconds = last.time - first.time + last.seconds
+        whole = dataclasses.replace(first, objects=objects, outcome=last.outcome, detail=last.detail, seconds=seconds)
+        yield whole, entries
+
+
+def _side_effects(entry: JournalEntry, incidents: Sequence[Incident]) -> Iterator[int]:
+    """Yields the indexes of what a drain or maintenance was meant to cause: waits, and one restart of each node."""
+    nodes, claimed = {Key(Kind.NODE, id) for id in entry.restarts}, set[tuple[IncidentKind, Key]]()
+    for index, incident in sorted(enumerate(incidents), key=lambda pair: pair[1].start):
+        if not entry.time - TOLERANCE <= incident.start <= entry.time + entry.seconds + TOLERANCE or not incident.lanes:
+            continue
+        subject, is_ours = (incident.kind, incident.lanes[0]), not nodes.isdisjoint(incident.lanes)
+        if incident.kind is IncidentKind.TASK_PENDING and incident.lanes[0] in entry.keys:
+            yield index
+        elif incident.kind in _RESTARTS and incident.end is not None and is_ours and subject not in claimed:
+            claimed.add(subject)
+            yield index
 
 
 def _applied(past: Past) -> Iterator[JournalEntry]:

@@ -134,6 +134,9 @@ class RelayControl(Protocol):
     def served(self) -> frozenset[str]:
         """The IDs of the nodes that dnet-tui reaches, or is trying to reach, through the relay service."""
 
+    def covers(self, node_id: str) -> bool:
+        """Returns whether the user has allowed the relay service on a node."""
+
     async def plan(self, node_ids: Iterable[str]) -> tuple[RelayPlan, ...]:
         """Checks whether each node can run a task of dnet-tui's relay service, and chooses the task's image.
 

@@ -77,6 +77,7 @@ class Meter:
             cost=self._cost,
             collector=self._by,
             network_hidden=self._hidden,
+            reboot_required=report.reboot_required,
         )
 
 

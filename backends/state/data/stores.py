@@ -192,6 +192,12 @@ def local_data(service: Service, snapshot: Snapshot) -> list[MountSpec]:
     return [*dict.fromkeys(mount for mount, _ in stores_at_risk(service, snapshot))]
 
 
+def nodes_to_classify(services: Iterable[Service], snapshot: Snapshot) -> set[str]:
+    """Returns the nodes that can tell whether the services' stores are shared, where that is unknown."""
+    stores = (data for service in services for _, data in stores_at_risk(service, snapshot))
+    return {id for data in stores if data.sharing == "unknown" for id in data.nodes_to_ask(snapshot)}
+
+
 def _mounts_of(service: Service, name: str, snapshot: Snapshot) -> list[MountSpec]:
     slots = range(1, (service.replicas or 1) + 1) if not service.mode.is_global else (0,)
     return [mount for known, mount in named_mounts(service) if known == name] or [

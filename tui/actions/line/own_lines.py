@@ -9,7 +9,7 @@ from tui.actions.line.context import verbs
 
 #: Start of one of dnet-tui's own commands.
 OWN_LINE = re.compile(r"(?:[$#]\s+)?(?:sudo\s+(?:-\S+\s+)*)?dnet-tui\s")
-_SHORT = re.compile(r"deploy(?!\S)|(?:move|backup|restore)(?=\s)", re.IGNORECASE)
+_SHORT = re.compile(r"deploy(?!\S)|(?:move|backup|restore|drain|activate|maintain|rebalance)(?=\s)", re.IGNORECASE)
 
 
 def spelled_out(line: str, keymap: Keymap) -> str:
@@ -19,7 +19,8 @@ def spelled_out(line: str, keymap: Keymap) -> str:
     """
     if not (match := _SHORT.match(line)) or (verb := match[0].lower()) in keymap.aliases:
         return line
-    is_builtin = any(action.id in ("stack.deploy", f"data.{verb}") for action in verbs(keymap).get(verb, ()))
+    ids = ("stack.deploy", f"data.{verb}", f"maintenance.{verb}")
+    is_builtin = any(action.id in ids for action in verbs(keymap).get(verb, ()))
     return f"dnet-tui {verb}{line[match.end() :]}" if is_builtin else line
 
 

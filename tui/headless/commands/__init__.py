@@ -5,11 +5,11 @@
 
 from __future__ import annotations
 
-from tui.headless.commands import changes, containers, data, diagnosis, history, lists, monitoring, setup, stacks
+from tui.headless.commands import changes, containers, data, diagnosis, history, lists, monitoring, nodes, setup, stacks
 from tui.headless.commands.spec import declared_in
 
 GROUPS = {
     module.GROUP: declared_in(vars(module))
-    for module in (lists, monitoring, diagnosis, containers, changes, stacks, data, history, setup)
+    for module in (lists, monitoring, diagnosis, containers, changes, stacks, data, nodes, history, setup)
 }
 COMMANDS = {command.name: command for commands in GROUPS.values() for command in commands}

@@ -16,6 +16,8 @@ from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.cli.words import separate_commands
 from backends.change.deploy.requests import ComposeDeploy
 from backends.change.effects import Action
+from backends.change.maintenance.requests import Maintain
+from backends.change.maintenance.rolling_state import MaintainState
 from backends.change.names import find_node
 from backends.change.outline import Row, prune_choice
 from backends.change.plan import ConfirmationLevel, Plan
@@ -30,7 +32,7 @@ from backends.change.run.dispatch import execute
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import written_fields
-from backends.change.run.procedure import NodesNeeded, offering
+from backends.change.run.procedure import NodesNeeded, RootNeeded, offering
 from backends.change.run.recovery import Recovery, prepare_recovery
 from backends.change.run.report import ChangeResult, target_noun
 from backends.change.run.watch import Goal, interest_for, is_watched
@@ -46,12 +48,15 @@ from backends.util.wording import listing
 from tui.actions.changing import format_error, may_be_elsewhere, request_of
 from tui.screens.change.active import ActiveChanges, SentChange
 from tui.screens.change.file_error import FileErrorDialog, offered_deploy
+from tui.screens.change.maintenance import MaintenanceDialog
 from tui.screens.change.plan_dialog import DryRunDialog, PlanDialog
+from tui.screens.change.rows_dialog import RowsDialog
 from tui.screens.change.transfer import TransferDialog
 from tui.screens.change.usage_dialog import UsageDialog
 from tui.screens.change.waiting import PlanningCancelled, WaitingForPlan, WaitingUi, show_pending, status_row
 from tui.screens.custom_command import TerminalUi
 from tui.screens.dialog import Dialog
+from tui.screens.helper_consent import prepare_node_access
 from tui.screens.page import Page
 from tui.screens.yes_no import YesNo
 from tui.views.details.objects import is_connected, unreached_nodes
@@ -293,7 +298,7 @@ class ChangeFlow:
 
     async def _prepare_with_nodes(self, change: _Change) -> Batch | tuple[FlagError, ...]:
         """A procedure finds out while planning which nodes it needs. The user is asked once about each."""
-        ui, asked = self._ui, set[str]()
+        ui, asked = self._ui, set[tuple[type, str]]()
         if isinstance(change.request, Recovery) and (state := change.request.procedure):
             with offering(ui.cluster, state.spare_image, state.nodes):
                 # A recovery can start the services without the nodes.
@@ -303,12 +308,17 @@ class ChangeFlow:
             try:
                 return await WaitingForPlan(ui, change.request, self._underway).result(self._prepare(change))
             except NodesNeeded as needed:
-                if asked.issuperset(needed.ids):
+                if asked.issuperset(questions := [(type(needed), id) for id in needed.ids]):
                     raise
-                asked.update(needed.ids)
+                asked.update(questions)
+                to = "maintain the nodes" if isinstance(change.request, Maintain) else "reach the data"
                 with offering(ui.cluster, needed.spare_image, needed.ids):
-                    if not await ui.prompts.reach(needed.ids, to="reach the data"):
-                        raise PlanningCancelled from None
+                    if isinstance(needed, RootNeeded):
+                        agrees = await prepare_node_access(ui, needed.ids, to=to, optional=False, maintains=True)
+                    else:
+                        agrees = await ui.prompts.reach(needed.ids, to=to)
+                if not agrees:
+                    raise PlanningCancelled from None
 
     def _show_errors(self, errors: Sequence[FlagError], change: _Change) -> None:
         """Shows why a docker command is invalid. Errors in Compose files open a dialog from which the user can edit the
@@ -396,9 +406,26 @@ class ChangeFlow:
             change.on.asking(True)
             if change.dialog is not None:
                 dialog = change.dialog(whole, answer)
+            elif any(row.choices[1:] for row in whole.plan.rows):
+                dialog = RowsDialog(ui, whole, ui.session.mark == "production", answer, plan_again)
             else:
                 dialog = PlanDialog(ui, whole, ui.session.mark == "production", answer, change.title, choices)
             return dialog
+
+        async def plan_again(request: Request) -> Prepared | str:
+            nonlocal batch
+            try:
+                planned = await self._prepare(replace(change, request=request))
+            except NodesNeeded:  # the question about them takes the dialog's place
+                ui.dialog.leave()
+                self._start(replace(change, request=request))
+                return ""
+            except BackendError as error:
+                return error.with_hint
+            if not isinstance(planned, Batch):
+                return planned[0].message
+            batch = planned
+            return _with_shell_warning(batch, ui.all_shells)
 
         needs_confirmation = (
             whole.plan.verdict is not ConfirmationLevel.DO
@@ -538,7 +565,8 @@ class ChangeFlow:
                 waiting.cancel()
 
     async def _transfer(self, batch: Batch, on_waiting: AcceptedCallback) -> ChangeResult:
-        dialog = TransferDialog(self._ui, batch.whole)
+        is_rolling = isinstance(batch.whole.compiled.procedure, MaintainState)
+        dialog = (MaintenanceDialog if is_rolling else TransferDialog)(self._ui, batch.whole)
         self._transfers.append(dialog)
         self._ui.open_dialog(dialog)
         try:
@@ -550,12 +578,13 @@ class ChangeFlow:
         dialog.show_result(end)
         return end
 
-    def show_transfer(self) -> None:
-        """Opens the moves, backups and restores that are running or unread, in turn; otherwise the last one."""
-        if not self._transfers:
-            self._ui.hint("no move, backup or restore has been started")
+    def show_transfer(self, verb: str) -> None:
+        """Opens the procedures of a ``TransferDialog.verb`` that are running or unread, in turn, or else the last."""
+        if not (dialogs := [one for one in self._transfers if one.verb == verb]):
+            what = "move, backup or restore" if verb == "transfer" else "maintenance, drain or rebalancing"
+            self._ui.hint(f"no {what} has been started")
             return
-        dialog = next((one for one in self._transfers if not one.is_read), self._transfers[-1])
+        dialog = next((one for one in dialogs if not one.is_read), dialogs[-1])
         self._transfers.sort(key=lambda one: one is dialog)
         self._ui.open_dialog(dialog)
 

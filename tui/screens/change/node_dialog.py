@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from functools import partial
+from typing import Protocol
 
+from backends.change.maintenance.steps import has_leftovers
 from backends.change.predict.quorum import is_manager
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.swarm.requests import SwarmLeave
@@ -15,7 +18,9 @@ from backends.util.quoting import command_line
 from backends.util.wording import listing
 from tui.actions.changing import LinePreview, name_in_line, preview_line, removal_lines
 from tui.screens.change.flow import ChangeCallbacks
+from tui.screens.change.maintenance import MaintainPrompt
 from tui.screens.change.protocol import ChangeDialogUi
+from tui.screens.change.waiting import WaitingUi
 from tui.screens.dialog import Button, Dialog
 from tui.text.fit import wrap
 from tui.text.span import BLANK, Line, line
@@ -25,6 +30,9 @@ from tui.views.render import RenderContext
 
 #: Seconds to wait for the managers to notice that a node has left.
 LEAVE_TIMEOUT = 60.0
+
+
+class _NodeUi(ChangeDialogUi, WaitingUi, Protocol): ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,7 +118,7 @@ class NodeDialog(Dialog):
         return all(key.id in ctx.snapshot.nodes for key in self._keys)
 
 
-def availability_dialog(ui: ChangeDialogUi, keys: Sequence[Key]) -> NodeDialog:
+def availability_dialog(ui: _NodeUi, keys: Sequence[Key]) -> NodeDialog:
     """Builds the dialog that offers to drain, pause, activate, promote or demote the given nodes.
 
     Options that would change no node are omitted.
@@ -118,23 +126,32 @@ def availability_dialog(ui: ChangeDialogUi, keys: Sequence[Key]) -> NodeDialog:
     snapshot = ui.ctx.snapshot
     nodes = [snapshot.nodes[key.id] for key in keys if key.id in snapshot.nodes]
     names = {node.id: name_in_line(snapshot, node.key) for node in nodes}
-    options = []
+    options, one = [], nodes[0] if len(nodes) == 1 else None
+    if one is not None and one.availability != "drain" and one.state == "ready":
+        options.append(NodeChange("Drain without an outage", (command_line("dnet-tui drain", names[one.id]),)))
     for label, value in (("Drain", "drain"), ("Pause", "pause"), ("Activate", "active")):
         others = [names[node.id] for node in nodes if node.availability != value]
-        args = ["docker", "node", "update", "--availability", value]
-        if others:
-            options.append(
-                NodeChange(label, tuple(quoting.join([*args, name]) for name in others), preselected=value == "active")
-            )
+        lines = tuple(command_line("docker node update --availability", value, name) for name in others)
+        if value == "active" and one is not None and has_leftovers(one, snapshot):
+            lines = (command_line("dnet-tui activate", names[one.id]),)
+        if lines:
+            options.append(NodeChange(label, lines, preselected=value == "active"))
     managers = [names[node.id] for node in nodes if node.role == "manager"]
     workers = [names[node.id] for node in nodes if node.role != "manager"]
     if managers:
         options.append(NodeChange("Demote to worker", (quoting.join(["docker", "node", "demote", *managers]),)))
     if workers:
         options.append(NodeChange("Promote to manager", (quoting.join(["docker", "node", "promote", *workers]),)))
+    for label, chosen in (("Patch and reboot", keys), ("Patch and reboot all nodes", ())):
+        command = command_line("dnet-tui maintain", *(names.values() if chosen else ["--all"]))
+        options.append(NodeChange(label, (command,), run=partial(_ask_for_command, ui, chosen)))
     return NodeDialog(
         ui, keys, f"Availability and role of {listing([name_of(snapshot, key) for key in keys])}", options
     )
+
+
+def _ask_for_command(ui: WaitingUi, keys: Sequence[Key]) -> None:
+    ui.open_dialog(MaintainPrompt(ui, keys))
 
 
 def removal_dialog(ui: ChangeDialogUi, node: Node) -> NodeDialog:

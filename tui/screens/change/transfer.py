@@ -1,9 +1,10 @@
-"""Shows the progress of a move, backup or restore, and then its result."""
+"""Shows the progress of a procedure, such as a move or a drain, and then its result."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
+from backends.change.maintenance.steps import SurgeState
 from backends.change.run import shutdown
 from backends.change.run.bound import Prepared
 from backends.change.run.progress import TransferProgress
@@ -28,17 +29,21 @@ class TransferDialog(Dialog):
         self._status = state("updating", "running")
         procedure = prepared.compiled.procedure
         self._compose = compose_line(procedure.pin) if isinstance(procedure, MoveState) else ""
+        self.verb = "maintenance" if isinstance(procedure, SurgeState) else "transfer"
+        """The ``:`` command that opens it again."""
         self._running: shutdown.RunningChange | None = None
         self.result: ChangeResult | None = None
 
     def show_step(self, text: str) -> None:
         """Must be called by the task of the transfer."""
-        self._step, self._running = text, shutdown.current.get()
-        self._pass_on_cancel()
+        self._step = text
+        if self._running is None:
+            self._running = shutdown.current.get()
+            self._pass_on_cancel()
         if self._ui.dialog.content is self:
             self._ui.dialog.redraw()
         else:
-            self._ui.hint(f"see :transfer; {text.figures if isinstance(text, TransferProgress) else text}")
+            self._ui.hint(f"see :{self.verb}; {text.figures if isinstance(text, TransferProgress) else text}")
 
     def show_result(self, result: ChangeResult) -> None:
         self.result, self.at = result, 0
@@ -49,7 +54,7 @@ class TransferDialog(Dialog):
         if self._ui.dialog.content is self:
             self._ui.dialog.redraw()
         else:
-            self._ui.show_message(f"{self._title}: {word}; :transfer shows the result.", bad=not result.ok)
+            self._ui.show_message(f"{self._title}: {word}; :{self.verb} shows the result.", bad=not result.ok)
 
     def title(self) -> str:
         return self._title
@@ -84,7 +89,7 @@ class TransferDialog(Dialog):
             self._ui.close_dialog(self)
             self.is_read = self.result is not None
             if not self.is_read:
-                self._ui.hint("still running; :transfer shows or cancels it")
+                self._ui.hint(f"still running; :{self.verb} shows or cancels it")
         elif self.result is None:
             self._is_cancelled = True
             self._pass_on_cancel()

@@ -68,6 +68,11 @@ def tasks_known(snapshot: Snapshot) -> bool:
     return Kind.TASK in snapshot.listed
 
 
+def needs_reboot(node: Node, snapshot: Snapshot) -> bool:
+    """False also if the node's metrics are not read."""
+    return node.id in snapshot.load and snapshot.load[node.id].reboot_required
+
+
 def reserved_memory(node: Node, ctx: RenderContext) -> int:
     return reserved(node, relations(ctx.snapshot), attrgetter("reserve_memory"))
 
@@ -122,9 +127,8 @@ def still_stopping(node: Node, snapshot: Snapshot) -> int:
 def _availability_text(node: Node, ctx: RenderContext) -> str:
     if left := still_stopping(node, ctx.snapshot):
         return f"draining: {plural(left, 'task')} still stopping"
-    return {"active": "active", "drain": "drained: runs no tasks", "pause": "paused: accepts no new tasks"}.get(
-        node.availability, node.availability
-    )
+    texts = {"drain": "drained: runs no tasks", "pause": "paused: accepts no new tasks"}
+    return texts.get(node.availability, node.availability) + ", reboot required" * needs_reboot(node, ctx.snapshot)
 
 
 def _role(node: Node) -> Line:

@@ -93,7 +93,7 @@ def _leading(items: _Items, room: int, noun: str = "note", style: str = "muted")
 
 def _table(rows: Sequence[Row], cells: int, cursor: int, room: int) -> list[Line]:
     """Shows as many rows as fit. Long text is wrapped while there is room left, and then shortened."""
-    marks = {None: "", True: "  [x] ", False: "  [ ] "}
+    marks = {None: "  " * (cursor >= 0), True: "  [x] ", False: "  [ ] "}
     flat = [pair for row in rows for pair in ((marks[row.chosen], row), *(("  ", child) for child in row.children))]
     spare = room - _table_height(rows)
     count = max(room - 2, int(cursor >= 0)) if rows and spare < 0 else len(flat)

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 
 from backends.model import Key, Mode, Service, Snapshot, Task
 from backends.model.base import STOPPED_CONSTRAINT
+from backends.state.balance import only_node
 from backends.state.constraints import matching_nodes
 from backends.state.data.advice import advised_rollback
 from backends.state.evaluation import listed_tasks
@@ -92,6 +93,9 @@ def _summary(sheet: Sheet, service: Service, h: ServiceHealth) -> None:
             "rollback" if h.severity == "ok" else "cause",
             spaced((cause, "strong bold"), sheet.ctx.key_hint("w", "why")),
         )
+    if node_id := only_node(service, sheet.ctx.snapshot):
+        text = f"all replicas run on {sheet.ctx.snapshot.node_name(node_id)}"
+        sheet.fact("spread", (text, "warn"), ("; :rebalance uses the other nodes too", "muted"))
     name, _, digest = service.image.partition("@")
     path, slash, rest = name.rpartition("/")
     base, colon, tag = rest.partition(":")

@@ -9,16 +9,21 @@ from msgspec.structs import replace
 
 from backends.model import Changes, Key, Kind, LinkState, Node, Snapshot
 from backends.model.load import NEAR_LIMIT
+from backends.state.balance import crowded_services
 from backends.state.grouping import Memo
 from backends.state.health import node_health
 from backends.util.errors import HostKeyChanged, HostKeyRevoked
+from backends.util.wording import listing, plural
 from tui.text.ago import size
-from tui.text.span import Line, plain
-from tui.text.symbols import health_state
+from tui.text.fit import cut_line, line_width
+from tui.text.names import shorten_line
+from tui.text.span import Line, line, plain
+from tui.text.symbols import bullet, health_state
 from tui.views.details.load import metric_line, percent
 from tui.views.details.machines.access import access_line, access_text, link_notes
 from tui.views.details.node import (
     availability_line,
+    needs_reboot,
     node_detail,
     node_order,
     node_state_line,
@@ -57,12 +62,16 @@ def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[K
 _VERSIONS: Memo[Mapping[str, int]] = Memo()
 
 
-def most_common_version(snapshot: Snapshot) -> str:
-    """Returns the Docker Engine version that the most nodes run, or an empty string if no version is known."""
+def _versions(snapshot: Snapshot) -> Mapping[str, int]:
     nodes = snapshot.nodes
-    counts = _VERSIONS.get(
+    return _VERSIONS.get(
         snapshot, (nodes,), lambda: Counter(n.engine_version for n in nodes.values() if n.engine_version)
     )
+
+
+def most_common_version(snapshot: Snapshot) -> str:
+    """Returns the Docker Engine version that the most nodes run, or an empty string if no version is known."""
+    counts = _versions(snapshot)
     return max(counts, key=lambda v: (counts[v], v), default="")
 
 
@@ -73,6 +82,21 @@ def _state(node: Node, ctx: RenderContext) -> Line:
         return node_state_line(node, ctx)
     state = node_health(node).state
     return health_state(state, word if state == word else f"{state}, {word}")
+
+
+def _notes(ctx: RenderContext, location: Location, cells: int) -> list[Line]:
+    """Says what needs maintenance. A narrow window has no column for that."""
+    s, rows, notes = ctx.snapshot, link_notes(ctx, linked=True), []
+    if names := sorted(node.name for node in s.nodes.values() if needs_reboot(node, s)):
+        named = listing(names, 3)
+        notes.append(f"reboot required: {named if len(named) < cells - 56 else plural(len(names), 'node')}")
+    if len(counts := _versions(s)) > 1:
+        notes.append(f"engines differ: {listing([version for version, _ in Counter(counts).most_common()], 3)}")
+    rows += [cut_line(line(bullet("look"), "; ".join(notes)), cells)] * bool(notes)
+    if Kind.TASK in s.listed and (crowded := crowded_services(s)):
+        key, text = ctx.key_hint("b", "rebalance"), line(f"all replicas on one node: {listing(crowded, 3)}")
+        rows.append(line(bullet("look"), shorten_line(text, cells - 8 - line_width(key)), "   ", key))
+    return rows
 
 
 def _reserved(node: Node, ctx: RenderContext) -> Line:
@@ -230,6 +254,7 @@ NODES: TableSpec[Node] = TableSpec(
         "engine": lambda r, ctx: r.engine_version,
         "address": lambda r, ctx: r.address,
         "label": lambda r, ctx: f"{labels_text(r.labels)} {labels_text(r.engine_labels)}".strip(),
+        "reboot": lambda r, ctx: "required" if needs_reboot(r, ctx.snapshot) else "",
         "platform": lambda r, ctx: _platform(r),
         "id": lambda r, ctx: r.id,
     },
@@ -238,7 +263,7 @@ NODES: TableSpec[Node] = TableSpec(
     fields=_FIELDS,
     cli_columns="id name role state availability engine address cpus+ os+ labels+ reached by",
     detail=node_detail,
-    footer=lambda ctx, p, cells: link_notes(ctx, linked=True),
+    footer=_notes,
     empty=("No nodes.", "Only managers list nodes; docker swarm init creates a swarm."),
     needs=frozenset({Kind.NODE, Kind.TASK, Kind.SERVICE}),
 )

@@ -25,6 +25,8 @@ CHANGES = {
     "backup": "shop shop.tar",
     "restore": "shop.tar",
     "move": "shop_postgres worker-2",
+    **dict.fromkeys(("drain", "activate", "maintain"), "worker-2"),
+    "rebalance": "shop",
     **dict.fromkeys(("deploy", "rollback", "stop", "start", "restart", "update-images"), "shop"),
 }
 

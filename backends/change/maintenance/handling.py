@@ -1,0 +1,209 @@
+"""Decides how each service gets off a node, and words that as a row of the plan. Does no I/O."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from enum import StrEnum
+
+from backends.change.effects import RiskLevel
+from backends.change.plan_summary import ServiceRow
+from backends.change.predict.capacity import with_new_tasks
+from backends.change.predict.drain import DisplacedTasks, drain, emptied
+from backends.change.predict.tasks import will_restart
+from backends.model import Mode, Node, Service, Snapshot
+from backends.model.base import CONFINED_LABEL, SINGLETON_LABEL
+from backends.model.storage import is_set
+from backends.state.data.advice import can_leave_data
+from backends.state.data.stores import local_data
+from backends.state.placement import placement
+from backends.state.relations import relations
+
+#: The key in a mapping of choices for all services with local data.
+LOCAL_DATA = ""
+
+
+class Method(StrEnum):
+    SURGE = "surge"
+    WAIT = "wait"
+    MOVE = "move"
+    DRAIN = "drain"
+    """As in Docker: the task stops, and then its replacement starts."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Handling:
+    moved: DisplacedTasks
+    method: Method
+    obstacles: Mapping[Method, str]
+    """Why each of the other methods is impossible, if it is."""
+    has_data: bool = False
+    restarts: bool = True
+    """False if Swarm does not replace a task that the drain stops."""
+    elsewhere: int = 0
+    """Running tasks on other nodes."""
+    room: int = 0
+    """How many of its tasks the other nodes can take."""
+    no_room: str = ""
+    homes: tuple[str, ...] = ()
+    """The node of each of its tasks."""
+    confines: bool = False
+
+    @property
+    def service(self) -> Service:
+        return self.moved.service
+
+    @property
+    def shortfall(self) -> int:
+        """How many more tasks must run elsewhere for half of the replicas to stay up."""
+        return ((self.service.replicas or 0) + 1) // 2 - self.elsewhere
+
+    @property
+    def extra(self) -> int:
+        return max(1, self.shortfall) if self.method is Method.SURGE else 0
+
+    @property
+    def per_node(self) -> int:
+        """The limit that keeps a waiting task off the service's other nodes."""
+        return len(self.moved.tasks) if len(set(self.homes)) > 1 else 0
+
+    @property
+    def is_down(self) -> bool:
+        """True if the service is left without a running task, however briefly."""
+        is_up = any(task.is_up for task in self.moved.tasks) and not (self.service.is_job or self.service.is_one_off)
+        return is_up and not self.elsewhere and self.method is not Method.SURGE
+
+    @property
+    def loses_data(self) -> bool:
+        return self.has_data and self.method is Method.DRAIN
+
+    @property
+    def loses_replicas(self) -> bool:
+        return not self.restarts and self.method is Method.DRAIN and self.service.mode is Mode.REPLICATED
+
+    @property
+    def expected(self) -> int:
+        """The number of tasks that must run once the node is empty. A service that already fails is no new problem."""
+        if self.method is Method.SURGE:
+            return self.service.replicas or 0
+        is_up = self.elsewhere + sum(task.is_up for task in self.moved.tasks) == self.service.replicas
+        return self.elsewhere + self.room if is_up and self.restarts and not self.moved.failing else 0
+
+    @property
+    def is_replaced(self) -> bool:
+        return self.method in (Method.SURGE, Method.DRAIN) and self.service.mode is Mode.REPLICATED and self.room > 0
+
+
+def change_obstacle(service: Service, snapshot: Snapshot) -> str:
+    """Says why a service must not be scaled or confined now. Any update would resume a paused one."""
+    if service.is_updating or (service.update is not None and service.update.state.endswith("paused")):
+        return "its update is unfinished"
+    tasks = relations(snapshot).tasks_of(service.id)
+    is_pending = any(task.is_active and not task.node_id for task in tasks)
+    return "it has pending tasks" if is_pending else ""
+
+
+def surge_obstacle(service: Service, snapshot: Snapshot) -> str:
+    """Says why a replicated service must not get an extra replica, wherever that would run."""
+    if local_data(service, snapshot):
+        return "it has local data"
+    if is_set(service.labels, SINGLETON_LABEL):
+        return "it must never run twice"
+    is_up = sum(task.is_up for task in relations(snapshot).tasks_of(service.id)) == service.replicas
+    return change_obstacle(service, snapshot) or ("" if is_up else "not all of its replicas run")
+
+
+def handlings(node: Node, snapshot: Snapshot, choices: Mapping[str, str]) -> list[Handling]:
+    """Returns one for each service on ``node``. ``choices`` has methods by service ID; impossible ones are ignored."""
+    after, result = emptied({node.id}, snapshot), []
+    for moved in sorted(drain([node], snapshot).moved, key=lambda moved: moved.service.name):
+        service, count = moved.service, len(moved.tasks)
+        tasks = [task for task in relations(snapshot).tasks_of(service.id) if task.is_active and task.node_id]
+        nodes, filled = with_new_tasks(service, count * (not service.mode.is_global), after)
+        one = Handling(
+            moved=moved,
+            method=Method.DRAIN,
+            obstacles=dict.fromkeys((Method.SURGE, Method.WAIT, Method.MOVE), "it is not a replicated service"),
+            restarts=will_restart(service) and not moved.out_of_attempts,
+            elsewhere=sum(task.is_up and task.node_id != node.id for task in tasks),
+            room=len(nodes),
+            no_room="" if len(nodes) == count else _no_room(service, node, filled),
+            homes=tuple(task.node_id for task in tasks),
+        )
+        if service.mode is Mode.REPLICATED and not service.is_one_off:
+            one = _chosen(replace(one, has_data=bool(local_data(service, snapshot))), node, snapshot, choices)
+        after = after if one.method is Method.WAIT else filled
+        result.append(one)
+    return result
+
+
+def _no_room(service: Service, node: Node, snapshot: Snapshot) -> str:
+    others = {id: each for id, each in snapshot.nodes.items() if id != node.id}
+    return placement(service, replace(snapshot, nodes=others)).summary if others else "there is no other node"
+
+
+def _chosen(one: Handling, node: Node, snapshot: Snapshot, choices: Mapping[str, str]) -> Handling:
+    service, homes = one.service, Counter(one.homes)
+    is_alone = len(homes) == 1
+    confines = CONFINED_LABEL not in service.labels and (
+        not one.restarts or (can_leave_data(service, snapshot) if one.has_data else one.room > 0)
+    )
+    # Scaling back may keep the slot of a task that was not replaced.
+    no_restart = "" if one.restarts else "Swarm does not restart its tasks"
+    uneven = "its replicas are spread unevenly" if min(homes.values()) < homes[node.id] else ""
+    obstacles = {
+        Method.SURGE: surge_obstacle(service, snapshot) or one.no_room or no_restart * (service.replicas != 1),
+        Method.WAIT: (change_obstacle(service, snapshot) or uneven) * confines or no_restart * (not is_alone),
+        Method.MOVE: ""
+        if one.has_data and is_alone
+        else "it runs on several nodes"
+        if one.has_data
+        else "it has no data",
+    }
+    one = replace(one, obstacles={method: why for method, why in obstacles.items() if why})
+    if one.has_data:
+        wanted = [choices.get(LOCAL_DATA), Method.WAIT]
+    elif one.restarts:
+        wanted = [Method.SURGE] * (one.shortfall > 0)
+    else:
+        wanted = [Method.SURGE, *[Method.WAIT] * (not one.room)]
+    candidates = (choices.get(service.id), *wanted, Method.DRAIN)
+    method = Method(next(each for each in candidates if each in set(Method) and each not in one.obstacles))
+    return replace(one, method=method, confines=confines and method is Method.WAIT)
+
+
+def row_of(one: Handling) -> ServiceRow:
+    count = len(one.moved.tasks)
+    after, note, risk = _outcome(one)
+    others = [method for method in Method if method is not one.method and method not in one.obstacles]
+    if not one.room:
+        others = [method for method in others if method is Method.MOVE or one.method is Method.MOVE]
+    return ServiceRow(one.service.name, f"{count} of {len(one.homes)}", after, note, risk, (one.method, *others))
+
+
+def _outcome(one: Handling) -> tuple[str, str, RiskLevel]:
+    service, up = one.service, f"{one.elsewhere} {'stays' if one.elsewhere == 1 else 'stay'} up"
+    risk = RiskLevel.STOPS if one.is_down else RiskLevel.NONE
+    until_back = up if one.elsewhere else "down meanwhile"
+    if service.is_job or service.is_one_off:
+        again = one.restarts and one.room
+        return "interrupted", "runs again elsewhere" if again else "does not finish", RiskLevel.STOPS
+    if service.mode.is_global:
+        return "stops here", f"global; {until_back}", risk
+    if one.method is Method.SURGE:
+        return "extra replica" if one.extra == 1 else f"{one.extra} extra replicas", "no downtime", risk
+    if one.method is Method.WAIT:
+        return "waits for node", f"{'local data; ' * one.has_data}{until_back}", risk
+    if one.method is Method.MOVE:
+        return "moves with data", "down while copying", risk
+    if not one.restarts:
+        return "stops for good", "Swarm does not restart it", RiskLevel.LOSES
+    if one.has_data and one.room:
+        return "moves", "data stays behind", RiskLevel.LOSES
+    if one.no_room:
+        return f"{'only some' if one.room else 'cannot'} move", f"{until_back}: {one.no_room}", risk
+    why = one.obstacles.get(Method.SURGE, "") if one.shortfall > 0 else ""
+    is_known = one.moved.start_time is not None and not one.moved.failing
+    note = up if one.elsewhere else f"down {one.moved.downtime if is_known else 'until it starts'}"
+    return "moves", f"{note}: {why}" if why else note, risk

@@ -1,0 +1,186 @@
+"""Checks and predicts the emptying of nodes, for the plans of a drain and of a maintenance."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from backends.change.cli.flag_error import did_you_mean, refuse
+from backends.change.effects import Action, PredictedEffect
+from backends.change.maintenance.handling import LOCAL_DATA, Handling, Method, row_of
+from backends.change.maintenance.steps import read_swarm
+from backends.change.names import find_service
+from backends.change.plan_summary import ServiceRow
+from backends.change.predict import volumes
+from backends.change.predict.inspector import Inspector
+from backends.change.prediction import predicted
+from backends.change.request import Request
+from backends.change.stack.surging import confined, own_spec, surged
+from backends.change.steps import ApiCall, Recorder, image_segments, segment
+from backends.model import Node, Service, Snapshot
+from backends.model.base import MAINTENANCE_LABEL
+from backends.model.spec import Spec, nested
+from backends.nodes.cluster_api import Cluster
+from backends.state.health_checks import effective_check
+from backends.util.errors import BackendError
+from backends.util.quoting import command_line
+from backends.util.wording import listing
+
+#: Leaves the choice to the plan.
+AUTO = "auto"
+
+
+async def read_for_plan(inspector: Inspector, cluster: Cluster, *, with_data: bool = True) -> Snapshot:
+    """Gives ``inspector`` all nodes, services and tasks, and returns them."""
+    if not inspector.snapshot.is_manager:
+        raise refuse("This node is not a swarm manager", "", "connect to a manager")
+    fetched = inspector.snapshot
+    snapshot = await read_swarm(cluster, with_data=with_data)
+    inspector.snapshot = replace(snapshot, swarm=fetched.swarm or snapshot.swarm)
+    return inspector.snapshot
+
+
+def require_none_out(snapshot: Snapshot, own: str = "") -> None:
+    """Raises ``BadCommand`` if a node is out for another change than the one with the record ``own``."""
+    for node in snapshot.nodes.values():
+        if (mark := node.labels.get(MAINTENANCE_LABEL)) is not None and not (own and mark.endswith(own)):
+            activate = command_line("dnet-tui activate", node.name)
+            hint = f"wait for that; if it was interrupted, run dnet-tui recover as that user, or {activate}"
+            raise refuse(f"{mark.rpartition(' ')[0] or 'Someone'} has taken {node.name} out of service", "", hint)
+
+
+def choices_of(request: Request, snapshot: Snapshot) -> dict[str, str]:
+    """Returns the values of ``--service`` by service ID, and that of ``--local-data``."""
+    allowed = {*Method, AUTO} - ({Method.MOVE} - {*request.flags["local-data"].choices})
+    choices = {LOCAL_DATA: text} if (text := request.options.text("local-data")) else {}
+    if text and text not in request.flags["local-data"].choices:
+        raise refuse(f"invalid choice {text}", "local-data", f"use {' or '.join(request.flags['local-data'].choices)}")
+    for text in request.options.values("service"):
+        name, _, method = text.partition("=")
+        if (service := find_service(snapshot, name)) is None:
+            hint = did_you_mean(name, (each.name for each in snapshot.services.values()))
+            raise refuse(f"service {name} not found", "service", hint)
+        if ("move" if method.startswith("move:") else method) not in allowed:
+            raise refuse(f"invalid choice {text}", "service", f"use NAME={'|'.join(sorted(allowed - {AUTO}))}")
+        choices[service.id] = method
+    return {id: method for id, method in choices.items() if method != AUTO}
+
+
+def methods_of(choices: Mapping[str, str]) -> dict[str, str]:
+    """Drops the destinations of moves."""
+    return {id: choice.partition(":")[0] for id, choice in choices.items()}
+
+
+def checked_row(one: Handling, choices: Mapping[str, str]) -> ServiceRow:
+    """Raises ``BadCommand`` if the user's choice is impossible."""
+    name, own = one.service.name, methods_of(choices).get(one.service.id)
+    wanted, row = own or (choices.get(LOCAL_DATA) if one.has_data else None), row_of(one)
+    if wanted and wanted != one.method:
+        others = " or ".join(f"{name}={method}" for method in row.choices)
+        message = f"{name} cannot {wanted}: {one.obstacles[Method(wanted)]}"
+        raise refuse(message, "service" if own else "local-data", f"use --service {others}")
+    return replace(row, needs_decision=one.has_data and not wanted)
+
+
+def node_step(node: Node, spec: Spec, availability: str, *effects: PredictedEffect) -> ApiCall:
+    return ApiCall("POST", f"/nodes/{segment(node.id)}/update", {**spec, "Availability": availability}, effects=effects)
+
+
+def service_step(service: Service, spec: Spec, *effects: PredictedEffect) -> ApiCall:
+    return ApiCall("POST", f"/services/{segment(service.id)}/update", spec, effects=effects)
+
+
+async def surge_steps(service: Service, extra: int, inspector: Inspector) -> tuple[ApiCall, ApiCall]:
+    """Returns the writes that add the extra replicas, and that remove as many."""
+    spec = own_spec((await inspector.service(service.id))["Spec"])
+    start = PredictedEffect(Action.START, "task", owner=service.name, count=extra, certain=False, note="temporary")
+    up = service_step(service, surged(spec, extra), start, *await volumes.of_new_tasks(service, inspector))
+    return up, service_step(service, spec)
+
+
+async def with_lost_volumes(stops: Iterable[PredictedEffect], inspector: Inspector) -> tuple[PredictedEffect, ...]:
+    effects = [*stops]
+    lost = await volumes.deleted_with(effects, inspector)
+    return (*effects, *(each for own in lost for each in own))
+
+
+async def emptying_steps(
+    request: Request, node: Node, plans: Sequence[Handling], inspector: Inspector
+) -> list[ApiCall]:
+    """Returns the writes that empty a node. Of the two that restore a spec, only one is listed."""
+    snapshot, recorder = inspector.snapshot, Recorder(inspector.engine)
+    for one in (one for one in plans if one.confines):
+        current = await inspector.service(one.service.id)
+        spec = confined(current["Spec"], one.homes, snapshot.nodes, one.per_node)
+        recorder.update("service", current, spec, one.service.name)
+    current = await inspector.read(f"/nodes/{segment(node.id)}")
+    recorder.update("node", current, {**current["Spec"], "Availability": "drain"}, node.name)
+    *confining, draining = (await predicted(recorder.compiled(request), inspector)).steps
+    inspector.snapshot = snapshot
+    draining = replace(draining, effects=tuple(_as_handled(draining.effects, plans)))
+    surges = [await surge_steps(one.service, one.extra, inspector) for one in plans if one.extra]
+    pause = [node_step(node, current["Spec"], "pause")] * (node.availability == "active")
+    return [*pause, *confining, *(up for up, _ in surges), draining, *(down for _, down in surges)]
+
+
+def _as_handled(effects: Iterable[PredictedEffect], plans: Sequence[Handling]) -> Iterator[PredictedEffect]:
+    """Corrects the effects of a plain drain. A service that moves with its data has left by then."""
+    methods = {one.service.name: one.method for one in plans}
+    for effect in effects:
+        method = methods.get(effect.service or effect.name * (effect.kind == "service"))
+        if method is Method.WAIT and effect.action in (Action.MOVE, Action.EVICT):
+            yield from [replace(effect, action=Action.EVICT, note="")] * effect.certain
+        elif method is not Method.MOVE and not (method is Method.SURGE and effect.kind == "service"):
+            yield effect
+
+
+async def with_lost_rollbacks(
+    steps: Sequence[ApiCall], services: Iterable[Service], inspector: Inspector
+) -> list[ApiCall]:
+    """Adds to the last step that the services' previous specs are overwritten."""
+    lost = {}
+    for service in services:
+        current = await inspector.service(service.id)
+        if own_spec(current.get("PreviousSpec") or current["Spec"]) != own_spec(current["Spec"]):
+            lost[service.id] = service.name
+    note = f"docker service rollback can no longer undo the last update of {listing(sorted(lost.values()), 8)}"
+    effects = (
+        PredictedEffect(Action.REMOVE, "previous spec", name, id, recoverable=True, note=note)
+        for id, name in lost.items()
+    )
+    return [*steps[:-1], replace(steps[-1], effects=(*steps[-1].effects, *effects))] if steps else []
+
+
+async def missing_health_checks(
+    services: Mapping[str, Service], node_ids: Mapping[str, str], inspector: Inspector
+) -> list[str]:
+    """Warns of the services that get requests before they are ready. ``node_ids`` has a node with each one's image."""
+    names = []
+    for id, service in services.items():
+        config = None
+        for node_id in ("", node_ids[id]):
+            with contextlib.suppress(BackendError):
+                if config is None and not (service.healthcheck and service.healthcheck.test):
+                    image = await inspector.read(f"/images/{image_segments(service.image)}/json", node_id)
+                    config = nested(image, "Config")
+        if not effective_check(service, config).test:
+            names.append(service.name)
+    text = f"No health check found for {listing(sorted(names), 8)}: a new task may get requests before it is ready."
+    return [text] if names else []
+
+
+async def emptying_warnings(plans: Collection[Handling], inspector: Inspector) -> list[str]:
+    moving = [one for one in plans if one.room and not (one.service.is_job or one.method is Method.WAIT)]
+    # Without an address, a service gets no requests.
+    serving = [one for one in moving if (one.service.networks or one.service.ports) and not one.is_down]
+    services = {one.service.id: one.service for one in serving}
+    nodes = {one.service.id: one.moved.tasks[0].node_id for one in serving}
+    return [*await missing_health_checks(services, nodes, inspector), *_warnings(moving)]
+
+
+def _warnings(moving: Iterable[Handling]) -> Iterator[str]:
+    for one in moving:
+        if one.moved.out_of_attempts and one.loses_replicas:
+            yield one.moved.attempts_warning
+        yield from one.moved.doubts()

@@ -1,0 +1,401 @@
+"""Carries out, continues or undoes a rolling maintenance."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections import deque
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
+from dataclasses import replace
+from typing import Any, TypeVar
+
+from backends.change.maintenance import steps
+from backends.change.maintenance.overlays import check_overlays
+from backends.change.maintenance.planning import require_none_out
+from backends.change.maintenance.rolling_state import MaintainState, MaintenanceProgress, NodeStep, QueuedNode, Reboot
+from backends.change.predict.quorum import is_manager, votes
+from backends.change.run.procedure import Halted, ProcedureRun, offering
+from backends.change.run.watch import NodeWatch
+from backends.model import Node, Snapshot
+from backends.nodes.cluster_api import Cluster
+from backends.nodes.host import Host, HostFacts
+from backends.state.balance import crowding_note
+from backends.state.evaluation import services_health
+from backends.util.errors import BackendError
+from backends.util.quoting import command_line
+from backends.util.redaction import redacted_text
+from backends.util.wording import duration, listing
+
+_T = TypeVar("_T")
+#: Seconds between attempts, and for one attempt.
+_RETRY, _ATTEMPT_TIMEOUT = 1.0, 60.0
+#: Seconds for a node that should be up to answer, or for an election, and for a node's networks to work.
+_PATIENCE, _OVERLAY_TIMEOUT = 90.0, 45.0
+#: Seconds for which an undo waits for a reboot.
+_UNDO_TIMEOUT = 300.0
+#: Lines of output in the message about a failed command.
+_LAST_LINES = 3
+
+
+def runs_on(cluster: Cluster) -> str:
+    """Returns the ID of the node whose reboot would end this process, if any."""
+    return cluster.snapshot.node_id if cluster.nodes is not None and cluster.nodes.shares_machine else ""
+
+
+async def forward(run: ProcedureRun[MaintainState]) -> str:
+    with _Maintenance(run).session() as maintenance:
+        return await maintenance.proceed()
+
+
+async def back(run: ProcedureRun[MaintainState]) -> str:
+    with _Maintenance(run).session() as maintenance:
+        return await maintenance.undo()
+
+
+class _Maintenance:
+    def __init__(self, run: ProcedureRun[MaintainState]) -> None:
+        self._run, self._cluster, self._progress = run, run.cluster, run.progress
+        self._printed, self._last_lines = 0, deque[str](maxlen=_LAST_LINES)
+
+    @property
+    def _state(self) -> MaintainState:
+        return self._run.state
+
+    @property
+    def _node(self) -> QueuedNode:
+        return self._run.state.node
+
+    @contextlib.contextmanager
+    def session(self) -> Iterator[_Maintenance]:
+        """Reports all progress with the state, and renews the consent that the first plan had."""
+        inside, allowed = self._cluster.inside, self._cluster.inside.helpers
+        self._run.progress = lambda text: self._progress(MaintenanceProgress(self._state, text))
+        inside.helpers = self._state.uses_helpers or allowed
+        try:
+            with offering(self._cluster, self._state.spare_image, self._state.nodes):
+                yield self
+        finally:
+            self._run.progress, inside.helpers = self._progress, allowed
+
+    def _enter(self, step: NodeStep, **fields: Any) -> None:
+        state = replace(self._state, **fields)
+        phase = {NodeStep.WAITING: "about to start on", NodeStep.RUNNING: f"{step} on"}.get(step, step)
+        self._run.save(step=step, phase=f"{phase} {state.node.name}", **fields)
+        if step is not NodeStep.WAITING:
+            self._run.progress(step)
+
+    async def proceed(self) -> str:
+        actions = {
+            NodeStep.WAITING: self._admit,
+            NodeStep.DRAINING: self._drain,
+            NodeStep.RUNNING: self._command,
+            NodeStep.REBOOTING: self._reboot,
+            NodeStep.ACTIVATING: self._activate,
+            NodeStep.CHECKING: self._check,
+        }
+        self._run.progress("checking the swarm")
+        if self._run.resumed:
+            await self._require_access()
+        while self._state.left:
+            await actions[self._state.step]()
+        results = "; ".join(f"{node.name}: {node.result}" for node in self._state.queue[:8])
+        more = f"; {len(self._state.queue) - 8} more" * (len(self._state.queue) > 8)
+        return f"Maintained {results}{more}{crowding_note(await self._swarm())}"
+
+    async def _require_access(self) -> None:
+        """A recovery that lacks the first run's consent must change nothing."""
+        nodes = self._cluster.nodes
+        if self._node.is_relayed and not (nodes and nodes.relay_service.covers(self._node.id)):
+            with contextlib.suppress(BackendError):
+                await self._connect()
+                return
+            raise Halted(f"{self._node.name} cannot be reached.", hint="Allow the relay service with --via-swarm.")
+
+    # Waiting
+
+    async def _until(self, attempt: Callable[[], Awaitable[_T]], limit: float | None) -> _T:
+        """Repeats ``attempt`` until it raises no ``BackendError``. Raises the last one after ``limit`` seconds."""
+        clock, shown = self._run.clock, ""
+        started = clock.monotonic()
+        while True:
+            try:
+                async with asyncio.timeout(_ATTEMPT_TIMEOUT):
+                    return await attempt()
+            except (BackendError, TimeoutError) as error:
+                problem = error if isinstance(error, BackendError) else BackendError("There was no response.")
+            if limit is not None and clock.monotonic() - started > limit:
+                raise problem
+            if isinstance(problem, _NotYet) and shown != str(problem):
+                self._run.progress(shown := str(problem))
+            await clock.sleep(_RETRY)
+            self._cluster.retry()
+
+    async def _swarm(self) -> Snapshot:
+        return await self._until(lambda: steps.read_swarm(self._cluster), _PATIENCE)
+
+    async def _swarm_node(self) -> Node:
+        return steps.node_in(await steps.read_swarm(self._cluster), self._node.id)
+
+    async def _connect(self) -> Host:
+        (access,) = await self._cluster.inside.check_access([self._node.id])
+        if access.method is None:
+            raise BackendError(f"{self._node.name}: {access.problem}.", hint=access.hint)
+        return Host(self._cluster.inside, self._node.id, access.method)
+
+    async def _facts(self) -> tuple[Host, HostFacts]:
+        """Makes one attempt. A node is active only for as long as its relay task needs to start."""
+        node = await self._swarm_node() if self._node.is_relayed else None
+        try:
+            host = await self._connect()
+            facts = await host.facts(self._run.id)
+        except BackendError:
+            if node is not None and node.state == "ready":
+                await steps.set_availability(self._run, node.id, "active")
+            raise
+        if node is not None and node.availability == "active" and self._state.step is not NodeStep.CHECKING:
+            await steps.set_availability(self._run, node.id, "pause")
+        return host, facts
+
+    # The steps of one node
+
+    async def _admit(self) -> None:
+        """Stops at a new problem, before another node is taken out."""
+        if self._run.operation.running.paused:
+            self._run.progress("paused")
+        while self._run.operation.running.paused:
+            await self._run.clock.sleep(steps.POLL)
+        await self._until(self._run.confirm_locks, _PATIENCE)
+        snapshot = await self._until(self._with_quorum, _PATIENCE)
+        require_none_out(snapshot, self._run.id)
+        await self._require_healthy(snapshot)
+        await self._until(self._connect, _PATIENCE)
+        # Someone may have changed the availability since the plan.
+        queue, at = [*self._state.queue], self._state.at
+        queue[at] = replace(self._node, availability=steps.node_in(snapshot, self._node.id).availability)
+        self._enter(NodeStep.DRAINING, queue=tuple(queue), boot_id="", rebooted_at=0.0)
+
+    async def _with_quorum(self) -> Snapshot:
+        snapshot = await steps.read_swarm(self._cluster)
+        nodes, counts = [node for id, node in snapshot.nodes.items() if id in self._state.ready], votes(snapshot)
+        if down := [node.name for node in nodes if node.state != "ready"]:
+            raise _NotYet(f"Down since this began: {listing(down)}.")
+        needs_spare = is_manager(steps.node_in(snapshot, self._node.id)) and self._state.restarts
+        if (
+            needs_spare
+            and counts.fault_tolerance < 1
+            and not (self._node.may_break_quorum and self._is_as_planned(nodes))
+        ):
+            raise _NotYet(f"The swarm could lose its quorum without {self._node.name}: {counts}.")
+        return snapshot
+
+    @staticmethod
+    def _is_as_planned(nodes: list[Node]) -> bool:
+        return all(node.manager is None or node.manager.reachability == "reachable" for node in nodes)
+
+    async def _require_healthy(self, snapshot: Snapshot) -> None:
+        health = services_health(snapshot, snapshot.taken)
+        troubled = [id for id in self._state.healthy if id in health and health[id].severity not in ("ok", "off")]
+        await steps.require_healthy(self._run, troubled, snapshot)
+
+    async def _drain(self) -> None:
+        # The node before this one has just got its first tasks, on networks that could not be tested until now.
+        earlier = self._state.queue[: self._state.at][-1:]
+        await steps.empty(self._run, self._node.id, (lambda: self._test_overlays(*earlier)) if earlier else None)
+        if not self._state.restarts:
+            return self._enter(NodeStep.ACTIVATING)
+        _, facts = await self._until(self._facts, _PATIENCE)
+        self._printed, self._last_lines = 0, deque(maxlen=_LAST_LINES)
+        self._enter(NodeStep.RUNNING if self._state.command else NodeStep.REBOOTING, boot_id=facts.boot_id)
+
+    async def _command(self) -> None:
+        name = self._node.name
+        try:
+            async with asyncio.timeout(self._run.time_limit):
+                facts = await self._await_command(start=True)
+        except TimeoutError:
+            raise Halted(f"The command still runs on {name} after {duration(self._run.time_limit or 0)}.") from None
+        if facts.boot_id != self._state.boot_id:
+            self._enter(NodeStep.ACTIVATING)
+            raise Halted(f"{name} rebooted during the command, whose result is unknown. Going on does not repeat it.")
+        if facts.status != 0:
+            end = "was killed" if facts.status is None else f"exited with {facts.status}"
+            raise BackendError(
+                f"The command {end} on {name}{': ' * bool(self._last_lines)}{' | '.join(self._last_lines)}"
+            )
+        self._enter(NodeStep.REBOOTING)
+
+    async def _await_command(self, *, start: bool) -> HostFacts:
+        """The command outlives the connection, so this reconnects until it has ended."""
+        command = self._run.request.options.text("run") if self._state.has_secret else self._state.command
+        while True:
+            host, facts = await self._until(self._facts, None)
+            if facts.boot_id != self._state.boot_id or not (facts.has_job or start):
+                return facts
+            with contextlib.suppress(BackendError):
+                await self._print(host.follow(self._run.id, command if start else ""))
+                start = False
+            if facts.has_job and not facts.is_running:
+                return facts
+            await self._run.clock.sleep(steps.POLL)
+
+    async def _print(self, output: AsyncGenerator[str, None]) -> None:
+        """Each connection yields the output from its start."""
+        seen = 0
+        async with contextlib.aclosing(output):
+            async for line in output:
+                if (seen := seen + 1) > self._printed:
+                    self._printed, text = seen, redacted_text(line)
+                    self._last_lines.extend([text.strip()[:200]] * bool(text.strip()))
+                    self._progress(MaintenanceProgress(self._state, text, is_output=True))
+
+    async def _reboot(self) -> None:
+        run, node = self._run, self._node
+        if not self._state.rebooted_at:
+            host, facts = await self._until(self._facts, _PATIENCE)
+            if self._state.reboot is Reboot.NEVER or (
+                self._state.reboot is Reboot.IF_REQUIRED and not facts.needs_reboot
+            ):
+                await host.clean_up(run.id)
+                return self._enter(NodeStep.ACTIVATING)
+            await self._send_reboot(host)
+        try:
+            await self._until(self._has_rebooted(), run.time_limit)
+        except BackendError as error:
+            raise Halted(f"{node.name} is not back after {duration(run.time_limit or 0)}: {error}") from error
+        self._enter(NodeStep.ACTIVATING)
+
+    async def _send_reboot(self, host: Host) -> None:
+        run, node = self._run, self._node
+        run.save(rebooted_at=time.time())
+        if node.id == runs_on(self._cluster):
+            run.suspended = f"{node.name} is rebooting. Log in again, and run dnet-tui recover to go on."
+        try:
+            await host.reboot(run.id, when_empty=node.is_relayed)
+        except BackendError:
+            run.suspended = ""
+            run.try_save(rebooted_at=0.0)
+            raise
+        if run.suspended:
+            raise Halted(run.suspended)
+        if node.is_relayed:
+            await steps.set_availability(run, node.id, "drain")
+            await run.follow([NodeWatch(node.id, node.name, -1, drained=True)])
+
+    def _has_rebooted(self, *, confirms: bool = True) -> Callable[[], Awaitable[None]]:
+        """Returns an attempt. Only the boot ID proves a reboot, since a quick one leaves the node ready in Swarm."""
+        versions: set[tuple[int, str]] = set()
+        locks = self._cluster.snapshot.swarm is not None and self._cluster.snapshot.swarm.autolock
+
+        async def attempt() -> None:
+            is_overdue = time.time() - self._state.rebooted_at > _PATIENCE
+            waiting = "waiting for the node" + "; if it is a locked manager, run docker swarm unlock there" * locks
+            try:
+                node = await self._swarm_node()
+            except BackendError as error:
+                raise _NotYet(waiting) from error
+            versions.add((node.version, node.state))
+            # Connecting would activate a relayed node, so it must first have reported to the managers anew.
+            if node.state != "ready" or (self._node.is_relayed and len(versions) < 2 and not is_overdue):
+                raise _NotYet(waiting)
+            if not confirms and (self._node.is_relayed or is_overdue):
+                return
+            host, facts = await self._facts()
+            if facts.boot_id == self._state.boot_id:
+                if confirms and (is_overdue or self._node.is_relayed):  # the request may never have been sent
+                    await self._send_reboot(host)
+                    versions.clear()
+                raise _NotYet("waiting for a new boot ID")
+            if (await (await self._cluster.engine_at(node.id)).info()).swarm.state != "active":
+                raise _NotYet(waiting)
+
+        return attempt
+
+    async def _activate(self) -> None:
+        await self._until(self._is_ready, _PATIENCE)
+        await steps.bring_back(self._run, self._node.id, self._node.availability, is_out=True)
+        if self._run.failures:
+            raise BackendError(self._run.failures.pop())
+        self._enter(NodeStep.CHECKING)
+
+    async def _is_ready(self) -> None:
+        if (await self._swarm_node()).state != "ready":
+            raise _NotYet(f"{self._node.name} is down.")
+
+    async def _check(self) -> None:
+        run, node = self._run, self._node
+        await steps.set_availability(run, node.id, node.availability)
+        await self._require_healthy(await self._swarm())
+        try:
+            passed = await self._test_overlays(node)
+        except BackendError as error:
+            await steps.set_availability(run, node.id, "pause" if node.availability == "active" else node.availability)
+            raise Halted(f"{error.with_hint} {node.name} takes no new tasks for now.") from error
+        await steps.set_availability(run, node.id, node.availability, is_out=False)
+        state = self._state
+        no_reboot = ["no reboot required"] * (state.reboot is Reboot.IF_REQUIRED)
+        done = ["rebooted"] if state.rebooted_at else no_reboot
+        checked = f"traffic passes on {listing(passed, 3)}" if passed else "overlay traffic is untested"
+        node = replace(node, result=", ".join((*["command ran"] * bool(state.command), *done, checked)))
+        queue = (*state.queue[: state.at], node, *state.queue[state.at + 1 :])
+        run.save(queue=queue)
+        run.progress(node.result)
+        self._enter(NodeStep.WAITING, at=state.at + 1)
+
+    async def _test_overlays(self, node: QueuedNode) -> list[str]:
+        async def attempt() -> list[str]:
+            check = await check_overlays(self._cluster, await steps.read_swarm(self._cluster), node.id)
+            if faults := check.new_faults(self._state.known_faults):
+                raise _NotYet(" ".join(faults[:2]), hint="See dnet-tui doctor.")
+            return check.passed
+
+        return await self._until(attempt, _OVERLAY_TIMEOUT)
+
+    # Undoing
+
+    async def undo(self) -> str:
+        run, state = self._run, self._state
+        if not state.left:
+            return "All nodes were maintained."
+        run.operation.running.cancel.clear()
+        if state.step is NodeStep.RUNNING:
+            run.progress("waiting for the command; cancel again to stop it")
+            if not await self._unless_cancelled(self._await_command(start=False), run.time_limit):
+                await self._stop_command()
+        elif state.step is NodeStep.REBOOTING and state.rebooted_at:
+            run.progress("waiting for the reboot; cancel again to go on without it")
+            if state.node.is_relayed and time.time() - state.rebooted_at < _UNDO_TIMEOUT:
+                await steps.set_availability(run, state.node.id, "drain")  # its reboot waits for that
+            limit = max(_RETRY, state.rebooted_at + _UNDO_TIMEOUT - time.time())
+            await self._unless_cancelled(self._until(self._has_rebooted(confirms=False), None), limit)
+        text = f"Not maintained: {listing(state.left, 8)}."
+        if state.step is NodeStep.WAITING:
+            return text
+        await self._swarm()
+        await steps.bring_back(run, state.node.id, state.node.availability)
+        if (node := (await self._swarm()).nodes.get(state.node.id)) is not None and node.state != "ready":
+            activate = command_line("dnet-tui activate", node.name)
+            return f"{node.name} is {node.state}; once it is back, run {activate}. {text}"
+        return f"{state.node.name} has its old availability again. {text}"
+
+    async def _unless_cancelled(self, work: Awaitable[object], limit: float | None) -> bool:
+        """Returns whether ``work`` has ended before ``limit`` seconds and before another cancellation."""
+        tasks = asyncio.ensure_future(work), asyncio.ensure_future(self._run.operation.running.cancel.wait())
+        try:
+            await asyncio.wait(tasks, timeout=limit, return_when=asyncio.FIRST_COMPLETED)
+            return tasks[0].done() and tasks[0].exception() is None
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.wait(tasks)
+
+    async def _stop_command(self) -> None:
+        try:
+            await (await self._connect()).stop(self._run.id)
+            self._run.warn(f"The command on {self._node.name} was sent SIGTERM, and may have left its work unfinished.")
+        except BackendError as error:
+            self._run.warn(f"The command may still run on {self._node.name}: {error}")
+
+
+class _NotYet(BackendError):
+    """Says what an attempt is waiting for."""

@@ -1,0 +1,84 @@
+"""The saved state of a rolling maintenance, and the progress that it reports."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Self
+
+from backends.change.maintenance.steps import EmptyingState
+from backends.change.plan_summary import ServiceRow
+
+
+class NodeStep(StrEnum):
+    """The steps of one node, in order."""
+
+    WAITING = "waiting"
+    DRAINING = "draining"
+    RUNNING = "running the command"
+    REBOOTING = "rebooting"
+    ACTIVATING = "activating"
+    CHECKING = "checking"
+
+
+class Reboot(StrEnum):
+    NEVER = "never"
+    ALWAYS = "always"
+    IF_REQUIRED = "if required"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class QueuedNode:
+    id: str
+    name: str
+    availability: str
+    is_relayed: bool = False
+    """True if only the relay service reaches it, which cannot start unless the node is active."""
+    may_break_quorum: bool = False
+    result: str = ""
+    """What was done and checked."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MaintainState(EmptyingState):
+    phase: str = "starting"
+    queue: tuple[QueuedNode, ...]
+    at: int = 0
+    step: NodeStep = NodeStep.WAITING
+    command: str = ""
+    """With its secrets redacted."""
+    has_secret: bool = False
+    reboot: Reboot = Reboot.NEVER
+    uses_helpers: bool = False
+    healthy: tuple[str, ...] = ()
+    """IDs of the services that must be healthy after each node."""
+    ready: tuple[str, ...] = ()
+    """IDs of the nodes that must be up."""
+    known_faults: tuple[str, ...] = ()
+    """The keys of the overlay faults that the plan found."""
+    boot_id: str = ""
+    """The current node's, before its command or reboot."""
+    rebooted_at: float = 0.0
+    """When the current node was told to reboot; 0 if it was not."""
+    rows: tuple[ServiceRow, ...] = ()
+
+    @property
+    def node(self) -> QueuedNode:
+        return self.queue[min(self.at, len(self.queue) - 1)]
+
+    @property
+    def left(self) -> list[str]:
+        return [node.name for node in self.queue[self.at :]]
+
+
+class MaintenanceProgress(str):
+    """A progress message or a line of the command's output, with the state that it belongs to."""
+
+    state: MaintainState
+    text: str
+    is_output: bool
+
+    def __new__(cls, state: MaintainState, text: str, *, is_output: bool = False) -> Self:
+        self = super().__new__(cls, f"{state.node.name}{' |' if is_output else ':'} {text}")
+        self.state, self.text, self.is_output = state, text, is_output
+        return self

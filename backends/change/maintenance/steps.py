@@ -1,0 +1,302 @@
+"""Empties a node, and returns it to service. Each step can be repeated after a kill."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import Any
+
+from msgspec.structs import replace as changed
+
+from backends.change.maintenance.handling import Handling, handlings
+from backends.change.run.moves import MoveWatch
+from backends.change.run.procedure import ProcedureRun, ProcedureState
+from backends.change.run.watch import NodeWatch
+from backends.change.stack.history import operator
+from backends.change.stack.surging import confined, extra_of, own_spec, surged, unsurged
+from backends.model import Kind, Mode, Node, Service, Snapshot, Task
+from backends.model.base import CONFINED_LABEL, MAINTENANCE_LABEL, SURGE_LABEL
+from backends.model.spec import Spec, nested, replicas
+from backends.nodes.cluster_api import Cluster
+from backends.state.constraints import matching_nodes
+from backends.state.data.stores import nodes_to_classify
+from backends.state.fold.fold import fold
+from backends.state.fold.inputs import Listing
+from backends.state.fresh_tasks import fetch_tasks
+from backends.state.placement import matches, placement
+from backends.state.relations import relations
+from backends.util.errors import BackendError, NotFound
+from backends.util.wording import listing
+
+#: Held by each of these commands, so that only one of them runs in a swarm.
+LOCK = "the nodes"
+#: Seconds between polls, and for Swarm to act on a new spec.
+POLL, _RECONCILE_TIMEOUT = 0.3, 20.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SurgeState(ProcedureState):
+    locks: tuple[str, ...] = (LOCK,)
+    written: tuple[str, ...] = ()
+    """IDs of the services whose specs may have been changed, and not yet restored."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class EmptyingState(SurgeState):
+    choices: dict[str, str] = field(default_factory=dict)
+    """The methods that the user chose, by service ID."""
+    may_stop: tuple[str, ...] = ()
+    """IDs of the services whose downtime the plan has shown."""
+    may_lose: tuple[str, ...] = ()
+    """IDs of those that it has shown to lose data or replicas."""
+    expected: dict[str, int] = field(default_factory=dict)
+    """``Handling.expected`` by service ID, once the node may have been drained."""
+
+
+async def read_swarm(cluster: Cluster, *, with_data: bool = False) -> Snapshot:
+    """Fetches all nodes, services, tasks and networks and, ``with_data``, whether their stores are shared."""
+    kinds = (Kind.NETWORK, Kind.NODE, Kind.SERVICE, Kind.TASK)
+    listed = {kind: tuple(await cluster.engine.list(kind)) for kind in kinds}
+
+    def folded(snapshot: Snapshot) -> Snapshot:
+        at = max((cluster.clock(), *snapshot.listed.values(), *snapshot.as_of.values(), *snapshot.tasks_of.values()))
+        listings = [Listing(kind, items, at, snapshot.node_id, authority=True) for kind, items in listed.items()]
+        return fold(snapshot, listings).snapshot
+
+    snapshot = folded(cluster.snapshot)
+    replicated = (service for service in snapshot.services.values() if service.mode is Mode.REPLICATED)
+    if with_data and (nodes := nodes_to_classify(replicated, snapshot)):
+        await cluster.read_storage(nodes)
+        return folded(cluster.snapshot)
+    return snapshot
+
+
+def node_in(snapshot: Snapshot, node_id: str) -> Node:
+    if node_id not in snapshot.nodes:
+        raise BackendError("The node has left the swarm.")
+    return snapshot.nodes[node_id]
+
+
+def locks_of(services: Iterable[Service]) -> set[str]:
+    """A deploy during a surge could take the extra replicas for the service's own."""
+    return {service.stack or f"service {service.name}" for service in services}
+
+
+async def set_availability(run: ProcedureRun[Any], node_id: str, availability: str, *, is_out: bool = True) -> None:
+    """With ``is_out``, the node is labelled. Unlike the lock, that outlasts a kill or a reboot."""
+
+    def change(spec: Spec) -> Spec:
+        labels = {key: value for key, value in (spec.get("Labels") or {}).items() if key != MAINTENANCE_LABEL}
+        labels |= {MAINTENANCE_LABEL: f"{operator()} {run.id}"} if is_out else {}
+        return {**spec, "Labels": labels, "Availability": availability}
+
+    await run.update_node(node_id, change)
+
+
+async def _active_tasks(run: ProcedureRun[Any], service_id: str) -> list[Task]:
+    with contextlib.suppress(NotFound):
+        tasks = await fetch_tasks(run.cluster.engine, run.cluster.snapshot, {"service": [service_id]})
+        return [task for task in tasks.values() if task.is_active]
+    return []
+
+
+async def require_healthy(run: ProcedureRun[Any], service_ids: Iterable[str], snapshot: Snapshot) -> None:
+    """Waits for services. The tasks that had ended in ``snapshot`` do not count as failures."""
+    ended = frozenset(task.id for task in snapshot.tasks.values() if task.is_over)
+    await raise_with_causes(run, await run.wait(service_ids, ended))
+
+
+async def raise_with_causes(run: ProcedureRun[Any], problems: Mapping[str, str]) -> None:
+    """Raises ``BackendError`` with what ``why`` says, if there are ``problems``, which are keyed by ID."""
+    if not problems:
+        return
+    services, texts = run.cluster.snapshot.services, []
+    causes = await run.cluster.explain(problems.keys() & services.keys())
+    for id, text in problems.items():
+        texts.append(f"{text.rstrip('.')}.")
+        if (known := causes.get(id)) and known.cause and known.sentence:
+            run.causes[services[id].name] = known
+            texts.append(f"Why: {known.sentence.rstrip('.')}.")
+    raise BackendError(" ".join(texts))
+
+
+async def surge(run: ProcedureRun[Any], extras: Mapping[str, int], snapshot: Snapshot) -> None:
+    """Adds replicas to services, by ID, and waits until they are healthy."""
+    if not extras:
+        return
+    run.save(written=tuple({*run.state.written, *extras}))
+    run.progress(f"adding replicas to {listing(sorted(snapshot.services[id].name for id in extras))}")
+    for id, extra in extras.items():
+        await run.update_service(id, partial(surged, extra=extra))
+    await require_healthy(run, extras, snapshot)
+
+
+async def _rewrite(run: ProcedureRun[Any], service_id: str, label: str, change: Callable[[Spec], Spec]) -> None:
+    """Removes ``label`` from the previous spec too, so that a rollback cannot bring it back."""
+    for _ in range(2):
+        service = await run.service(service_id)
+        if any(nested(service, key, "Labels", label) is not None for key in ("Spec", "PreviousSpec")):
+            await run.update_service(service_id, change, always=True)
+
+
+async def scale_back(run: ProcedureRun[Any], service_ids: Collection[str]) -> None:
+    """Removes the extra replicas, and no running task in place of one that has not started."""
+    for id in service_ids:
+        spec = (await run.service(id)).get("Spec", {})
+        if extra := extra_of(spec) if spec else 0:
+            run.progress(f"scaling {spec['Name']} back")
+        if extra > 0:
+            if sum(task.is_up for task in await _active_tasks(run, id)) < (replicas(spec) or 0) - extra:
+                await run.wait([id])
+            await _withdraw_failing(run, id)
+        await _rewrite(run, id, SURGE_LABEL, own_spec if extra > 0 else unsurged)
+
+
+async def _withdraw_failing(run: ProcedureRun[Any], service_id: str) -> None:
+    """Leaves the extra tasks that do not run without a node, which makes them the first to be scaled away.
+
+    Swarm otherwise removes tasks from the node that has the most, even if only those run.
+    """
+    deadline = run.clock.monotonic() + _RECONCILE_TIMEOUT
+    while (spec := (await run.service(service_id)).get("Spec")) and run.clock.monotonic() < deadline:
+        tasks, extra = await _active_tasks(run, service_id), extra_of(spec)
+        up = {task.slot: task.node_id for task in tasks if task.is_up}
+        unplaced = {task.slot for task in tasks if not task.node_id} - up.keys()
+        slots = {task.slot for task in tasks}
+        if len(up) < max(2, (replicas(spec) or 0) - extra) or slots == unplaced | up.keys():
+            return
+        if len(slots) == replicas(spec):
+            left, nodes = max(1, extra - len(unplaced)), run.cluster.snapshot.nodes
+            await run.update_service(service_id, partial(_cornered, left, {*up.values()}, nodes))
+        await run.clock.sleep(POLL)
+
+
+def _cornered(extra: int, homes: Collection[str], node_ids: Iterable[str], spec: Spec) -> Spec:
+    return confined(surged(spec, extra), homes, node_ids, per_node=1)
+
+
+async def empty(
+    run: ProcedureRun[Any], node_id: str, before_drain: Callable[[], Awaitable[object]] | None = None
+) -> None:
+    """Drains a node. Raises ``BackendError`` before it stops anything that the plan has not shown."""
+    snapshot = await read_swarm(run.cluster)
+    async with contextlib.AsyncExitStack() as stack:
+        if node_in(snapshot, node_id).availability != "drain":
+            await set_availability(run, node_id, "pause")
+            await scale_back(run, run.state.written)
+            snapshot = await read_swarm(run.cluster, with_data=True)
+            plans = handlings(node_in(snapshot, node_id), snapshot, run.state.choices)
+            _require_planned(plans, run.state)
+            await stack.enter_async_context(run.locking(locks_of(p.service for p in plans if p.extra or p.confines)))
+            for one in (one for one in plans if one.confines):
+                run.save(written=(*run.state.written, one.service.id))
+                confine = partial(confined, homes=one.homes, node_ids=snapshot.nodes, per_node=one.per_node)
+                for _ in range(2):  # a rollback must not release it
+                    await run.update_service(one.service.id, confine, always=True)
+            await surge(run, {one.service.id: one.extra for one in plans if one.extra}, snapshot)
+            if before_drain is not None:
+                await before_drain()
+            await run.confirm_locks()
+            run.save(expected={one.service.id: one.expected for one in plans if one.is_replaced})
+        await set_availability(run, node_id, "drain")
+        await _await_replacements(run, node_id, snapshot)
+
+
+def _require_planned(plans: Iterable[Handling], state: EmptyingState) -> None:
+    for one in plans:
+        loses = one.loses_data or one.loses_replicas
+        if (one.is_down and one.service.id not in state.may_stop) or (loses and one.service.id not in state.may_lose):
+            what = "lose data or replicas" if loses else "be down"
+            raise BackendError(f"{one.service.name} would {what}, which the plan did not show.", hint="Plan it again.")
+
+
+async def _await_replacements(run: ProcedureRun[Any], node_id: str, before: Snapshot) -> None:
+    expected: dict[str, int] = {id: n for id, n in run.state.expected.items() if id in before.services}
+    index = relations(before)
+    moves = []
+    for id, count in expected.items():
+        service, tasks = before.services[id], {t.slot: t for t in index.tasks_of(id)[::-1] if t.node_id == node_id}
+        # A slot without attempts left looks stuck, although an extra replica has taken over. The count decides then.
+        is_strict = count > 0 and not service.restart.max_attempts
+        moves += [MoveWatch(id, name=service.name, leaving=(*tasks.values(),), was_healthy=is_strict)] * bool(tasks)
+    node = NodeWatch(node_id, before.node_name(node_id), before.nodes[node_id].version - 1, drained=True)
+    await raise_with_causes(run, await run.follow((node, *moves)))
+
+    async def is_short(id: str) -> bool:
+        own = replicas(unsurged((await run.service(id)).get("Spec", {}))) or 0
+        return sum(task.is_up for task in await _active_tasks(run, id)) < min(own, expected[id])
+
+    short = [id for id, count in expected.items() if count and await is_short(id)]
+    await scale_back(run, [id for id in run.state.written if id not in short])
+    if short:  # the extra replicas of others may have taken their room, or a new task has just ended
+        problems = await run.wait(short)
+        await raise_with_causes(run, {id: text for id, text in problems.items() if await is_short(id)})
+        await scale_back(run, short)
+
+
+def waiting_for(node: Node, snapshot: Snapshot) -> list[Service]:
+    """Returns the services that start on a node once it is active, or that are confined only on its account."""
+    after = replace(snapshot, nodes={**snapshot.nodes, node.id: changed(node, availability="active")})
+
+    def waits(service: Service) -> bool:
+        if CONFINED_LABEL in service.labels:
+            homes = matching_nodes(after.nodes.values(), service.constraints)
+            return node.id in {home.id for home in homes} and all(home.takes_tasks for home in homes)
+        pending = [task for task in relations(snapshot).tasks_of(service.id) if task.is_active and not task.node_id]
+        is_last = len(pending) == 1 or not any(t.is_up for t in relations(snapshot).tasks_of(service.id))
+        return bool(pending) and is_last and node.id in {each.id for each in placement(service, after).fitting}
+
+    services = (each for each in snapshot.services.values() if each.mode is Mode.REPLICATED)
+    return sorted(filter(waits, services), key=lambda service: service.name)
+
+
+def has_leftovers(node: Node, snapshot: Snapshot) -> bool:
+    """Whether activating a node takes more than setting its availability."""
+    confined_here = (each for each in snapshot.services.values() if CONFINED_LABEL in each.labels)
+    return MAINTENANCE_LABEL in node.labels or any(matches(service, node) for service in confined_here)
+
+
+async def bring_back(run: ProcedureRun[Any], node_id: str, availability: str, *, is_out: bool = False) -> list[str]:
+    """Gives a node its ``availability``, and the services their own specs. Returns the names of those that waited.
+
+    One that does not become healthy stays confined, or Swarm would try it on nodes without its data.
+    """
+    snapshot = await read_swarm(run.cluster)
+    node, waiting, problems = snapshot.nodes.get(node_id), list[Service](), dict[str, str]()
+    if node is not None and availability != "drain":
+        waiting = waiting_for(node, snapshot)
+        if waiting or availability == "active":
+            await set_availability(run, node_id, "active")
+    surges = (service.id for service in snapshot.services.values() if SURGE_LABEL in service.labels)
+    await scale_back(run, {*run.state.written, *surges})
+    if waiting:
+        run.progress(f"starting {listing([service.name for service in waiting])}")
+        for service in waiting:
+            await _revive(run, service.id)
+        ended = frozenset(task.id for task in snapshot.tasks.values() if task.is_over)
+        problems = await run.wait((service.id for service in waiting), ended)
+    released = {service.id for service in waiting} - problems.keys()
+    halfway = {id for id in run.state.written if CONFINED_LABEL not in getattr(snapshot.services.get(id), "labels", ())}
+    for id in released | halfway:
+        await _rewrite(run, id, CONFINED_LABEL, own_spec)
+    await set_availability(run, node_id, availability, is_out=is_out)
+    run.try_save(written=(), expected={})
+    try:
+        await raise_with_causes(run, problems)
+    except BackendError as error:
+        run.failures.append(str(error))
+    return [service.name for service in waiting if service.id in released]
+
+
+async def _revive(run: ProcedureRun[Any], service_id: str) -> None:
+    """Scales a waiting service to 0 and back if its restart policy has left it without tasks."""
+    spec = (await run.service(service_id)).get("Spec", {})
+    if not (count := replicas(spec)) or await _active_tasks(run, service_id):
+        return
+    await run.update_service(service_id, partial(surged, extra=-count))
+    deadline, wanted = run.clock.monotonic() + _RECONCILE_TIMEOUT, {"service": [service_id]}
+    while await run.cluster.engine.list(Kind.TASK, wanted) and run.clock.monotonic() < deadline:
+        await run.clock.sleep(POLL)
+    await run.update_service(service_id, unsurged)

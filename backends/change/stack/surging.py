@@ -1,0 +1,67 @@
+"""The temporary changes that a drain or rebalancing makes to a service's spec. Labels record how to revert them."""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Collection, Iterable
+
+from backends.change.service.pinning import constraints_of
+from backends.change.stack.holding import confining, with_constraints
+from backends.model.base import CONFINED_LABEL, SURGE_LABEL
+from backends.model.spec import Spec, assign, ensure_dict, nested, replicas
+
+
+def surged(spec: Spec, extra: int) -> Spec:
+    """Returns a copy of ``spec`` with ``extra`` replicas beyond its own count. They do not add up."""
+    result = copy.deepcopy(unsurged(spec))
+    own = replicas(result) or 0
+    ensure_dict(result, "Labels")[SURGE_LABEL] = f"{own}:{own + extra}"
+    result["Mode"]["Replicated"]["Replicas"] = own + extra
+    return result
+
+
+def unsurged(spec: Spec) -> Spec:
+    """The inverse of ``surged``. If someone has scaled the service meanwhile, that count is kept."""
+    if nested(spec, "Labels", SURGE_LABEL) is None:
+        return spec
+    result = copy.deepcopy(spec)
+    own, _, temporary = result["Labels"].pop(SURGE_LABEL).partition(":")
+    if own.isdecimal() and temporary == str(replicas(spec) if "Replicated" in spec["Mode"] else ""):
+        result["Mode"]["Replicated"]["Replicas"] = int(own)
+    return result
+
+
+def extra_of(spec: Spec) -> int:
+    return (replicas(spec) or 0) - (replicas(unsurged(spec)) or 0)
+
+
+def confined(spec: Spec, homes: Collection[str], node_ids: Iterable[str], per_node: int = 0) -> Spec:
+    """Returns a copy of ``spec`` whose new tasks start only on ``homes``, up to ``per_node`` on each if that is set.
+
+    Swarm replaces no task for this that already runs on one of them.
+    """
+    spec = unconfined(spec)
+    added = confining(spec, homes, node_ids)
+    result = with_constraints(spec, [*constraints_of(spec), *added])
+    placement = result["TaskTemplate"]["Placement"]
+    own = placement.get("MaxReplicas") or 0
+    assign(placement, "MaxReplicas", per_node or own)
+    ensure_dict(result, "Labels")[CONFINED_LABEL] = f"{own}:{per_node or own}:{','.join(added)}"
+    return result
+
+
+def unconfined(spec: Spec) -> Spec:
+    """The inverse of ``confined``."""
+    if (label := nested(spec, "Labels", CONFINED_LABEL)) is None:
+        return spec
+    own, temporary, added = [*str(label).split(":", 2), "", ""][:3]
+    result = with_constraints(spec, [text for text in constraints_of(spec) if text not in added.split(",")])
+    del result["Labels"][CONFINED_LABEL]
+    placement = result["TaskTemplate"]["Placement"]
+    if own.isdecimal() and temporary == str(placement.get("MaxReplicas") or 0):
+        assign(placement, "MaxReplicas", int(own))
+    return result
+
+
+def own_spec(spec: Spec) -> Spec:
+    return unconfined(unsurged(spec))
