@@ -9,8 +9,8 @@ import msgspec
 from msgspec.structs import replace as changed
 
 from backends.change.cli.environment import CommandEnvironment
-from backends.change.cli.flag_error import refuse
-from backends.change.cli.flags import OptionSet, Source
+from backends.change.cli.flag_error import BadCommand, refuse
+from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect
 from backends.change.maintenance import planning, steps
 from backends.change.maintenance.handling import Method, handlings
@@ -101,7 +101,12 @@ def _destination(service: Service, node: Node, name: str, snapshot: Snapshot) ->
 async def _drafted_move(
     service_id: str, node_id: str, inspector: Inspector, cluster: Cluster, env: CommandEnvironment
 ) -> Compiled:
-    return await MOVE.draft(Move(name=service_id, destination=node_id, options=OptionSet()), inspector, cluster, env)
+    try:
+        return await MOVE.draft(Move(name=service_id, destination=node_id), inspector, cluster, env)
+    except BadCommand as refused:  # its hints name flags that a drain does not have
+        names = inspector.snapshot.services[service_id].name, inspector.snapshot.node_name(node_id)
+        hint = f"let it wait, or see {command_line('dnet-tui move --plan', *names)}"
+        raise refuse(f"{names[0]} cannot move: {refused.errors[0].message}", "service", hint) from refused
 
 
 def summary(request: NodeDrain, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:

@@ -134,7 +134,7 @@ async def poll(cluster):
     """The feed would wait for real seconds."""
     while True:
         await asyncio.sleep(0.1)
-        cluster.refresh()
+        cluster._primary.refresh()
 
 
 async def rows(swarm, line=DRAIN):
