@@ -36,9 +36,10 @@ from backends.change.verb import CheckContext, PreflightCheck
 from backends.change.verbs import verb_of
 from backends.model import Snapshot
 from backends.model.api import Json
-from backends.model.base import HELD_LABEL
+from backends.model.base import CONFINED_LABEL, HELD_LABEL
 from backends.model.ip_routes import SubnetRoute
 from backends.model.spec import Spec, as_object
+from backends.util.quoting import command_line
 from backends.util.redaction import HIDDEN, NO_SECRETS, masked, secrets_of
 
 
@@ -224,6 +225,7 @@ async def plan(
 
     try:
         _respect_holds(compiled)
+        _respect_waiting(compiled)
         return await _with_pin_choice(compiled, checked, inspector, alongside)
     except BadCommand as refused:
         return refused.errors
@@ -241,6 +243,22 @@ def _respect_holds(compiled: Compiled) -> None:
     for spec in held:
         if (new := written.get(spec["Name"])) and not (new.is_stopped and HELD_LABEL in new.labels):
             refuse_if_held(checked_service(spec).service)
+
+
+def _respect_waiting(compiled: Compiled) -> None:
+    """Refuses to overwrite the constraint with which a service waits for the drained node that has its data."""
+    if isinstance(compiled.request, ServiceUpdate) and CONFINED_LABEL in compiled.request.options.values("label-rm"):
+        return
+    specs = (as_object(target.before) for target in compiled.targets if target.kind == "service")
+    for service in (checked_service(spec).service for spec in specs if CONFINED_LABEL in (spec.get("Labels") or ())):
+        if (
+            service.mounts
+            and (new := written_services(compiled).get(service.name))
+            and CONFINED_LABEL not in new.labels
+        ):
+            release = command_line("docker service update --label-rm", CONFINED_LABEL, service.name)
+            message = f"{service.name} waits for a drained node, and could start elsewhere without its data"
+            raise refuse(message, "", f"run dnet-tui activate NODE first, or give that up with {release}")
 
 
 async def _with_pin_choice(

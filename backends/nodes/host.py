@@ -18,9 +18,9 @@ from backends.util.errors import BackendError, Disconnected, TimedOut
 #: Seconds for a short request, and the longest line of output in bytes.
 _TIMEOUT, _MAX_LINE = 45.0, 4096
 _REBOOT = "if [ -d /run/systemd/system ]; then systemctl reboot; else reboot; fi"
-#: Gives up after ten minutes, if the node has not been drained by then.
-_REBOOT_WHEN_EMPTY = f"""n=0
-while [ $((n += 1)) -le 600 ]; do
+#: Gives up after four minutes, if the node has not been drained by then.
+_REBOOT_WHEN_EMPTY = f"""end=$(($(date +%s) + 240))
+while [ "$(date +%s)" -lt $end ]; do
   ids=$(docker ps -q --filter label=com.docker.swarm.task) && [ -z "$ids" ] && {{ {_REBOOT}; exit; }}
   sleep 1
 done"""

@@ -124,7 +124,7 @@ def handlings(node: Node, snapshot: Snapshot, choices: Mapping[str, str]) -> lis
         one = Handling(
             moved=moved,
             method=Method.DRAIN,
-            obstacles=dict.fromkeys((Method.SURGE, Method.WAIT, Method.MOVE), "it is not a replicated service"),
+            obstacles=dict.fromkeys({*Method} - {Method.DRAIN}, "it is not a replicated service"),
             restarts=will_restart(service) and not moved.out_of_attempts,
             elsewhere=sum(task.is_up and task.node_id != node.id for task in tasks),
             room=len(nodes),
@@ -152,14 +152,11 @@ def _chosen(one: Handling, node: Node, snapshot: Snapshot, choices: Mapping[str,
     # Scaling back may keep the slot of a task that was not replaced.
     no_restart = "" if one.restarts else "Swarm does not restart its tasks"
     uneven = "its replicas are spread unevenly" if min(homes.values()) < homes[node.id] else ""
+    cannot_confine = (change_obstacle(service, snapshot) or uneven) if confines else ""
     obstacles = {
-        Method.SURGE: surge_obstacle(service, snapshot) or one.no_room or no_restart * (service.replicas != 1),
-        Method.WAIT: (change_obstacle(service, snapshot) or uneven) * confines or no_restart * (not is_alone),
-        Method.MOVE: ""
-        if one.has_data and is_alone
-        else "it runs on several nodes"
-        if one.has_data
-        else "it has no data",
+        Method.SURGE: surge_obstacle(service, snapshot) or one.no_room or (no_restart if service.replicas != 1 else ""),
+        Method.WAIT: cannot_confine or ("" if is_alone else no_restart),
+        Method.MOVE: ("" if is_alone else "it runs on several nodes") if one.has_data else "it has no data",
     }
     one = replace(one, obstacles={method: why for method, why in obstacles.items() if why})
     if one.has_data:

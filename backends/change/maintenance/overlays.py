@@ -26,7 +26,7 @@ _PING_TIMEOUT, _REQUEST_TIMEOUT = 2.0, 20.0
 class OverlayFault:
     text: str
     key: str
-    """What is at fault: a network, a pair of nodes or the packet size. It stays the same as tasks move."""
+    """What is at fault: a network, a pair of nodes, the packet size or the probe. It stays the same as tasks move."""
     also: tuple[str, ...] = ()
     """Other keys that would explain it."""
 
@@ -83,7 +83,8 @@ async def _test(cluster: Cluster, snapshot: Snapshot, node_id: str, network: Net
         node_id, responses.PingResults, "ping", timeout=_REQUEST_TIMEOUT, sizes=[_SMALL, full], **values
     )
     if done is None:
-        check.faults.append(OverlayFault(f"The network {network.name} could not be tested on {name}.", network.id))
+        text = f"The network {network.name} could not be tested on {name}."
+        check.faults.append(OverlayFault(text, f"untested on {node_id}"))
         return
     answers = {(ping.host, ping.size) for ping in done.pinged if ping.result == "ok"}
     silent, narrow = (

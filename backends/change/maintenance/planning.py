@@ -72,10 +72,11 @@ def methods_of(choices: Mapping[str, str]) -> dict[str, str]:
     return {id: choice.partition(":")[0] for id, choice in choices.items()}
 
 
-def checked_row(one: Handling, choices: Mapping[str, str]) -> ServiceRow:
+def checked_row(one: Handling, choices: Mapping[str, str], *, can_move: bool = True) -> ServiceRow:
     """Raises ``BadCommand`` if the user's choice is impossible."""
     name, own = one.service.name, methods_of(choices).get(one.service.id)
     wanted, row = own or (choices.get(LOCAL_DATA) if one.has_data else None), row_of(one)
+    row = replace(row, choices=tuple(method for method in row.choices if can_move or method != Method.MOVE))
     if wanted and wanted != one.method:
         others = " or ".join(f"{name}={method}" for method in row.choices)
         message = f"{name} cannot {wanted}: {one.obstacles[Method(wanted)]}"

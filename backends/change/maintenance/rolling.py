@@ -18,6 +18,7 @@ from backends.change.predict.quorum import is_manager, votes
 from backends.change.run.procedure import Halted, ProcedureRun, offering
 from backends.change.run.watch import NodeWatch
 from backends.model import Node, Snapshot
+from backends.model.base import MAINTENANCE_LABEL
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.host import Host, HostFacts
 from backends.state.balance import crowding_note
@@ -32,7 +33,7 @@ _T = TypeVar("_T")
 _RETRY, _ATTEMPT_TIMEOUT = 1.0, 60.0
 #: Seconds for a node that should be up to answer, or for an election, and for a node's networks to work.
 _PATIENCE, _OVERLAY_TIMEOUT = 90.0, 45.0
-#: Seconds for which an undo waits for a reboot.
+#: Seconds for which an undo waits for a reboot. By then, a relayed node has given up on it.
 _UNDO_TIMEOUT = 300.0
 #: Lines of output in the message about a failed command.
 _LAST_LINES = 3
@@ -143,7 +144,7 @@ class _Maintenance:
             raise BackendError(f"{self._node.name}: {access.problem}.", hint=access.hint)
         return Host(self._cluster.inside, self._node.id, access.method)
 
-    async def _facts(self) -> tuple[Host, HostFacts]:
+    async def _reach_host(self) -> tuple[Host, HostFacts]:
         """Makes one attempt. A node is active only for as long as its relay task needs to start."""
         node = await self._swarm_node() if self._node.is_relayed else None
         try:
@@ -189,6 +190,14 @@ class _Maintenance:
             raise _NotYet(f"The swarm could lose its quorum without {self._node.name}: {counts}.")
         return snapshot
 
+    async def _require_out(self) -> None:
+        """Much may have happened since the drain, during a long command or before a recovery."""
+        node = steps.node_in(await self._until(self._with_quorum, _PATIENCE), self._node.id)
+        is_ours = node.labels.get(MAINTENANCE_LABEL, "").endswith(self._run.id)
+        if not is_ours or (node.availability != "drain" and not self._node.is_relayed):
+            self._run.try_save(rebooted_at=0.0)
+            raise BackendError(f"Someone has returned {node.name} to service.")
+
     @staticmethod
     def _is_as_planned(nodes: list[Node]) -> bool:
         return all(node.manager is None or node.manager.reachability == "reachable" for node in nodes)
@@ -201,10 +210,12 @@ class _Maintenance:
     async def _drain(self) -> None:
         # The node before this one has just got its first tasks, on networks that could not be tested until now.
         earlier = self._state.queue[: self._state.at][-1:]
-        await steps.empty(self._run, self._node.id, (lambda: self._test_overlays(*earlier)) if earlier else None)
+        await steps.empty(
+            self._run, self._node.id, (lambda: self._require_overlays(*earlier, is_out=False)) if earlier else None
+        )
         if not self._state.restarts:
             return self._enter(NodeStep.ACTIVATING)
-        _, facts = await self._until(self._facts, _PATIENCE)
+        _, facts = await self._until(self._reach_host, _PATIENCE)
         self._printed, self._last_lines = 0, deque(maxlen=_LAST_LINES)
         self._enter(NodeStep.RUNNING if self._state.command else NodeStep.REBOOTING, boot_id=facts.boot_id)
 
@@ -229,9 +240,11 @@ class _Maintenance:
         """The command outlives the connection, so this reconnects until it has ended."""
         command = self._run.request.options.text("run") if self._state.has_secret else self._state.command
         while True:
-            host, facts = await self._until(self._facts, None)
+            host, facts = await self._until(self._reach_host, None)
             if facts.boot_id != self._state.boot_id or not (facts.has_job or start):
                 return facts
+            if not facts.has_job:
+                await self._require_out()
             with contextlib.suppress(BackendError):
                 await self._print(host.follow(self._run.id, command if start else ""))
                 start = False
@@ -241,32 +254,41 @@ class _Maintenance:
 
     async def _print(self, output: AsyncGenerator[str, None]) -> None:
         """Each connection yields the output from its start."""
-        seen = 0
+        seen, in_key = 0, False
         async with contextlib.aclosing(output):
             async for line in output:
+                in_key = in_key and "-----END " not in line
+                text = "" if in_key else redacted_text(line)
+                in_key = in_key or ("PRIVATE KEY" in line and "-----BEGIN " in line and "-----END " not in line)
                 if (seen := seen + 1) > self._printed:
-                    self._printed, text = seen, redacted_text(line)
+                    self._printed = seen
                     self._last_lines.extend([text.strip()[:200]] * bool(text.strip()))
                     self._progress(MaintenanceProgress(self._state, text, is_output=True))
 
     async def _reboot(self) -> None:
         run, node = self._run, self._node
         if not self._state.rebooted_at:
-            host, facts = await self._until(self._facts, _PATIENCE)
+            host, facts = await self._until(self._reach_host, _PATIENCE)
             if self._state.reboot is Reboot.NEVER or (
                 self._state.reboot is Reboot.IF_REQUIRED and not facts.needs_reboot
             ):
                 await host.clean_up(run.id)
                 return self._enter(NodeStep.ACTIVATING)
             await self._send_reboot(host)
-        try:
-            await self._until(self._has_rebooted(), run.time_limit)
-        except BackendError as error:
-            raise Halted(f"{node.name} is not back after {duration(run.time_limit or 0)}: {error}") from error
-        self._enter(NodeStep.ACTIVATING)
+        for repeats_left in (2, 1, 0):  # a request may have been lost, or never sent before a kill
+            try:
+                unrebooted = await self._until(self._after_reboot(), run.time_limit)
+            except BackendError as error:
+                raise Halted(f"{node.name} is not back after {duration(run.time_limit or 0)}: {error}") from error
+            if unrebooted is None:
+                return self._enter(NodeStep.ACTIVATING)
+            if repeats_left:
+                await self._send_reboot(unrebooted)
+        raise Halted(f"{node.name} accepts the reboot, but its boot ID stays the same.")
 
     async def _send_reboot(self, host: Host) -> None:
         run, node = self._run, self._node
+        await self._require_out()
         run.save(rebooted_at=time.time())
         if node.id == runs_on(self._cluster):
             run.suspended = f"{node.name} is rebooting. Log in again, and run dnet-tui recover to go on."
@@ -282,12 +304,15 @@ class _Maintenance:
             await steps.set_availability(run, node.id, "drain")
             await run.follow([NodeWatch(node.id, node.name, -1, drained=True)])
 
-    def _has_rebooted(self, *, confirms: bool = True) -> Callable[[], Awaitable[None]]:
-        """Returns an attempt. Only the boot ID proves a reboot, since a quick one leaves the node ready in Swarm."""
+    def _after_reboot(self, *, confirms: bool = True) -> Callable[[], Awaitable[Host | None]]:
+        """Returns an attempt, whose result is ``None`` once the node is back, or the host if it has not rebooted.
+
+        Only the boot ID proves a reboot, since a quick one leaves the node ready in Swarm.
+        """
         versions: set[tuple[int, str]] = set()
         locks = self._cluster.snapshot.swarm is not None and self._cluster.snapshot.swarm.autolock
 
-        async def attempt() -> None:
+        async def attempt() -> Host | None:
             is_overdue = time.time() - self._state.rebooted_at > _PATIENCE
             waiting = "waiting for the node" + "; if it is a locked manager, run docker swarm unlock there" * locks
             try:
@@ -299,15 +324,15 @@ class _Maintenance:
             if node.state != "ready" or (self._node.is_relayed and len(versions) < 2 and not is_overdue):
                 raise _NotYet(waiting)
             if not confirms and (self._node.is_relayed or is_overdue):
-                return
-            host, facts = await self._facts()
+                return None
+            host, facts = await self._reach_host()
             if facts.boot_id == self._state.boot_id:
-                if confirms and (is_overdue or self._node.is_relayed):  # the request may never have been sent
-                    await self._send_reboot(host)
-                    versions.clear()
+                if is_overdue or self._node.is_relayed:
+                    return host
                 raise _NotYet("waiting for a new boot ID")
             if (await (await self._cluster.engine_at(node.id)).info()).swarm.state != "active":
                 raise _NotYet(waiting)
+            return None
 
         return attempt
 
@@ -326,11 +351,7 @@ class _Maintenance:
         run, node = self._run, self._node
         await steps.set_availability(run, node.id, node.availability)
         await self._require_healthy(await self._swarm())
-        try:
-            passed = await self._test_overlays(node)
-        except BackendError as error:
-            await steps.set_availability(run, node.id, "pause" if node.availability == "active" else node.availability)
-            raise Halted(f"{error.with_hint} {node.name} takes no new tasks for now.") from error
+        passed = await self._require_overlays(node, is_out=True)
         await steps.set_availability(run, node.id, node.availability, is_out=False)
         state = self._state
         no_reboot = ["no reboot required"] * (state.reboot is Reboot.IF_REQUIRED)
@@ -342,14 +363,24 @@ class _Maintenance:
         run.progress(node.result)
         self._enter(NodeStep.WAITING, at=state.at + 1)
 
-    async def _test_overlays(self, node: QueuedNode) -> list[str]:
+    async def _require_overlays(self, node: QueuedNode, *, is_out: bool) -> list[str]:
+        """Returns the networks that pass, or pauses the node. ``is_out`` is true for the current node."""
+
         async def attempt() -> list[str]:
             check = await check_overlays(self._cluster, await steps.read_swarm(self._cluster), node.id)
             if faults := check.new_faults(self._state.known_faults):
                 raise _NotYet(" ".join(faults[:2]), hint="See dnet-tui doctor.")
             return check.passed
 
-        return await self._until(attempt, _OVERLAY_TIMEOUT)
+        try:
+            return await self._until(attempt, _OVERLAY_TIMEOUT)
+        except BackendError as error:
+            if node.availability == "active":
+                await steps.set_availability(self._run, node.id, "pause", is_out=is_out)
+            text = f"{error.with_hint} {node.name} takes no new tasks"
+            if is_out:
+                raise Halted(f"{text} for now.") from error
+            raise BackendError(f"{text} until you run {command_line('dnet-tui activate', node.name)}.") from error
 
     # Undoing
 
@@ -361,13 +392,16 @@ class _Maintenance:
         if state.step is NodeStep.RUNNING:
             run.progress("waiting for the command; cancel again to stop it")
             if not await self._unless_cancelled(self._await_command(start=False), run.time_limit):
+                if not run.operation.running.cancel.is_set():
+                    raise Halted(f"The command still runs on {state.node.name}.")
                 await self._stop_command()
         elif state.step is NodeStep.REBOOTING and state.rebooted_at:
             run.progress("waiting for the reboot; cancel again to go on without it")
             if state.node.is_relayed and time.time() - state.rebooted_at < _UNDO_TIMEOUT:
                 await steps.set_availability(run, state.node.id, "drain")  # its reboot waits for that
             limit = max(_RETRY, state.rebooted_at + _UNDO_TIMEOUT - time.time())
-            await self._unless_cancelled(self._until(self._has_rebooted(confirms=False), None), limit)
+            if not await self._unless_cancelled(self._until(self._after_reboot(confirms=False), None), limit):
+                run.warn(f"{state.node.name} was told to reboot, and may still do so.")
         text = f"Not maintained: {listing(state.left, 8)}."
         if state.step is NodeStep.WAITING:
             return text
@@ -383,6 +417,8 @@ class _Maintenance:
         tasks = asyncio.ensure_future(work), asyncio.ensure_future(self._run.operation.running.cancel.wait())
         try:
             await asyncio.wait(tasks, timeout=limit, return_when=asyncio.FIRST_COMPLETED)
+            if self._run.operation.running.signalled and not tasks[0].done():
+                raise Halted("The undo was interrupted.")
             return tasks[0].done() and tasks[0].exception() is None
         finally:
             for task in tasks:

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import Source
-from backends.change.effects import Action, PredictedEffect
+from backends.change.effects import Action, PredictedEffect, RiskLevel
 from backends.change.maintenance import planning, rolling
 from backends.change.maintenance.handling import Handling, Method, handlings
 from backends.change.maintenance.overlays import check_overlays
@@ -96,6 +96,10 @@ async def draft(request: Maintain, inspector: Inspector, cluster: Cluster, env: 
         _check_host(node, hosts[node.id][1], reboot, node.id in relayed)
     if not nodes:
         return Compiled(request, ())
+    has_secret, own_node = redacted_text(command) != command, rolling.runs_on(cluster)
+    if has_secret and reboot is not Reboot.NEVER and own_node in (node.id for node in nodes[:-1]):
+        message = f"The command has a sensitive value, which the reboot of {snapshot.node_name(own_node)} would erase"
+        raise refuse(message, "run", "maintain that node by itself, or read the value from a file on each node")
     plans = {node.id: handlings(node, snapshot, choices) for node in nodes}
     everything = [one for own in plans.values() for one in own]
     linked = replace(snapshot, links=cluster.snapshot.links)
@@ -117,25 +121,26 @@ async def draft(request: Maintain, inspector: Inspector, cluster: Cluster, env: 
         restarts=tuple(node.id for node in nodes if restarts),
         spare_image=spare_image,
         command=redacted_text(command),
-        has_secret=redacted_text(command) != command,
+        has_secret=has_secret,
         reboot=reboot,
         uses_helpers=any(hosts[node.id][0].method is PrivilegeMethod.HELPER for node in nodes),
         choices=choices,
-        may_stop=tuple(one.service.id for one in everything if one.is_down),
+        may_stop=tuple(one.service.id for one in everything if one.is_down or _may_gather(one, choices, plans)),
         may_lose=may_lose,
         healthy=tuple(id for id, each in health.items() if each.state == "healthy" and id not in may_lose),
         ready=tuple(node.id for node in snapshot.nodes.values() if node.state == "ready"),
         known_faults=tuple({fault.key for check in checks for fault in check.faults}),
-        rows=tuple(_rows(everything, choices, several=len(nodes) > 1)),
+        rows=tuple(_rows(everything, choices, plans)),
     )
     calls = [call for node in nodes for call in await _steps(request, state, node, plans[node.id], inspector)]
     surgeable = (one for one in everything if nodes[1:] and _may_surge(one, choices))
     written = [one.service for one in (*surgeable, *(one for one in everything if one.extra or one.confines))]
     calls = await planning.with_lost_rollbacks(calls, written, inspector)
-    warnings = [*_warnings(state, snapshot, rolling.runs_on(cluster))]
+    warnings = [*_warnings(state, snapshot, own_node)]
     warnings += await planning.emptying_warnings(everything, inspector)
-    faults = [fault.text for check in checks for fault in check.faults]
-    warnings += [f"{text} That is so already, and will not stop this; see dnet-tui doctor." for text in faults[:1]]
+    faults = [*{fault.key: fault.text for check in checks for fault in check.faults}.values()]
+    known = f"That and {len(faults) - 1} more are" if faults[1:] else "That is"
+    warnings += [f"{text} {known} so already, and will not stop this; see dnet-tui doctor." for text in faults[:1]]
     return Compiled(request, tuple(calls), tuple(warnings), procedure=state)
 
 
@@ -143,14 +148,25 @@ def _may_surge(one: Handling, choices: Mapping[str, str]) -> bool:
     return Method.SURGE not in one.obstacles and one.service.id not in choices
 
 
-def _rows(everything: Sequence[Handling], choices: Mapping[str, str], *, several: bool) -> Iterator[ServiceRow]:
+def _may_gather(one: Handling, choices: Mapping[str, str], node_ids: Collection[str]) -> bool:
+    """Whether all replicas may have moved to one node by its turn, without a surge to keep the service up then."""
+    is_plain = one.method is Method.DRAIN and one.is_replaced and not _may_surge(one, choices)
+    return is_plain and {*one.homes} <= {*node_ids}
+
+
+def _rows(
+    everything: Sequence[Handling], choices: Mapping[str, str], node_ids: Collection[str]
+) -> Iterator[ServiceRow]:
     """Yields the worst row of each service. Its replicas gather on fewer nodes, so it may need a surge later on."""
     for name in sorted({one.service.name for one in everything}):
-        own = [(planning.checked_row(one, choices), one) for one in everything if one.service.name == name]
+        own = [
+            (planning.checked_row(one, choices, can_move=False), one) for one in everything if one.service.name == name
+        ]
         row, worst = max(own, key=lambda pair: (pair[0].risk, pair[1].extra))
-        row = replace(row, now=f"{sum(len(one.moved.tasks) for _, one in own)} of {len(worst.homes)}")
-        row = replace(row, choices=tuple(choice for choice in row.choices if choice != Method.MOVE))
-        if several and Method.SURGE not in worst.obstacles:
+        row = replace(row, now=f"{sum(home in node_ids for home in worst.homes)} of {len(worst.homes)}")
+        if row.risk is RiskLevel.NONE and _may_gather(worst, choices, node_ids):
+            row = replace(row, note="down if its tasks gather on one node", risk=RiskLevel.STOPS)
+        if len(node_ids) > 1 and Method.SURGE not in worst.obstacles:
             if worst.method is Method.DRAIN and _may_surge(worst, choices):
                 row = replace(row, after="extra if needed", note="no downtime", choices=(planning.AUTO, *row.choices))
             else:

@@ -11,7 +11,7 @@ from backends.change.plan_summary import ServiceRow
 
 
 class NodeStep(StrEnum):
-    """The steps of one node, in order."""
+    """The steps of one node, in order. Records store the values, so they must not change."""
 
     WAITING = "waiting"
     DRAINING = "draining"

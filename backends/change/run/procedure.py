@@ -63,7 +63,7 @@ class ProcedureState:
     part: dict[str, Any] = field(default_factory=dict)
     """The state of another procedure that runs as its current step."""
     restarts: tuple[str, ...] = ()
-    """IDs of the nodes that it is meant to restart."""
+    """IDs of the nodes whose engines it may restart, by a reboot or by the user's command."""
 
 
 S = TypeVar("S", bound=ProcedureState)
@@ -261,6 +261,8 @@ class ProcedureRun(Generic[S]):
             finally:
                 self._in_doubt |= part._in_doubt
         self.save(part={}, committed=False)
+        if self.operation.running.cancel.is_set() and not undo:  # it came when the part could only be finished
+            raise BackendError(f"it was cancelled. {message}")
         return message
 
     async def metered(self, chunks: AsyncIterable[bytes], label: str, total: int) -> AsyncGenerator[bytes, None]:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
 
+from backends.change.maintenance.handling import Method
+from backends.change.maintenance.planning import AUTO
 from backends.change.maintenance.requests import with_choice
 from backends.change.request import Request
 from backends.change.run.bound import Prepared
@@ -14,7 +16,7 @@ from tui.text.span import Line
 from tui.views.render import RenderContext
 
 #: The order in which ``space`` offers the methods.
-_ORDER = ("auto", "surge", "wait", "move", "drain")
+_ORDER = (AUTO, *Method)
 
 
 class RowsDialog(PlanDialog):

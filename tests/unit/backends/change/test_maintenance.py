@@ -277,6 +277,50 @@ async def test_an_interrupted_maintenance_keeps_others_from_starting(swarm):
     await swarm.assert_as_before()
 
 
+async def test_a_recovery_does_not_reboot_a_node_that_is_back_in_service(swarm):
+    # GIVEN a kill during the command, after which someone activates the node
+    swarm.on_progress = lambda text: text.is_output and kill()
+    with contextlib.suppress(Killed):
+        await swarm.run(MAINTAIN)
+    swarm.on_progress, booted = lambda _: None, swarm.world(lambda world: world.hosts[HOME].booted)
+    await swarm.docker(f"node update --availability active {HOME}")
+    assert f"Someone has returned {HOME} to service" in (await swarm.recover(undo=False)).text
+    assert swarm.world(lambda world: world.hosts[HOME].booted) == booted
+    await swarm.assert_as_before()
+
+
+async def test_a_node_that_ignores_the_reboot_stays_drained(swarm, monkeypatch):
+    requests = []
+    monkeypatch.setattr(demo_host, "_reboot", lambda *_: requests.append(1))
+    monkeypatch.setattr(rolling, "_PATIENCE", 0.0)
+    assert "its boot ID stays the same" in (await swarm.run(MAINTAIN)).text
+    assert (len(requests), await swarm.nodes("db")) == (3, {})
+
+
+async def test_a_deploy_does_not_release_a_service_that_waits_for_its_data(swarm, tmp_path):
+    # GIVEN a stack whose database waits for the drained node
+    compose = tmp_path / "compose.yml"
+    service = "{image: nginx, volumes: ['rows:/db'], deploy: {placement: {constraints: [node.labels.pool==a]}}}"
+    compose.write_text(f"services: {{db: {service}}}\nvolumes: {{rows: {{}}}}\n")
+    await swarm.docker(f"node update --availability pause {OTHER}")
+    await swarm.docker(deploy := f"stack deploy -c {compose} shop")
+    while not await swarm.nodes("shop_db"):
+        await asyncio.sleep(0.01)
+    await swarm.docker(f"node update --availability active {OTHER}")
+    assert (await swarm.run(DRAIN)).ok
+    assert "shop_db waits for a drained node" in (await swarm.plan(f"docker {deploy}"))[0].message
+    assert isinstance(await swarm.plan("docker service update --label-rm dnet-tui.confined shop_db"), Prepared)
+
+
+async def test_the_plan_shows_an_outage_that_only_a_later_node_would_cause(swarm):
+    await swarm.docker("service scale -d web=2")
+    while len(await swarm.nodes("web")) < 2:
+        await asyncio.sleep(0.01)
+    line = f"dnet-tui maintain --local-data wait --service web=drain {HOME} {OTHER}"
+    assert (await rows(swarm, line))["web"] == ("moves", "down if its tasks gather on one node")
+    assert (await swarm.run(line)).ok
+
+
 async def test_only_one_of_two_plans_runs(swarm):
     plans = [await swarm.plan(line) for line in (MAINTAIN, f"dnet-tui maintain --local-data wait {OTHER}")]
     runs = (swarm.changer.apply(plan, lambda _: None, on_accepted=swarm._watch) for plan in plans)
@@ -332,6 +376,17 @@ async def test_a_dropped_login_leaves_the_maintenance_to_recover(swarm):
     swarm.on_progress = lambda _: None
     assert "rebooted" in (await swarm.recover(undo=False)).message
     await swarm.assert_as_before()
+
+
+async def test_a_private_key_in_the_output_is_hidden(swarm, monkeypatch):
+    def respond(world, host, operation, *words, respond=demo_host._respond):
+        text = respond(world, host, operation, *words)
+        return "-----BEGIN PRIVATE KEY-----\nMIIEvQ\n-----END PRIVATE KEY-----\nend" if operation == "follow" else text
+
+    monkeypatch.setattr(demo_host, "_respond", respond)
+    await swarm.run(MAINTAIN)
+    assert f"{HOME} | end" in swarm.messages
+    assert "MIIEvQ" not in " ".join(swarm.messages)
 
 
 async def test_a_secret_in_the_command_is_not_stored(swarm):
