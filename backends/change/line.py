@@ -171,7 +171,9 @@ def _verb(words: Sequence[Word]) -> AnyVerb | FlagError:
     one_of = f"one of {', '.join(verbs)}"
     if noun.text == OWN_PROGRAM:
         return _error_at(
-            words[len(words) > 1], f"{noun.text} {name}".strip() + " is not a command that changes a stack.", one_of
+            words[len(words) > 1],
+            f"{noun.text} {name}".strip() + " is not a command that changes a stack or node.",
+            one_of,
         )
     if not name or name.startswith("-"):
         return _error_at(noun, f"docker {noun.text} requires a subcommand.", one_of)

@@ -347,7 +347,7 @@ def preview(
         undo = replace(undo, request=knowing(undo.request, request.known_secrets))
     undo_command = redacted_line(undo.request) if undo.request is not None else ""
     facts, asides = list(description.facts), description.asides
-    if compiled is not None and len(compiled.writes) > 1 and len(request.subjects) > 1:
+    if compiled is not None and compiled.procedure is None and len(compiled.writes) > 1 and len(request.subjects) > 1:
         # This describes the behavior of ``run/send.py``.
         facts.append(("on error", "if one is rejected, the others are still applied"))
     facts += [("pin", text) for text in pin_notes(compiled.pins if compiled is not None else ())]

@@ -67,7 +67,7 @@ esac
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class HostFacts:
+class HostStatus:
     name: str
     boot_id: str
     can_reboot: bool
@@ -87,11 +87,11 @@ class Host:
     node_id: str
     method: PrivilegeMethod
 
-    async def facts(self, job: str = "none") -> HostFacts:
+    async def facts(self, job: str = "none") -> HostStatus:
         values = await self._values("facts", job)
         if not values.get("boot"):
             raise Disconnected("The node did not report its boot ID.")
-        return HostFacts(
+        return HostStatus(
             name=values.get("name", ""),
             boot_id=values["boot"],
             can_reboot="can_reboot" in values,

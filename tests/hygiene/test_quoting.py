@@ -19,6 +19,7 @@ OWN_QUOTING = {
     "backends/nodes/debug_tools.py",
     "backends/operations/joining/machine.py",
     "backends/operations/joining/probers.py",
+    "backends/nodes/host.py",
     "backends/nodes/local_machine.py",
     "backends/nodes/ssh/engine_access.py",
     "tui/headless/execute/exec_nodes.py",

@@ -59,10 +59,10 @@ async def draft(request: NodeDrain, inspector: Inspector, cluster: Cluster, env:
         command = command_line("docker node update --availability drain", node.name)
         raise refuse(f"{node.name} is {node.state}, so Swarm has already replaced its tasks", "NODE", f"use {command}")
     plans = handlings(node, snapshot, planning.methods_of(choices))
-    rows = {one.service.id: planning.checked_row(one, choices) for one in plans}
+    rows = {plan.service.id: planning.checked_row(plan, choices) for plan in plans}
     calls, warnings, moves = list[ApiCall](), list[str](), dict[str, str]()
     needed = DrainState(node=node.id, name=node.name, availability=node.availability)
-    for service in (one.service for one in plans if one.method is Method.MOVE):
+    for service in (plan.service for plan in plans if plan.method is Method.MOVE):
         if service.id not in moves:
             there = _destination(service, node, choices.get(service.id, "").partition(":")[2], snapshot)
             move = await _drafted_move(service.id, there, inspector, cluster, env)
@@ -80,8 +80,9 @@ async def draft(request: NodeDrain, inspector: Inspector, cluster: Cluster, env:
     state = replace(
         needed,
         choices={id: method for id, method in planning.methods_of(choices).items() if method != Method.MOVE},
-        may_stop=tuple(one.service.id for one in plans if one.is_down),
-        may_lose=tuple(one.service.id for one in plans if one.loses_data or one.loses_replicas),
+        may_stop=tuple(plan.service.id for plan in plans if plan.is_down),
+        may_lose=tuple(plan.service.id for plan in plans if plan.loses_data or plan.loses_replicas),
+        failing=planning.failing_services(snapshot),
         moves=moves,
         rows=tuple(rows.values()),
     )
@@ -112,7 +113,7 @@ async def _drafted_move(
 def summary(request: NodeDrain, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     title = f"Drain {request.name}"
     if compiled is None:
-        text = "Starts extra replicas elsewhere before any task stops. Services with local data wait, or are moved."
+        text = "Starts extra replicas first, if too few run elsewhere. Services with local data wait, or are moved."
         return PlanSummary(title, (text,), action="Drain")
     if (state := compiled.procedure) is None:
         return PlanSummary(title, (f"{request.name} is already drained; nothing changes.",), action="Drain")

@@ -114,6 +114,11 @@ def surge_obstacle(service: Service, snapshot: Snapshot) -> str:
     return change_obstacle(service, snapshot) or ("" if is_up else "not all of its replicas run")
 
 
+def uses_slot(service: Service) -> bool:
+    texts = (service.hostname, *service.env, *(mount.source for mount in service.mounts))
+    return any(".Task.Slot" in text for text in texts)
+
+
 def handlings(node: Node, snapshot: Snapshot, choices: Mapping[str, str]) -> list[Handling]:
     """Returns one for each service on ``node``. ``choices`` has methods by service ID; impossible ones are ignored."""
     after, result = emptied({node.id}, snapshot), []
@@ -121,7 +126,7 @@ def handlings(node: Node, snapshot: Snapshot, choices: Mapping[str, str]) -> lis
         service, count = moved.service, len(moved.tasks)
         tasks = [task for task in relations(snapshot).tasks_of(service.id) if task.is_active and task.node_id]
         nodes, filled = with_new_tasks(service, count * (not service.mode.is_global), after)
-        one = Handling(
+        plan = Handling(
             moved=moved,
             method=Method.DRAIN,
             obstacles=dict.fromkeys({*Method} - {Method.DRAIN}, "it is not a replicated service"),
@@ -132,9 +137,9 @@ def handlings(node: Node, snapshot: Snapshot, choices: Mapping[str, str]) -> lis
             homes=tuple(task.node_id for task in tasks),
         )
         if service.mode is Mode.REPLICATED and not service.is_one_off:
-            one = _chosen(replace(one, has_data=bool(local_data(service, snapshot))), node, snapshot, choices)
-        after = after if one.method is Method.WAIT else filled
-        result.append(one)
+            plan = _chosen(replace(plan, has_data=bool(local_data(service, snapshot))), node, snapshot, choices)
+        after = after if plan.method is Method.WAIT or service.is_job else filled
+        result.append(plan)
     return result
 
 
@@ -143,64 +148,70 @@ def _no_room(service: Service, node: Node, snapshot: Snapshot) -> str:
     return placement(service, replace(snapshot, nodes=others)).summary if others else "there is no other node"
 
 
-def _chosen(one: Handling, node: Node, snapshot: Snapshot, choices: Mapping[str, str]) -> Handling:
-    service, homes = one.service, Counter(one.homes)
+def _chosen(plan: Handling, node: Node, snapshot: Snapshot, choices: Mapping[str, str]) -> Handling:
+    service, homes = plan.service, Counter(plan.homes)
     is_alone = len(homes) == 1
     confines = CONFINED_LABEL not in service.labels and (
-        not one.restarts or (can_leave_data(service, snapshot) if one.has_data else one.room > 0)
+        not plan.restarts or (can_leave_data(service, snapshot) if plan.has_data else plan.room > 0)
     )
     # Scaling back may keep the slot of a task that was not replaced.
-    no_restart = "" if one.restarts else "Swarm does not restart its tasks"
+    no_restart = "" if plan.restarts else "Swarm does not restart its tasks"
     uneven = "its replicas are spread unevenly" if min(homes.values()) < homes[node.id] else ""
     cannot_confine = (change_obstacle(service, snapshot) or uneven) if confines else ""
     obstacles = {
-        Method.SURGE: surge_obstacle(service, snapshot) or one.no_room or (no_restart if service.replicas != 1 else ""),
+        Method.SURGE: surge_obstacle(service, snapshot)
+        or plan.no_room
+        or (no_restart if service.replicas != 1 else ""),
         Method.WAIT: cannot_confine or ("" if is_alone else no_restart),
-        Method.MOVE: ("" if is_alone else "it runs on several nodes") if one.has_data else "it has no data",
+        Method.MOVE: ("" if is_alone else "it runs on several nodes") if plan.has_data else "it has no data",
     }
-    one = replace(one, obstacles={method: why for method, why in obstacles.items() if why})
-    if one.has_data:
+    plan = replace(plan, obstacles={method: why for method, why in obstacles.items() if why})
+    if plan.has_data:
         wanted = [choices.get(LOCAL_DATA), Method.WAIT]
-    elif one.restarts:
-        wanted = [Method.SURGE] * (one.shortfall > 0)
+    elif plan.restarts:
+        wanted = [Method.SURGE] * (plan.shortfall > 0)
     else:
-        wanted = [Method.SURGE, *[Method.WAIT] * (not one.room)]
+        wanted = [Method.SURGE, *[Method.WAIT] * (not plan.room)]
     candidates = (choices.get(service.id), *wanted, Method.DRAIN)
-    method = Method(next(each for each in candidates if each in set(Method) and each not in one.obstacles))
-    return replace(one, method=method, confines=confines and method is Method.WAIT)
+    method = Method(next(each for each in candidates if each in set(Method) and each not in plan.obstacles))
+    return replace(plan, method=method, confines=confines and method is Method.WAIT)
 
 
-def row_of(one: Handling) -> ServiceRow:
-    count = len(one.moved.tasks)
-    after, note, risk = _outcome(one)
-    others = [method for method in Method if method is not one.method and method not in one.obstacles]
-    if not one.room:
-        others = [method for method in others if method is Method.MOVE or one.method is Method.MOVE]
-    return ServiceRow(one.service.name, f"{count} of {len(one.homes)}", after, note, risk, (one.method, *others))
+def row_of(plan: Handling) -> ServiceRow:
+    count = len(plan.moved.tasks)
+    after, note, risk = _outcome(plan)
+    others = [method for method in Method if method is not plan.method and method not in plan.obstacles]
+    if not plan.room:
+        others = [method for method in others if method is Method.MOVE or plan.method is Method.MOVE]
+    return ServiceRow(
+        plan.service.name, f"{count} of {len(plan.homes)} here", after, note, risk, (plan.method, *others)
+    )
 
 
-def _outcome(one: Handling) -> tuple[str, str, RiskLevel]:
-    service, up = one.service, f"{one.elsewhere} {'stays' if one.elsewhere == 1 else 'stay'} up"
-    risk = RiskLevel.STOPS if one.is_down else RiskLevel.NONE
-    until_back = up if one.elsewhere else "down meanwhile"
-    if service.is_job or service.is_one_off:
-        again = one.restarts and one.room
+def _outcome(plan: Handling) -> tuple[str, str, RiskLevel]:
+    service, up = plan.service, f"{plan.elsewhere} {'stays' if plan.elsewhere == 1 else 'stay'} up"
+    risk = RiskLevel.STOPS if plan.is_down else RiskLevel.NONE
+    until_back = up if plan.elsewhere else "down meanwhile"
+    if service.is_job:
+        return "finishes first", "job; the drain waits for it", RiskLevel.NONE
+    if service.is_one_off:
+        again = plan.restarts and plan.room
         return "interrupted", "runs again elsewhere" if again else "does not finish", RiskLevel.STOPS
     if service.mode.is_global:
         return "stops here", f"global; {until_back}", risk
-    if one.method is Method.SURGE:
-        return "extra replica" if one.extra == 1 else f"{one.extra} extra replicas", "no downtime", risk
-    if one.method is Method.WAIT:
-        return "waits for node", f"{'local data; ' * one.has_data}{until_back}", risk
-    if one.method is Method.MOVE:
+    if plan.method is Method.SURGE:
+        return "extra replica" if plan.extra == 1 else f"{plan.extra} extra replicas", "no downtime", risk
+    if plan.method is Method.WAIT:
+        return "waits for node", f"{'local data; ' * plan.has_data}{until_back}", risk
+    if plan.method is Method.MOVE:
         return "moves with data", "down while copying", risk
-    if not one.restarts:
+    if not plan.restarts:
         return "stops for good", "Swarm does not restart it", RiskLevel.LOSES
-    if one.has_data and one.room:
+    if plan.has_data and plan.room:
         return "moves", "data stays behind", RiskLevel.LOSES
-    if one.no_room:
-        return f"{'only some' if one.room else 'cannot'} move", f"{until_back}: {one.no_room}", risk
-    why = one.obstacles.get(Method.SURGE, "") if one.shortfall > 0 else ""
-    is_known = one.moved.start_time is not None and not one.moved.failing
-    note = up if one.elsewhere else f"down {one.moved.downtime if is_known else 'until it starts'}"
+    if plan.no_room:
+        return f"{'only some' if plan.room else 'cannot'} move", f"{until_back}: {plan.no_room}", risk
+    why = plan.obstacles.get(Method.SURGE, "") if plan.shortfall > 0 else ""
+    is_known = plan.moved.start_time is not None and not plan.moved.failing
+    note = up if plan.elsewhere else f"down {plan.moved.downtime if is_known else 'until it starts'}"
     return "moves", f"{note}: {why}" if why else note, risk

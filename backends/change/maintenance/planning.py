@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.effects import Action, PredictedEffect
-from backends.change.maintenance.handling import LOCAL_DATA, Handling, Method, row_of
+from backends.change.maintenance.handling import LOCAL_DATA, Handling, Method, row_of, uses_slot
 from backends.change.maintenance.steps import read_swarm
 from backends.change.names import find_service
 from backends.change.plan_summary import ServiceRow
@@ -22,6 +22,7 @@ from backends.model import Node, Service, Snapshot
 from backends.model.base import MAINTENANCE_LABEL
 from backends.model.spec import Spec, nested
 from backends.nodes.cluster_api import Cluster
+from backends.state.evaluation import services_health
 from backends.state.health_checks import effective_check
 from backends.util.errors import BackendError
 from backends.util.quoting import command_line
@@ -50,6 +51,10 @@ def require_none_out(snapshot: Snapshot, own: str = "") -> None:
             raise refuse(f"{mark.rpartition(' ')[0] or 'Someone'} has taken {node.name} out of service", "", hint)
 
 
+def failing_services(snapshot: Snapshot) -> tuple[str, ...]:
+    return tuple(id for id, health in services_health(snapshot, snapshot.taken).items() if health.state != "healthy")
+
+
 def choices_of(request: Request, snapshot: Snapshot) -> dict[str, str]:
     """Returns the values of ``--service`` by service ID, and that of ``--local-data``."""
     allowed = {*Method, AUTO} - ({Method.MOVE} - {*request.flags["local-data"].choices})
@@ -72,16 +77,16 @@ def methods_of(choices: Mapping[str, str]) -> dict[str, str]:
     return {id: choice.partition(":")[0] for id, choice in choices.items()}
 
 
-def checked_row(one: Handling, choices: Mapping[str, str], *, can_move: bool = True) -> ServiceRow:
+def checked_row(plan: Handling, choices: Mapping[str, str], *, can_move: bool = True) -> ServiceRow:
     """Raises ``BadCommand`` if the user's choice is impossible."""
-    name, own = one.service.name, methods_of(choices).get(one.service.id)
-    wanted, row = own or (choices.get(LOCAL_DATA) if one.has_data else None), row_of(one)
+    name, own = plan.service.name, methods_of(choices).get(plan.service.id)
+    wanted, row = own or (choices.get(LOCAL_DATA) if plan.has_data else None), row_of(plan)
     row = replace(row, choices=tuple(method for method in row.choices if can_move or method != Method.MOVE))
-    if wanted and wanted != one.method:
+    if wanted and wanted != plan.method:
         others = " or ".join(f"{name}={method}" for method in row.choices)
-        message = f"{name} cannot {wanted}: {one.obstacles[Method(wanted)]}"
+        message = f"{name} cannot {wanted}: {plan.obstacles[Method(wanted)]}"
         raise refuse(message, "service" if own else "local-data", f"use --service {others}")
-    return replace(row, needs_decision=one.has_data and not wanted)
+    return replace(row, needs_decision=plan.has_data and not wanted)
 
 
 def node_step(node: Node, spec: Spec, availability: str, *effects: PredictedEffect) -> ApiCall:
@@ -111,24 +116,25 @@ async def emptying_steps(
 ) -> list[ApiCall]:
     """Returns the writes that empty a node. Of the two that restore a spec, only one is listed."""
     snapshot, recorder = inspector.snapshot, Recorder(inspector.engine)
-    for one in (one for one in plans if one.confines):
-        current = await inspector.service(one.service.id)
-        spec = confined(current["Spec"], one.homes, snapshot.nodes, one.per_node)
-        recorder.update("service", current, spec, one.service.name)
+    for plan in (plan for plan in plans if plan.confines):
+        current = await inspector.service(plan.service.id)
+        spec = confined(current["Spec"], plan.homes, snapshot.nodes, plan.per_node)
+        recorder.update("service", current, spec, plan.service.name)
     current = await inspector.read(f"/nodes/{segment(node.id)}")
     recorder.update("node", current, {**current["Spec"], "Availability": "drain"}, node.name)
     *confining, draining = (await predicted(recorder.compiled(request), inspector)).steps
     inspector.snapshot = snapshot
     draining = replace(draining, effects=tuple(_as_handled(draining.effects, plans)))
-    surges = [await surge_steps(one.service, one.extra, inspector) for one in plans if one.extra]
+    surges = [await surge_steps(plan.service, plan.extra, inspector) for plan in plans if plan.extra]
     pause = [node_step(node, current["Spec"], "pause")] * (node.availability == "active")
     return [*pause, *confining, *(up for up, _ in surges), draining, *(down for _, down in surges)]
 
 
 def _as_handled(effects: Iterable[PredictedEffect], plans: Sequence[Handling]) -> Iterator[PredictedEffect]:
     """Corrects the effects of a plain drain. A service that moves with its data has left by then."""
-    methods = {one.service.name: one.method for one in plans}
-    for effect in effects:
+    methods = {plan.service.name: plan.method for plan in plans}
+    jobs = {plan.service.name for plan in plans if plan.service.is_job}
+    for effect in (effect for effect in effects if effect.service not in jobs):
         method = methods.get(effect.service or effect.name * (effect.kind == "service"))
         if method is Method.WAIT and effect.action in (Action.MOVE, Action.EVICT):
             yield from [replace(effect, action=Action.EVICT, note="")] * effect.certain
@@ -172,16 +178,24 @@ async def missing_health_checks(
 
 
 async def emptying_warnings(plans: Collection[Handling], inspector: Inspector) -> list[str]:
-    moving = [one for one in plans if one.room and not (one.service.is_job or one.method is Method.WAIT)]
+    moving = [plan for plan in plans if plan.room and not (plan.service.is_job or plan.method is Method.WAIT)]
     # Without an address, a service gets no requests.
-    serving = [one for one in moving if (one.service.networks or one.service.ports) and not one.is_down]
-    services = {one.service.id: one.service for one in serving}
-    nodes = {one.service.id: one.moved.tasks[0].node_id for one in serving}
-    return [*await missing_health_checks(services, nodes, inspector), *_warnings(moving)]
+    serving = [plan for plan in moving if (plan.service.networks or plan.service.ports) and not plan.is_down]
+    services = {plan.service.id: plan.service for plan in serving}
+    nodes = {plan.service.id: plan.moved.tasks[0].node_id for plan in serving}
+    down = sorted({plan.service.name for plan in plans if plan.is_down})
+    outage = [f"Will have an outage: {listing(down, 8)}."] * bool(down)
+    return [*outage, *await missing_health_checks(services, nodes, inspector), *_warnings(moving)]
 
 
 def _warnings(moving: Iterable[Handling]) -> Iterator[str]:
-    for one in moving:
-        if one.moved.out_of_attempts and one.loses_replicas:
-            yield one.moved.attempts_warning
-        yield from one.moved.doubts()
+    for plan in moving:
+        if plan.moved.out_of_attempts and plan.loses_replicas:
+            yield plan.moved.attempts_warning
+        yield from plan.moved.doubts()
+        name, mounts = plan.service.name, plan.service.mounts
+        local = (m for m in mounts if m.type == "volume" and m.driver in ("", "local") and not m.filesystem)
+        if volumes_read := [mount.source for mount in local if mount.read_only and mount.source]:
+            yield f"{name} reads the volume {listing(volumes_read)}, which may be empty on another node."
+        if plan.extra and uses_slot(plan.service):
+            yield f"{name} uses {{{{.Task.Slot}}}}, which has a new value in an extra replica."

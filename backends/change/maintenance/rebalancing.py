@@ -14,7 +14,7 @@ from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect
 from backends.change.maintenance import planning, steps
-from backends.change.maintenance.handling import surge_obstacle
+from backends.change.maintenance.handling import surge_obstacle, uses_slot
 from backends.change.maintenance.requests import Rebalance
 from backends.change.names import find_service
 from backends.change.plan_summary import PlanSummary, ServiceRow
@@ -71,8 +71,7 @@ def _shifts(services: Iterable[Service], snapshot: Snapshot) -> Iterator[_Shift]
 
 
 def _obstacle(service: Service, snapshot: Snapshot) -> str:
-    texts = (service.hostname, *service.env, *(mount.source for mount in service.mounts))
-    if any(".Task.Slot" in text for text in texts):
+    if uses_slot(service):
         return surge_obstacle(service, snapshot) or "it depends on its slot numbers"
     return surge_obstacle(service, snapshot) or "it has a placement preference" * bool(service.preferences)
 
@@ -135,7 +134,10 @@ def summary(request: Rebalance, snapshot: Snapshot, compiled: Compiled | None) -
         )
         return PlanSummary(title, (text,), action="Rebalance")
     text = "Starts replicas on the nodes with the fewest, then stops as many on those with the most."
-    return PlanSummary(title, (text,), action="Rebalance", rows=compiled.procedure.rows if compiled else ())
+    rows = compiled.procedure.rows if compiled else ()
+    return PlanSummary(
+        title, (text, *["The numbers are replicas per node."] * bool(rows)), action="Rebalance", rows=rows
+    )
 
 
 async def forward(run: ProcedureRun[RebalanceState]) -> str:

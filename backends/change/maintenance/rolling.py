@@ -20,19 +20,19 @@ from backends.change.run.watch import NodeWatch
 from backends.model import Node, Snapshot
 from backends.model.base import MAINTENANCE_LABEL
 from backends.nodes.cluster_api import Cluster
-from backends.nodes.host import Host, HostFacts
+from backends.nodes.host import Host, HostStatus
 from backends.state.balance import crowding_note
 from backends.state.evaluation import services_health
 from backends.util.errors import BackendError
 from backends.util.quoting import command_line
-from backends.util.redaction import redacted_text
+from backends.util.redaction import line_redactor
 from backends.util.wording import duration, listing
 
 _T = TypeVar("_T")
 #: Seconds between attempts, and for one attempt.
 _RETRY, _ATTEMPT_TIMEOUT = 1.0, 60.0
 #: Seconds for a node that should be up to answer, or for an election, and for a node's networks to work.
-_PATIENCE, _OVERLAY_TIMEOUT = 90.0, 45.0
+_RESPONSE_TIMEOUT, _OVERLAY_TIMEOUT = 90.0, 45.0
 #: Seconds for which an undo waits for a reboot. By then, a relayed node has given up on it.
 _UNDO_TIMEOUT = 300.0
 #: Lines of output in the message about a failed command.
@@ -57,7 +57,7 @@ async def back(run: ProcedureRun[MaintainState]) -> str:
 class _Maintenance:
     def __init__(self, run: ProcedureRun[MaintainState]) -> None:
         self._run, self._cluster, self._progress = run, run.cluster, run.progress
-        self._printed, self._last_lines = 0, deque[str](maxlen=_LAST_LINES)
+        self._last_lines = deque[str](maxlen=_LAST_LINES)
 
     @property
     def _state(self) -> MaintainState:
@@ -133,7 +133,7 @@ class _Maintenance:
             self._cluster.retry()
 
     async def _swarm(self) -> Snapshot:
-        return await self._until(lambda: steps.read_swarm(self._cluster), _PATIENCE)
+        return await self._until(lambda: steps.read_swarm(self._cluster), _RESPONSE_TIMEOUT)
 
     async def _swarm_node(self) -> Node:
         return steps.node_in(await steps.read_swarm(self._cluster), self._node.id)
@@ -144,7 +144,7 @@ class _Maintenance:
             raise BackendError(f"{self._node.name}: {access.problem}.", hint=access.hint)
         return Host(self._cluster.inside, self._node.id, access.method)
 
-    async def _reach_host(self) -> tuple[Host, HostFacts]:
+    async def _reach_host(self) -> tuple[Host, HostStatus]:
         """Makes one attempt. A node is active only for as long as its relay task needs to start."""
         node = await self._swarm_node() if self._node.is_relayed else None
         try:
@@ -166,11 +166,11 @@ class _Maintenance:
             self._run.progress("paused")
         while self._run.operation.running.paused:
             await self._run.clock.sleep(steps.POLL)
-        await self._until(self._run.confirm_locks, _PATIENCE)
-        snapshot = await self._until(self._with_quorum, _PATIENCE)
+        await self._until(self._run.confirm_locks, _RESPONSE_TIMEOUT)
+        snapshot = await self._until(self._with_quorum, _RESPONSE_TIMEOUT)
         require_none_out(snapshot, self._run.id)
         await self._require_healthy(snapshot)
-        await self._until(self._connect, _PATIENCE)
+        await self._until(self._connect, _RESPONSE_TIMEOUT)
         # Someone may have changed the availability since the plan.
         queue, at = [*self._state.queue], self._state.at
         queue[at] = replace(self._node, availability=steps.node_in(snapshot, self._node.id).availability)
@@ -192,7 +192,7 @@ class _Maintenance:
 
     async def _require_out(self) -> None:
         """Much may have happened since the drain, during a long command or before a recovery."""
-        node = steps.node_in(await self._until(self._with_quorum, _PATIENCE), self._node.id)
+        node = steps.node_in(await self._until(self._with_quorum, _RESPONSE_TIMEOUT), self._node.id)
         is_ours = node.labels.get(MAINTENANCE_LABEL, "").endswith(self._run.id)
         if not is_ours or (node.availability != "drain" and not self._node.is_relayed):
             self._run.try_save(rebooted_at=0.0)
@@ -215,9 +215,9 @@ class _Maintenance:
         )
         if not self._state.restarts:
             return self._enter(NodeStep.ACTIVATING)
-        _, facts = await self._until(self._reach_host, _PATIENCE)
-        self._printed, self._last_lines = 0, deque(maxlen=_LAST_LINES)
-        self._enter(NodeStep.RUNNING if self._state.command else NodeStep.REBOOTING, boot_id=facts.boot_id)
+        _, facts = await self._until(self._reach_host, _RESPONSE_TIMEOUT)
+        self._last_lines.clear()
+        self._enter(NodeStep.RUNNING if self._state.command else NodeStep.REBOOTING, boot_id=facts.boot_id, shown=0)
 
     async def _command(self) -> None:
         name = self._node.name
@@ -232,19 +232,23 @@ class _Maintenance:
         if facts.status != 0:
             end = "was killed" if facts.status is None else f"exited with {facts.status}"
             raise BackendError(
-                f"The command {end} on {name}{': ' * bool(self._last_lines)}{' | '.join(self._last_lines)}"
+                f"The command {end} on {name}{': ' * bool(self._last_lines)}{' | '.join(self._last_lines)}",
+                hint=f"Its output is in /run/dnet-tui-{self._run.id}/output there.",
             )
         self._enter(NodeStep.REBOOTING)
 
-    async def _await_command(self, *, start: bool) -> HostFacts:
+    async def _await_command(self, *, start: bool) -> HostStatus:
         """The command outlives the connection, so this reconnects until it has ended."""
         command = self._run.request.options.text("run") if self._state.has_secret else self._state.command
+        undoes = not start
         while True:
             host, facts = await self._until(self._reach_host, None)
             if facts.boot_id != self._state.boot_id or not (facts.has_job or start):
                 return facts
             if not facts.has_job:
                 await self._require_out()
+            elif facts.is_running and undoes:
+                self._run.progress("waiting for the command; cancel again to stop it")
             with contextlib.suppress(BackendError):
                 await self._print(host.follow(self._run.id, command if start else ""))
                 start = False
@@ -254,21 +258,19 @@ class _Maintenance:
 
     async def _print(self, output: AsyncGenerator[str, None]) -> None:
         """Each connection yields the output from its start."""
-        seen, in_key = 0, False
+        seen, redact = 0, line_redactor()
         async with contextlib.aclosing(output):
             async for line in output:
-                in_key = in_key and "-----END " not in line
-                text = "" if in_key else redacted_text(line)
-                in_key = in_key or ("PRIVATE KEY" in line and "-----BEGIN " in line and "-----END " not in line)
-                if (seen := seen + 1) > self._printed:
-                    self._printed = seen
+                text = redact(line)
+                if (seen := seen + 1) > self._state.shown:
+                    self._run.state = replace(self._state, shown=seen)
                     self._last_lines.extend([text.strip()[:200]] * bool(text.strip()))
                     self._progress(MaintenanceProgress(self._state, text, is_output=True))
 
     async def _reboot(self) -> None:
         run, node = self._run, self._node
         if not self._state.rebooted_at:
-            host, facts = await self._until(self._reach_host, _PATIENCE)
+            host, facts = await self._until(self._reach_host, _RESPONSE_TIMEOUT)
             if self._state.reboot is Reboot.NEVER or (
                 self._state.reboot is Reboot.IF_REQUIRED and not facts.needs_reboot
             ):
@@ -291,7 +293,8 @@ class _Maintenance:
         await self._require_out()
         run.save(rebooted_at=time.time())
         if node.id == runs_on(self._cluster):
-            run.suspended = f"{node.name} is rebooting. Log in again, and run dnet-tui recover to go on."
+            run.suspended = f"{node.name} is rebooting. Log in again, and run dnet-tui recover finish."
+            await run.release_locks()  # the node's label keeps others out, and a lock would delay the recovery
         try:
             await host.reboot(run.id, when_empty=node.is_relayed)
         except BackendError:
@@ -313,7 +316,7 @@ class _Maintenance:
         locks = self._cluster.snapshot.swarm is not None and self._cluster.snapshot.swarm.autolock
 
         async def attempt() -> Host | None:
-            is_overdue = time.time() - self._state.rebooted_at > _PATIENCE
+            is_overdue = time.time() - self._state.rebooted_at > _RESPONSE_TIMEOUT
             waiting = "waiting for the node" + "; if it is a locked manager, run docker swarm unlock there" * locks
             try:
                 node = await self._swarm_node()
@@ -337,7 +340,7 @@ class _Maintenance:
         return attempt
 
     async def _activate(self) -> None:
-        await self._until(self._is_ready, _PATIENCE)
+        await self._until(self._is_ready, _RESPONSE_TIMEOUT)
         await steps.bring_back(self._run, self._node.id, self._node.availability, is_out=True)
         if self._run.failures:
             raise BackendError(self._run.failures.pop())
@@ -388,29 +391,44 @@ class _Maintenance:
         run, state = self._run, self._state
         if not state.left:
             return "All nodes were maintained."
+        if state.step is NodeStep.WAITING:
+            return f"Not maintained: {listing(state.left, 8)}."
         run.operation.running.cancel.clear()
+        done = await self._let_step_end()
+        left = state.left[bool(done) :]
+        text = " ".join(filter(None, (done, f"Not maintained: {listing(left, 8)}." * bool(left))))
+        await self._swarm()
+        await steps.bring_back(run, state.node.id, state.node.availability)
+        if (node := (await self._swarm()).nodes.get(state.node.id)) is not None and node.state != "ready":
+            activate = command_line("dnet-tui activate", node.name)
+            return f"{node.name} is {node.state}; once it is back, run {activate}. {text}"
+        word = {"active": "active", "pause": "paused"}.get(state.node.availability, "drained")
+        return f"{state.node.name} is {word} again. {text}"
+
+    async def _let_step_end(self) -> str:
+        """Waits for a command or reboot. Returns a sentence on what was done to the node, if anything has succeeded."""
+        run, state = self._run, self._state
+        patched = "The command has succeeded there, without a reboot." * bool(state.command)
+        if state.step is NodeStep.DRAINING:
+            return ""
         if state.step is NodeStep.RUNNING:
-            run.progress("waiting for the command; cancel again to stop it")
-            if not await self._unless_cancelled(self._await_command(start=False), run.time_limit):
-                if not run.operation.running.cancel.is_set():
-                    raise Halted(f"The command still runs on {state.node.name}.")
-                await self._stop_command()
-        elif state.step is NodeStep.REBOOTING and state.rebooted_at:
+            command = asyncio.ensure_future(self._await_command(start=False))
+            if await self._unless_cancelled(command, run.time_limit):
+                return patched if command.result().status == 0 else ""
+            if not run.operation.running.cancel.is_set():
+                raise Halted(f"The command still runs on {state.node.name}.")
+            await self._stop_command()
+            return ""
+        if state.step is NodeStep.REBOOTING:
+            if not state.rebooted_at:
+                return patched
             run.progress("waiting for the reboot; cancel again to go on without it")
             if state.node.is_relayed and time.time() - state.rebooted_at < _UNDO_TIMEOUT:
                 await steps.set_availability(run, state.node.id, "drain")  # its reboot waits for that
             limit = max(_RETRY, state.rebooted_at + _UNDO_TIMEOUT - time.time())
             if not await self._unless_cancelled(self._until(self._after_reboot(confirms=False), None), limit):
                 run.warn(f"{state.node.name} was told to reboot, and may still do so.")
-        text = f"Not maintained: {listing(state.left, 8)}."
-        if state.step is NodeStep.WAITING:
-            return text
-        await self._swarm()
-        await steps.bring_back(run, state.node.id, state.node.availability)
-        if (node := (await self._swarm()).nodes.get(state.node.id)) is not None and node.state != "ready":
-            activate = command_line("dnet-tui activate", node.name)
-            return f"{node.name} is {node.state}; once it is back, run {activate}. {text}"
-        return f"{state.node.name} has its old availability again. {text}"
+        return "Its maintenance stopped before its checks had passed."
 
     async def _unless_cancelled(self, work: Awaitable[object], limit: float | None) -> bool:
         """Returns whether ``work`` has ended before ``limit`` seconds and before another cancellation."""

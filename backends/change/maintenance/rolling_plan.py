@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import textwrap
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
@@ -24,9 +25,8 @@ from backends.change.steps import ApiCall, Compiled, segment
 from backends.model import Kind, Node, Snapshot
 from backends.model.relay import HELPER
 from backends.nodes.cluster_api import Cluster
-from backends.nodes.host import Host, HostFacts
+from backends.nodes.host import Host, HostStatus
 from backends.nodes.probe.probes import PrivilegeMethod
-from backends.state.evaluation import services_health
 from backends.state.relations import relations
 from backends.util.redaction import redacted_text
 from backends.util.wording import listing, plural
@@ -54,7 +54,7 @@ def _nodes_of(request: Maintain, snapshot: Snapshot) -> list[Node]:
     return sorted(nodes, key=lambda node: (is_manager(node), node.is_leader, node.id == snapshot.node_id, node.name))
 
 
-async def _hosts(cluster: Cluster, nodes: Sequence[Node], spare_image: str) -> dict[str, tuple[Host, HostFacts]]:
+async def _hosts(cluster: Cluster, nodes: Sequence[Node], spare_image: str) -> dict[str, tuple[Host, HostStatus]]:
     """Gets root on each node. Raises ``NodesNeeded`` or ``BadCommand``."""
     await reach(cluster, (node.id for node in nodes), spare_image)
     accesses, name_of = await cluster.inside.check_access(node.id for node in nodes), cluster.snapshot.node_name
@@ -70,7 +70,7 @@ async def _hosts(cluster: Cluster, nodes: Sequence[Node], spare_image: str) -> d
     return {host.node_id: (host, each) for host, each in zip(hosts, facts, strict=True)}
 
 
-def _check_host(node: Node, facts: HostFacts, reboot: Reboot, is_relayed: bool) -> None:
+def _check_host(node: Node, facts: HostStatus, reboot: Reboot, is_relayed: bool) -> None:
     if facts.name.lower().partition(".")[0] != node.hostname.lower().partition(".")[0]:
         message = f"Commands for {node.name} would run on a machine named {facts.name}"
         raise refuse(message, "NODE", "if it was renamed, restart its engine; otherwise check its SSH settings")
@@ -101,11 +101,11 @@ async def draft(request: Maintain, inspector: Inspector, cluster: Cluster, env: 
         message = f"The command has a sensitive value, which the reboot of {snapshot.node_name(own_node)} would erase"
         raise refuse(message, "run", "maintain that node by itself, or read the value from a file on each node")
     plans = {node.id: handlings(node, snapshot, choices) for node in nodes}
-    everything = [one for own in plans.values() for one in own]
+    everything = [plan for own in plans.values() for plan in own]
     linked = replace(snapshot, links=cluster.snapshot.links)
     checks = await asyncio.gather(*(check_overlays(cluster, linked, node.id) for node in nodes))
-    may_lose = tuple(one.service.id for one in everything if one.loses_data or one.loses_replicas)
-    health, restarts = services_health(snapshot, snapshot.taken), bool(command) or reboot is not Reboot.NEVER
+    may_lose = tuple(plan.service.id for plan in everything if plan.loses_data or plan.loses_replicas)
+    failing, restarts = planning.failing_services(snapshot), bool(command) or reboot is not Reboot.NEVER
     state = MaintainState(
         queue=tuple(
             QueuedNode(
@@ -125,16 +125,17 @@ async def draft(request: Maintain, inspector: Inspector, cluster: Cluster, env: 
         reboot=reboot,
         uses_helpers=any(hosts[node.id][0].method is PrivilegeMethod.HELPER for node in nodes),
         choices=choices,
-        may_stop=tuple(one.service.id for one in everything if one.is_down or _may_gather(one, choices, plans)),
+        may_stop=tuple(plan.service.id for plan in everything if plan.is_down or _may_gather(plan, choices, plans)),
         may_lose=may_lose,
-        healthy=tuple(id for id, each in health.items() if each.state == "healthy" and id not in may_lose),
+        failing=failing,
+        healthy=tuple(snapshot.services.keys() - {*failing, *may_lose}),
         ready=tuple(node.id for node in snapshot.nodes.values() if node.state == "ready"),
         known_faults=tuple({fault.key for check in checks for fault in check.faults}),
         rows=tuple(_rows(everything, choices, plans)),
     )
     calls = [call for node in nodes for call in await _steps(request, state, node, plans[node.id], inspector)]
-    surgeable = (one for one in everything if nodes[1:] and _may_surge(one, choices))
-    written = [one.service for one in (*surgeable, *(one for one in everything if one.extra or one.confines))]
+    surgeable = (plan for plan in everything if nodes[1:] and _may_surge(plan, choices))
+    written = [plan.service for plan in (*surgeable, *(plan for plan in everything if plan.extra or plan.confines))]
     calls = await planning.with_lost_rollbacks(calls, written, inspector)
     warnings = [*_warnings(state, snapshot, own_node)]
     warnings += await planning.emptying_warnings(everything, inspector)
@@ -144,26 +145,28 @@ async def draft(request: Maintain, inspector: Inspector, cluster: Cluster, env: 
     return Compiled(request, tuple(calls), tuple(warnings), procedure=state)
 
 
-def _may_surge(one: Handling, choices: Mapping[str, str]) -> bool:
-    return Method.SURGE not in one.obstacles and one.service.id not in choices
+def _may_surge(plan: Handling, choices: Mapping[str, str]) -> bool:
+    return Method.SURGE not in plan.obstacles and plan.service.id not in choices
 
 
-def _may_gather(one: Handling, choices: Mapping[str, str], node_ids: Collection[str]) -> bool:
+def _may_gather(plan: Handling, choices: Mapping[str, str], node_ids: Collection[str]) -> bool:
     """Whether all replicas may have moved to one node by its turn, without a surge to keep the service up then."""
-    is_plain = one.method is Method.DRAIN and one.is_replaced and not _may_surge(one, choices)
-    return is_plain and {*one.homes} <= {*node_ids}
+    is_plain = plan.method is Method.DRAIN and plan.is_replaced and not _may_surge(plan, choices)
+    return is_plain and {*plan.homes} <= {*node_ids}
 
 
 def _rows(
     everything: Sequence[Handling], choices: Mapping[str, str], node_ids: Collection[str]
 ) -> Iterator[ServiceRow]:
     """Yields the worst row of each service. Its replicas gather on fewer nodes, so it may need a surge later on."""
-    for name in sorted({one.service.name for one in everything}):
+    for name in sorted({plan.service.name for plan in everything}):
         own = [
-            (planning.checked_row(one, choices, can_move=False), one) for one in everything if one.service.name == name
+            (planning.checked_row(plan, choices, can_move=False), plan)
+            for plan in everything
+            if plan.service.name == name
         ]
         row, worst = max(own, key=lambda pair: (pair[0].risk, pair[1].extra))
-        row = replace(row, now=f"{sum(home in node_ids for home in worst.homes)} of {len(worst.homes)}")
+        row = replace(row, now=f"{sum(home in node_ids for home in worst.homes)} of {len(worst.homes)} here")
         if row.risk is RiskLevel.NONE and _may_gather(worst, choices, node_ids):
             row = replace(row, note="down if its tasks gather on one node", risk=RiskLevel.STOPS)
         if len(node_ids) > 1 and Method.SURGE not in worst.obstacles:
@@ -180,13 +183,12 @@ async def _steps(
     """Tasks may have moved by the time a node's turn comes, and the specs are restored afterwards."""
     calls = await planning.emptying_steps(request, node, plans, inspector) if node.availability != "drain" else []
     effects = [
-        PredictedEffect(Action.START, "task", owner=one.service.name, count=len(one.homes), certain=False)
-        for one in plans
+        PredictedEffect(Action.START, "task", owner=plan.service.name, count=len(plan.homes), certain=False)
+        for plan in plans
     ]
     if state.command:
-        effects.append(
-            PredictedEffect(Action.UNKNOWN, "node", node.name, node.id, note="that of the command, which runs as root")
-        )
+        note = f"each node runs as root: {textwrap.shorten(state.command, 200, placeholder=' …')}"
+        effects.append(PredictedEffect(Action.UNKNOWN, "node", node.name, node.id, note=note))
     if state.reboot is not Reboot.NEVER:
         certain = state.reboot is Reboot.ALWAYS or not state.command
         effects.append(PredictedEffect(Action.RESTART, "node", node.name, node.id, certain=certain))
@@ -209,11 +211,11 @@ def _warnings(state: MaintainState, snapshot: Snapshot, own_node: str) -> Iterat
     if managers and snapshot.swarm is not None and snapshot.swarm.autolock:
         yield f"Autolock is on: after each restart of {listing(managers)}, run docker swarm unlock there to go on."
     if reboots and own_node in state.nodes:
-        yield f"dnet-tui runs on {snapshot.node_name(own_node)}: after its reboot, run dnet-tui recover to go on."
+        yield f"dnet-tui runs on {snapshot.node_name(own_node)}: after its reboot, run dnet-tui recover finish."
     if relayed := [node for node in state.queue if node.is_relayed and state.restarts]:
         yield (
-            f"The relay needs an active node: global and waiting tasks return to {listing([n.name for n in relayed])} "
-            f"for the command{', and stop again for the reboot' * reboots}."
+            f"Without SSH, the services that wait for {listing([n.name for n in relayed])} run during the command, "
+            f"as do global ones{'; they stop again for the reboot' * reboots}."
         )
     containers = (each for node in nodes for each in relations(snapshot).containers_on(node.id))
     standalone = sorted(

@@ -58,6 +58,8 @@ class MaintainState(EmptyingState):
     """The keys of the overlay faults that the plan found."""
     boot_id: str = ""
     """The current node's, before its command or reboot."""
+    shown: int = 0
+    """Lines of the current command's output that have been reported."""
     rebooted_at: float = 0.0
     """When the current node was told to reboot; 0 if it was not."""
     rows: tuple[ServiceRow, ...] = ()

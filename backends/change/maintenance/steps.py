@@ -51,6 +51,8 @@ class EmptyingState(SurgeState):
     """IDs of the services whose downtime the plan has shown."""
     may_lose: tuple[str, ...] = ()
     """IDs of those that it has shown to lose data or replicas."""
+    failing: tuple[str, ...] = ()
+    """IDs of those that were not healthy at the start, and so are not waited for."""
     expected: dict[str, int] = field(default_factory=dict)
     """``Handling.expected`` by service ID, once the node may have been drained."""
 
@@ -186,30 +188,49 @@ async def empty(
         if node_in(snapshot, node_id).availability != "drain":
             await set_availability(run, node_id, "pause")
             await scale_back(run, run.state.written)
+            await _await_jobs(run, node_id)
             snapshot = await read_swarm(run.cluster, with_data=True)
             plans = handlings(node_in(snapshot, node_id), snapshot, run.state.choices)
             _require_planned(plans, run.state)
             await stack.enter_async_context(run.locking(locks_of(p.service for p in plans if p.extra or p.confines)))
-            for one in (one for one in plans if one.confines):
-                run.save(written=(*run.state.written, one.service.id))
-                confine = partial(confined, homes=one.homes, node_ids=snapshot.nodes, per_node=one.per_node)
+            for plan in (plan for plan in plans if plan.confines):
+                run.save(written=(*run.state.written, plan.service.id))
+                confine = partial(confined, homes=plan.homes, node_ids=snapshot.nodes, per_node=plan.per_node)
                 for _ in range(2):  # a rollback must not release it
-                    await run.update_service(one.service.id, confine, always=True)
-            await surge(run, {one.service.id: one.extra for one in plans if one.extra}, snapshot)
+                    await run.update_service(plan.service.id, confine, always=True)
+            await surge(run, {plan.service.id: plan.extra for plan in plans if plan.extra}, snapshot)
             if before_drain is not None:
                 await before_drain()
             await run.confirm_locks()
-            run.save(expected={one.service.id: one.expected for one in plans if one.is_replaced})
+            run.save(expected={plan.service.id: plan.expected for plan in plans if plan.is_replaced})
         await set_availability(run, node_id, "drain")
         await _await_replacements(run, node_id, snapshot)
 
 
+async def _await_jobs(run: ProcedureRun[Any], node_id: str) -> None:
+    """Swarm leaves a job's tasks running on a drained node."""
+    jobs = {id: service.name for id, service in (await read_swarm(run.cluster)).services.items() if service.is_job}
+    started, shown = run.clock.monotonic(), ""
+    while jobs:
+        tasks = await fetch_tasks(run.cluster.engine, run.cluster.snapshot, {"node": [node_id]})
+        names = listing(sorted({jobs[t.service_id] for t in tasks.values() if t.is_active and t.service_id in jobs}))
+        if not names:
+            return
+        if run.time_limit is not None and run.clock.monotonic() - started > run.time_limit:
+            raise BackendError(f"The job {names} still runs.", hint="Remove it, or raise --wait-timeout.")
+        if names != shown:
+            run.progress(f"waiting for the job {(shown := names)} to finish")
+        await run.clock.sleep(POLL * 3)
+
+
 def _require_planned(plans: Iterable[Handling], state: EmptyingState) -> None:
-    for one in plans:
-        loses = one.loses_data or one.loses_replicas
-        if (one.is_down and one.service.id not in state.may_stop) or (loses and one.service.id not in state.may_lose):
+    for plan in plans:
+        loses = plan.loses_data or plan.loses_replicas
+        if (plan.is_down and plan.service.id not in state.may_stop) or (
+            loses and plan.service.id not in state.may_lose
+        ):
             what = "lose data or replicas" if loses else "be down"
-            raise BackendError(f"{one.service.name} would {what}, which the plan did not show.", hint="Plan it again.")
+            raise BackendError(f"{plan.service.name} would {what}, which the plan did not show.", hint="Plan it again.")
 
 
 async def _await_replacements(run: ProcedureRun[Any], node_id: str, before: Snapshot) -> None:
@@ -246,7 +267,9 @@ def waiting_for(node: Node, snapshot: Snapshot) -> list[Service]:
             return node.id in {home.id for home in homes} and all(home.takes_tasks for home in homes)
         pending = [task for task in relations(snapshot).tasks_of(service.id) if task.is_active and not task.node_id]
         is_last = len(pending) == 1 or not any(t.is_up for t in relations(snapshot).tasks_of(service.id))
-        return bool(pending) and is_last and node.id in {each.id for each in placement(service, after).fitting}
+        if not (pending and is_last) or any(each.id != node.id for each in placement(service, snapshot).fitting):
+            return False
+        return node.id in {each.id for each in placement(service, after).fitting}
 
     services = (each for each in snapshot.services.values() if each.mode is Mode.REPLICATED)
     return sorted(filter(waits, services), key=lambda service: service.name)
@@ -266,7 +289,9 @@ async def bring_back(run: ProcedureRun[Any], node_id: str, availability: str, *,
     snapshot = await read_swarm(run.cluster)
     node, waiting, problems = snapshot.nodes.get(node_id), list[Service](), dict[str, str]()
     if node is not None and availability != "drain":
-        waiting = waiting_for(node, snapshot)
+        waiting = [
+            s for s in waiting_for(node, snapshot) if s.id not in run.state.failing or CONFINED_LABEL in s.labels
+        ]
         if waiting or availability == "active":
             await set_availability(run, node_id, "active")
     surges = (service.id for service in snapshot.services.values() if SURGE_LABEL in service.labels)

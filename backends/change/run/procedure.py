@@ -235,6 +235,10 @@ class ProcedureRun(Generic[S]):
         for lock in self._locks:
             await lock.confirm()
 
+    async def release_locks(self) -> None:
+        await asyncio.gather(*(lock.release() for lock in self._locks))
+        self._locks.clear()
+
     @contextlib.asynccontextmanager
     async def locking(self, names: Iterable[str]) -> AsyncIterator[None]:
         """Holds more locks for one step. Raises ``BackendError``."""
@@ -338,7 +342,8 @@ class ProcedureRun(Generic[S]):
         async with contextlib.aclosing(updates):
             async for statuses in updates:
                 if (text := progress_text(goals, statuses)) not in ("", shown):
-                    self.progress(shown := text)
+                    shown = text
+                    self.progress(text if goals[1:] or goals[0].name in text else f"{goals[0].name}: {text}")
         late, problems = "yet" if until.is_set() else f"after {duration(limit or 0)}", {}
         for goal, status in zip(goals, statuses, strict=True):
             id, wanted = (goal.service_id, "healthy") if isinstance(goal, Watch) else (goal.node_id, "empty")
@@ -372,7 +377,7 @@ class ProcedureRun(Generic[S]):
         try:
             status, message = await self._locked(undo)
         finally:
-            await asyncio.gather(*(lock.release() for lock in self._locks))
+            await self.release_locks()
         if self.failures:
             status = ChangeStatus.FAILING if status is ChangeStatus.DONE else status
             message = "".join(f"{text.rstrip('.')}. " for text in (message, *self.failures)) + "See dnet-tui why."

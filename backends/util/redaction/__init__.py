@@ -11,6 +11,7 @@ from backends.util.redaction.objects import redacted_map as redacted_map
 from backends.util.redaction.objects import secrets_of as secrets_of
 from backends.util.redaction.patterns import HIDDEN as HIDDEN
 from backends.util.redaction.patterns import is_secret_name as is_secret_name
+from backends.util.redaction.patterns import line_redactor as line_redactor
 from backends.util.redaction.patterns import redacted_argument as redacted_argument
 from backends.util.redaction.patterns import redacted_arguments as redacted_arguments
 from backends.util.redaction.patterns import redacted_text as redacted_text

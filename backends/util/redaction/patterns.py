@@ -8,7 +8,7 @@ releases of Python 3.11 match wrongly on groups.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from backends.util.redaction.lazy import lazy_pattern
 
@@ -503,3 +503,16 @@ def _without_login(word: re.Match[str]) -> str:
             parts[index] = f"{HIDDEN}{part[len(login) :]}"
     parts[0] = _BARE_LOGIN.sub(rf"\1\2{HIDDEN}", parts[0])
     return "://".join(parts)
+
+
+def line_redactor() -> Callable[[str], str]:
+    """Returns ``redacted_text`` for the lines of a stream, in which a private key spans several."""
+    in_key = False
+
+    def redact(line: str) -> str:
+        nonlocal in_key
+        is_inside = in_key and "-----END " not in line
+        in_key = is_inside or ("PRIVATE KEY" in line and "-----BEGIN " in line and "-----END " not in line)
+        return HIDDEN if is_inside else redacted_text(line)
+
+    return redact

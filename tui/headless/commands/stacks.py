@@ -28,7 +28,7 @@ class _VerbFlag(Option):
 
 
 class StackCommand(VerbCommand):
-    usage = ("STACK",)
+    usage: tuple[str, ...] = ("STACK",)
     runner = "stack"
     names_targets = True
     stack_flags: tuple[str, ...] = ()

@@ -86,12 +86,12 @@ class MaintenanceDialog(TransferDialog):
                 self._output.append((text.state.node.name, text.text))
                 self._back += bool(self._back)
             else:
-                self._message = "" if text.text in (text.state.step, text.state.node.result) else text.text
+                self._message = "" if text.text in (text.state.step, text.state.node.result, "paused") else text.text
         super().show_step(self._step if isinstance(text, MaintenanceProgress) and text.is_output else text)
 
     @property
     def _is_paused(self) -> bool:
-        return self._running is not None and self._running.paused
+        return self._change is not None and self._change.paused
 
     def _node_rows(self, cells: int, room: int) -> list[Line]:
         queue, at, step = self._state.queue, self._state.at, self._state.step
@@ -100,8 +100,8 @@ class MaintenanceDialog(TransferDialog):
             if node.result:
                 rows.append((line(node.name), state("ready", "done"), muted(node.result)))
             elif number == at and step is not NodeStep.WAITING:
-                word = f"stopped while {step}" if has_ended else step
-                rows.append((line(node.name), state("failed" if has_ended else "updating", word), ()))
+                cell = state("failed", "stopped") if has_ended else state("updating", step)
+                rows.append((line(node.name), cell, muted(f"while {step}" * has_ended)))
             else:
                 rows.append((line(node.name), muted("not started" if has_ended else "waiting"), ()))
         first = max(0, min(at - room // 2, len(rows) - room))
@@ -146,5 +146,7 @@ class MaintenanceDialog(TransferDialog):
     def on_button(self, act: str) -> None:
         if act != "pause":
             super().on_button(act)
-        elif self._running is not None:
-            self._running.paused = not self._running.paused
+            if act == "cancel" and self._is_paused and self.result is None:
+                self._ui.show_message("The maintenance is paused; :maintenance resumes or cancels it.")
+        elif self._change is not None:
+            self._change.paused = not self._change.paused

@@ -126,14 +126,14 @@ def availability_dialog(ui: _NodeUi, keys: Sequence[Key]) -> NodeDialog:
     snapshot = ui.ctx.snapshot
     nodes = [snapshot.nodes[key.id] for key in keys if key.id in snapshot.nodes]
     names = {node.id: name_in_line(snapshot, node.key) for node in nodes}
-    options, one = [], nodes[0] if len(nodes) == 1 else None
-    if one is not None and one.availability != "drain" and one.state == "ready":
-        options.append(NodeChange("Drain without an outage", (command_line("dnet-tui drain", names[one.id]),)))
+    options, only = [], nodes[0] if len(nodes) == 1 else None
+    if only is not None and only.availability != "drain" and only.state == "ready":
+        options.append(NodeChange("Drain without an outage", (command_line("dnet-tui drain", names[only.id]),)))
     for label, value in (("Drain", "drain"), ("Pause", "pause"), ("Activate", "active")):
         others = [names[node.id] for node in nodes if node.availability != value]
         lines = tuple(command_line("docker node update --availability", value, name) for name in others)
-        if value == "active" and one is not None and has_leftovers(one, snapshot):
-            lines = (command_line("dnet-tui activate", names[one.id]),)
+        if value == "active" and only is not None and has_leftovers(only, snapshot):
+            lines = (command_line("dnet-tui activate", names[only.id]),)
         if lines:
             options.append(NodeChange(label, lines, preselected=value == "active"))
     managers = [names[node.id] for node in nodes if node.role == "manager"]
@@ -144,7 +144,8 @@ def availability_dialog(ui: _NodeUi, keys: Sequence[Key]) -> NodeDialog:
         options.append(NodeChange("Promote to manager", (quoting.join(["docker", "node", "promote", *workers]),)))
     for label, chosen in (("Patch and reboot", keys), ("Patch and reboot all nodes", ())):
         command = command_line("dnet-tui maintain", *(names.values() if chosen else ["--all"]))
-        options.append(NodeChange(label, (command,), run=partial(_ask_for_command, ui, chosen)))
+        at = 0 if chosen[1:] else len(options)  # several nodes are safely emptied only in turn
+        options.insert(at, NodeChange(label, (command,), run=partial(_ask_for_command, ui, chosen)))
     return NodeDialog(
         ui, keys, f"Availability and role of {listing([name_of(snapshot, key) for key in keys])}", options
     )

@@ -31,14 +31,14 @@ class TransferDialog(Dialog):
         self._compose = compose_line(procedure.pin) if isinstance(procedure, MoveState) else ""
         self.verb = "maintenance" if isinstance(procedure, SurgeState) else "transfer"
         """The ``:`` command that opens it again."""
-        self._running: shutdown.RunningChange | None = None
+        self._change: shutdown.RunningChange | None = None
         self.result: ChangeResult | None = None
 
     def show_step(self, text: str) -> None:
         """Must be called by the task of the transfer."""
         self._step = text
-        if self._running is None:
-            self._running = shutdown.current.get()
+        if self._change is None:
+            self._change = shutdown.current.get()
             self._pass_on_cancel()
         if self._ui.dialog.content is self:
             self._ui.dialog.redraw()
@@ -97,5 +97,5 @@ class TransferDialog(Dialog):
 
     def _pass_on_cancel(self) -> None:
         """The transfer is known only once it has reported a step."""
-        if self._is_cancelled and self._running is not None:
-            self._running.cancel.set()
+        if self._is_cancelled and self._change is not None:
+            self._change.cancel.set()

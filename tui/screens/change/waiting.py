@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Sequence
 from typing import Any, Protocol, TypeVar
 
-from backends.change.request import Request, redacted_line
+from backends.change.request import OWN_PROGRAM, Request, redacted_line
 from backends.change.verbs import verb_of
 from backends.util.wording import listing
 from tui.screens.change.active import ActiveChanges, SentChange
@@ -44,7 +44,7 @@ class WaitingForPlan(Prompt):
 
     def __init__(self, ui: WaitingUi, request: Request, underway: ActiveChanges) -> None:
         self._ui, self._underway = ui, underway
-        words = verb_of(request).words
+        words = [word for word in verb_of(request).words if word != OWN_PROGRAM]
         self._title = " ".join(words).capitalize()
         self._names = listing(request.subjects) or words[0]
         self.status = redacted_line(request)

@@ -94,7 +94,7 @@ def _notes(ctx: RenderContext, location: Location, cells: int) -> list[Line]:
         notes.append(f"engines differ: {listing([version for version, _ in Counter(counts).most_common()], 3)}")
     rows += [cut_line(line(bullet("look"), "; ".join(notes)), cells)] * bool(notes)
     if Kind.TASK in s.listed and (crowded := crowded_services(s)):
-        key, text = ctx.key_hint("b", "rebalance"), line(f"all replicas on one node: {listing(crowded, 3)}")
+        key, text = ctx.key_hint("B", "rebalance"), line(f"all replicas on one node: {listing(crowded, 3)}")
         rows.append(line(bullet("look"), shorten_line(text, cells - 8 - line_width(key)), "   ", key))
     return rows
 

@@ -168,6 +168,7 @@ async def test_each_service_has_a_row_that_says_why(swarm):
         "pinned": f"--constraint node.hostname=={HOME}",
         "once": "--restart-condition none --replicas 2",
         "many": "--replicas 5",
+        "reader": "--mount src=pages,dst=/www,ro --hostname n{{.Task.Slot}}",
     }.items():
         await swarm.create(name, flags)
     found = await rows(swarm)
@@ -178,6 +179,9 @@ async def test_each_service_has_a_row_that_says_why(swarm):
     assert found["pinned"][0] == "cannot move"
     assert HOME in found["pinned"][1]
     assert found["once"][0] == "stops for good"
+    warnings = " ".join((await swarm.plan(DRAIN)).plan.all_warnings)
+    for text in ("outage: db, once, pinned and single.", "reader reads the volume pages", "reader uses {{.Task.Slot}}"):
+        assert text in warnings
     # WHEN rows are changed THEN only what is safe is accepted
     changed = await rows(swarm, f"{DRAIN} --service web=drain --service once=wait")
     assert (changed["web"][0], changed["once"][0]) == ("moves", "waits for node")
@@ -292,7 +296,7 @@ async def test_a_recovery_does_not_reboot_a_node_that_is_back_in_service(swarm):
 async def test_a_node_that_ignores_the_reboot_stays_drained(swarm, monkeypatch):
     requests = []
     monkeypatch.setattr(demo_host, "_reboot", lambda *_: requests.append(1))
-    monkeypatch.setattr(rolling, "_PATIENCE", 0.0)
+    monkeypatch.setattr(rolling, "_RESPONSE_TIMEOUT", 0.0)
     assert "its boot ID stays the same" in (await swarm.run(MAINTAIN)).text
     assert (len(requests), await swarm.nodes("db")) == (3, {})
 
@@ -376,6 +380,13 @@ async def test_a_dropped_login_leaves_the_maintenance_to_recover(swarm):
     swarm.on_progress = lambda _: None
     assert "rebooted" in (await swarm.recover(undo=False)).message
     await swarm.assert_as_before()
+
+
+async def test_a_cancel_lets_the_command_end_and_shows_its_output_once(swarm):
+    swarm.on_progress = lambda text: text.endswith("| apt upgrade") and cancel()
+    result = await swarm.run(f"{MAINTAIN} {OTHER}")
+    assert f"The command has succeeded there, without a reboot. Not maintained: {OTHER}." in result.text
+    assert swarm.messages.count(f"{HOME} | apt upgrade") == 1
 
 
 async def test_a_private_key_in_the_output_is_hidden(swarm, monkeypatch):

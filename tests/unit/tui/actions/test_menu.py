@@ -103,7 +103,7 @@ def test_words_find_their_action(key: Key, text: str, expected: str) -> None:
 
 
 def test_an_action_for_another_kind_leads_to_its_list() -> None:
-    entry = best("drain", context := on(WEB))
+    entry = best("promote", context := on(WEB))
     entry.action.run(entry.context)
     assert context.ui.calls == [
         ("go", Location("nodes"), False),

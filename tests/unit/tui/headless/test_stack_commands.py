@@ -135,3 +135,15 @@ async def test_missing_and_unreadable_revisions(run):
     assert (code, out.splitlines()[2].endswith(" deploy"), "Revision 1 of shop" in err) == (3, True, True)
     with pytest.raises(BackendError, match="damaged"):
         await run("1", kept=damaged)
+
+
+@pytest.mark.parametrize(
+    ("words", "code", "text"),
+    [
+        (["drain", "--yes", "worker-1"], 2, "--local-data"),
+        (["--readonly", "maintain", "--yes", "--local-data=wait", "worker-1"], 1, "read-only"),
+    ],
+)
+def test_a_script_cannot_empty_a_node_carelessly(words, code, text):
+    done = _demo(*words, "--json")
+    assert (done.returncode, text in json.loads(done.stdout)["text"]) == (code, True)

@@ -878,3 +878,22 @@ def test_a_paused_deploy_has_the_cause_of_the_loop_that_it_began(code, life, is_
     ).incidents
 
     assert (deploy.kind, deploy.cause, {each.cause for each in later}) == ("deploy", cause, {"the cause"})
+
+
+@pytest.mark.parametrize(("seconds", "count"), [(100, 1), (1, 2)])
+def test_a_maintenance_is_one_entry_with_its_recovery_and_its_reboot(seconds: float, count: int) -> None:
+    # GIVEN a reboot at 2000, during or after the recovery of a maintenance
+    down, ready = (
+        event(at, "node", "update", "w", state_old=old, state_new=new)
+        for at, old, new in ((2000, "ready", "down"), (2030, "down", "ready"))
+    )
+    worker = node(engine={2020: 'msg="Starting up"'}, boot=2010, engine_start=2021)
+    common = {"swarm": "swarm", "noun": "node", "procedure": True, "record": "r", "restarts": ("w",)}
+    journal = (
+        JournalEntry(1900, "default", "dnet-tui maintain worker", "unknown", id="a", objects=("node/w",), **common),
+        JournalEntry(1940, "default", "dnet-tui recover finish", "done", id="b", seconds=seconds, **common),
+    )
+
+    found = summaries(fold(manager=node(down, ready), worker=worker, journal=journal))
+
+    assert (found[0], len(found)) == ((1900, "dnet-tui maintain worker"), count)
