@@ -69,4 +69,4 @@ async def test_a_maintenance_can_be_paused_hidden_and_cancelled(monkeypatch):
         await s.see("p resume")
         # WHEN it is cancelled THEN the result names what is left
         await s.pilot.press("ctrl+x")
-        await s.see("Not maintained: worker-2")
+        await s.see("worker-2  not started")

@@ -294,6 +294,7 @@ class _Maintenance:
         run.save(rebooted_at=time.time())
         if node.id == runs_on(self._cluster):
             run.suspended = f"{node.name} is rebooting. Log in again, and run dnet-tui recover finish."
+            run.progress("after the reboot, log in again and run dnet-tui recover finish")  # the session may end first
             await run.release_locks()  # the node's label keeps others out, and a lock would delay the recovery
         try:
             await host.reboot(run.id, when_empty=node.is_relayed)
