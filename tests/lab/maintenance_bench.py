@@ -108,6 +108,8 @@ def main() -> None:
     options = parser.parse_args()
     spec = LabSpec(f"maintain-{os.getpid()}", (*SWARM_OF_THREE, NodeSpec("client")), sample=False)
     lab = labs.attach(options.lab) if options.lab else labs.up(spec, owner=os.getpid())
+    if lab is None:
+        parser.error(f"no lab named {options.lab} is running")
     try:
         _measure(lab, options)
     finally:

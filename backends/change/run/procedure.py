@@ -341,6 +341,10 @@ class ProcedureRun(Generic[S]):
         updates = watch_all(goals, self.cluster, clock=self.clock, limit=limit, until=until)
         async with contextlib.aclosing(updates):
             async for statuses in updates:
+                services = self.cluster.snapshot.services
+                known = (goal for goal in goals if isinstance(goal, Watch) and goal.service_id in services)
+                if any(services[goal.service_id].version <= goal.version for goal in known):
+                    continue  # its count of running tasks is 0 until then
                 if (text := progress_text(goals, statuses)) not in ("", shown):
                     shown = text
                     self.progress(text if goals[1:] or goals[0].name in text else f"{goals[0].name}: {text}")
