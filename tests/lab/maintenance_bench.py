@@ -21,6 +21,12 @@ from tests.lab.spec import REPOSITORY, SWARM_OF_THREE, LabSpec, NodeSpec
 
 _PYTHON = [f"--mount=type=bind,src={path},dst={path},readonly" for path in ("/usr", "/lib", "/lib64")]
 _APART = "--constraint=node.hostname!=client"
+#: In User Mode Linux, the probe starts too slowly.
+_PROGRAM = """
+import dnet_tui, backends.nodes.node_program as program, backends.nodes.probe.probes as probes
+program._START_TIMEOUT = probes._PING_TIMEOUT = 120
+raise SystemExit(dnet_tui.main())
+"""
 _SERVER = """
 import http.server, signal, threading, time
 stopping = threading.Event()
@@ -68,7 +74,7 @@ print(json.dumps(counts))
 
 def dnet_tui(lab: Lab, *args: str) -> int:
     environment = {"XDG_STATE_HOME": "/run/state"}
-    command = lab.manager.enter([sys.executable, "-m", "dnet_tui", *args], cwd=REPOSITORY, environment=environment)
+    command = lab.manager.enter([sys.executable, "-c", _PROGRAM, *args], cwd=REPOSITORY, environment=environment)
     return subprocess.run(command, stdin=subprocess.DEVNULL, stdout=sys.stderr, check=False).returncode
 
 

@@ -15,7 +15,7 @@ from backends.change.maintenance.overlays import check_overlays
 from backends.change.maintenance.planning import require_none_out
 from backends.change.maintenance.rolling_state import MaintainState, MaintenanceProgress, NodeStep, QueuedNode, Reboot
 from backends.change.predict.quorum import is_manager, votes
-from backends.change.run.procedure import Halted, ProcedureRun, offering
+from backends.change.run.procedure import Halted, ProcedureRun, offering, reach
 from backends.change.run.watch import NodeWatch
 from backends.model import Node, Snapshot
 from backends.model.base import MAINTENANCE_LABEL
@@ -355,6 +355,8 @@ class _Maintenance:
         run, node = self._run, self._node
         await steps.set_availability(run, node.id, node.availability)
         await self._require_healthy(await self._swarm())
+        with contextlib.suppress(BackendError):  # to ping it, also after a recovery
+            await reach(self._cluster, (each.id for each in self._state.queue[: self._state.at][-1:]))
         passed = await self._require_overlays(node, is_out=True)
         await steps.set_availability(run, node.id, node.availability, is_out=False)
         state = self._state

@@ -60,7 +60,8 @@ async def _hosts(cluster: Cluster, nodes: Sequence[Node], spare_image: str) -> d
     accesses, name_of = await cluster.inside.check_access(node.id for node in nodes), cluster.snapshot.node_name
     if ids := tuple(access.node_id for access in accesses if access.needs_helper):
         hint = "Log in as root, set ssh_sudo = true, or use --allow-helper, which is equivalent to root access."
-        needed = RootNeeded(f"Maintenance needs root on {listing(sorted(map(name_of, ids)))}.", hint=hint)
+        why = next(access.problem for access in accesses if access.needs_helper)
+        needed = RootNeeded(f"Maintenance needs root on {listing(sorted(map(name_of, ids)))}: {why}.", hint=hint)
         needed.ids = ids
         raise needed
     for access in (access for access in accesses if access.method is None):

@@ -232,10 +232,14 @@ def _side_effects(entry: JournalEntry, incidents: Sequence[Incident]) -> Iterato
     """Yields the indexes of what a drain or maintenance was meant to cause: waits, and one restart of each node."""
     nodes, claimed = {Key(Kind.NODE, id) for id in entry.restarts}, set[tuple[IncidentKind, Key]]()
     for index, incident in sorted(enumerate(incidents), key=lambda pair: pair[1].start):
-        if not entry.time - TOLERANCE <= incident.start <= entry.time + entry.seconds + TOLERANCE or not incident.lanes:
+        if not entry.time - TOLERANCE <= incident.start <= entry.time + entry.seconds + TOLERANCE:
             continue
-        subject, is_ours = (incident.kind, incident.lanes[0]), not nodes.isdisjoint(incident.lanes)
-        if incident.kind is IncidentKind.TASK_PENDING and incident.lanes[0] in entry.keys:
+        # Once the events are lost, an election names no node.
+        lanes = incident.lanes or (*nodes,) * (incident.kind is IncidentKind.LEADER_CHANGED)
+        if not lanes:
+            continue
+        subject, is_ours = (incident.kind, lanes[0]), not nodes.isdisjoint(lanes)
+        if incident.kind in (IncidentKind.TASK_PENDING, IncidentKind.TASKS_MOVED) and lanes[0] in entry.keys:
             yield index
         elif incident.kind in _RESTARTS and incident.end is not None and is_ours and subject not in claimed:
             claimed.add(subject)
