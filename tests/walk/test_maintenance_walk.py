@@ -87,3 +87,4 @@ def test_nothing_remains_after_recover(lab: Lab, way, step, ending) -> None:
     assert runs == 1 if ending == "kill-finish" else runs <= 1
     assert ending != "kill-finish" or node.run("cat", "/proc/sys/kernel/random/boot_id") != boot
     assert "No unfinished" in succeed(lab, "recover")
+    wait_for(lambda: "dnet-tui-" not in lab.manager.docker("ps", "--format={{.Names}}"), "the relay's end", 120)

@@ -83,7 +83,7 @@ class _Maintenance:
         state = replace(self._state, **fields)
         phase = {NodeStep.WAITING: "about to start on", NodeStep.RUNNING: f"{step} on"}.get(step, step)
         self._run.save(step=step, phase=f"{phase} {state.node.name}", **fields)
-        if step is not NodeStep.WAITING:
+        if step not in (NodeStep.WAITING, NodeStep.REBOOTING):  # there may be no reboot
             self._run.progress(step)
 
     async def proceed(self) -> str:
@@ -292,6 +292,7 @@ class _Maintenance:
         run, node = self._run, self._node
         await self._require_out()
         run.save(rebooted_at=time.time())
+        run.progress(NodeStep.REBOOTING)
         if node.id == runs_on(self._cluster):
             run.suspended = f"{node.name} is rebooting. Log in again, and run dnet-tui recover finish."
             run.progress("after the reboot, log in again and run dnet-tui recover finish")  # the session may end first
