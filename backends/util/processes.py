@@ -25,6 +25,7 @@ def is_alive(process: str) -> bool | None:
         return None
     try:
         os.kill(int(pid), 0)
+        # A killed process stays a zombie until its parent has reaped it.
+        return Path(f"/proc/{pid}/stat").read_bytes().rpartition(b") ")[2][:1] != b"Z"
     except OSError as error:
         return not isinstance(error, ProcessLookupError)
-    return True
