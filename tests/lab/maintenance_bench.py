@@ -27,47 +27,49 @@ import dnet_tui, backends.nodes.node_program as program, backends.nodes.probe.pr
 program._START_TIMEOUT = probes._PING_TIMEOUT = 120
 raise SystemExit(dnet_tui.main())
 """
-_SERVER = """
-import http.server, signal, threading, time
-stopping = threading.Event()
-signal.signal(signal.SIGTERM, lambda *_: stopping.set())
-class Handler(http.server.BaseHTTPRequestHandler):
-    protocol_version, wbufsize = "HTTP/1.1", -1
-    def do_GET(self):
-        self.send_response_only(200)
-        self.send_header("Content-Length", "0")
-        self.send_header("Connection", "close" if stopping.is_set() else "keep-alive")
-        self.end_headers()
-time.sleep(3)
-http.server.ThreadingHTTPServer.request_queue_size = 128
-http.server.ThreadingHTTPServer.server_bind = lambda self: self.socket.bind(self.server_address)
-server = http.server.ThreadingHTTPServer(("", 80), Handler)
-threading.Thread(target=server.serve_forever, daemon=True).start()
-open("/ready", "w").close()
-stopping.wait()
-time.sleep(1)
+_SERVER = r"""
+import asyncio, contextlib, signal
+stopping = asyncio.Event()
+async def serve(reader, writer):
+    with contextlib.closing(writer), contextlib.suppress(OSError, EOFError):
+        while await reader.readuntil(b"\r\n\r\n"):
+            mode = b"close" if stopping.is_set() else b"keep-alive"
+            writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: " + mode + b"\r\n\r\n")
+async def main():
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopping.set)
+    await asyncio.sleep(3)
+    await asyncio.start_server(serve, "0.0.0.0", 80)
+    open("/ready", "w").close()
+    await stopping.wait()
+    await asyncio.sleep(1)
+asyncio.run(main())
 """
-#: Takes targets such as ``web:80:new`` or ``web:80:kept``, and prints their counts on SIGTERM.
-_CLIENT = """
-import concurrent.futures, http.client, json, signal, sys, threading, time
-stopping, counts = threading.Event(), {target: [0, []] for target in sys.argv[1:]}
-idle = {target: [] for target in counts}
-signal.signal(signal.SIGTERM, lambda *_: stopping.set())
-def request(target):
+#: Takes targets such as ``web:80:new`` or ``web:80:kept``, and prints their counts on SIGTERM. Like common HTTP
+#: libraries, it drops an idle connection that the server has closed.
+_CLIENT = r"""
+import asyncio, json, signal, sys, time
+counts, idle = {target: [0, []] for target in sys.argv[1:]}, {target: [] for target in sys.argv[1:]}
+async def request(target):
     host, port, mode = target.split(":")
-    connection = idle[target].pop() if idle[target] else http.client.HTTPConnection(host, int(port), timeout=10)
+    counts[target][0] += 1
+    idle[target] = [pair for pair in idle[target] if not pair[0].at_eof()]
     try:
-        connection.request("GET", "/")
-        connection.getresponse().read()
-        idle[target].append(connection) if mode == "kept" else connection.close()
+        async with asyncio.timeout(10):
+            reader, writer = idle[target].pop() if idle[target] else await asyncio.open_connection(host, port, family=2)
+            writer.write(b"GET / HTTP/1.1\r\nHost: bench\r\n\r\n")
+            head = await reader.readuntil(b"\r\n\r\n")
+        idle[target].append((reader, writer)) if mode == "kept" and b"keep-alive" in head else writer.close()
     except Exception as error:
         counts[target][1].append(time.strftime("%M:%S ") + repr(error))
-with concurrent.futures.ThreadPoolExecutor(400) as pool:
-    due = time.monotonic()
-    while not stopping.wait(max(0, (due := due + 0.05) - time.monotonic())):
-        for target, count in counts.items():
-            count[0] += 1
-            pool.submit(request, target)
+async def main():
+    stopping, due = asyncio.Event(), time.monotonic()
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopping.set)
+    async with asyncio.TaskGroup() as group:
+        while not stopping.is_set():
+            await asyncio.sleep((due := due + 0.05) - time.monotonic())
+            for target in counts:
+                group.create_task(request(target))
+asyncio.run(main())
 print(json.dumps(counts))
 """
 
@@ -141,7 +143,10 @@ def _measure(lab: Lab, options: argparse.Namespace) -> None:
         )
         flags = (f"--name={name}", f"--replicas={count}", "--network=bench", endpoint, *health, *_PYTHON)
         docker("service", "create", "-d", "--no-resolve-image", _APART, *flags, BOX, "/usr/bin/python3", "-c", _SERVER)
-        places = [f"{name}:80", *[f"{client.address}:{8000 + count}"] * options.ipvs]
+        places = [f"{name}:80"]
+        if options.ipvs:  # the last virtual IP is that on bench
+            virtual = lab.manager.api("GET", f"/services/{name}")["Endpoint"]["VirtualIPs"][-1]["Addr"].split("/")[0]
+            places = [f"{virtual}:80", f"{client.address}:{8000 + count}"]
         targets += [f"{place}:{mode}" for place in places for mode in ("new", "kept")]
     for run in range(options.runs + options.drains):
         _settle(lab)
