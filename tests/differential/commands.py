@@ -120,11 +120,11 @@ class Commands:
         return name and ("", self.pick(lines))
 
     def maintenance(self):
-        node = self.node()
+        node, worker = self.node(), self.pick(("worker1", "worker2"))  # the test has no root on the manager's host
         if any(each["Spec"]["Availability"] == "drain" for each in self.state.nodes.values()):
             drained = (id for id, each in self.state.nodes.items() if each["Spec"]["Availability"] == "drain")
             return "", f"dnet-tui activate {self.state.host(self.pick(drained))}"
-        lines = (f"drain --local-data wait {node}", "rebalance", f"maintain --local-data wait --run true {node}")
+        lines = (f"drain --local-data wait {node}", "rebalance", f"maintain --local-data wait --run true {worker}")
         return "", f"dnet-tui {self.pick(lines)}"
 
     def service_update(self):

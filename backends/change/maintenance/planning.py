@@ -14,6 +14,7 @@ from backends.change.names import find_service
 from backends.change.plan_summary import ServiceRow
 from backends.change.predict import volumes
 from backends.change.predict.inspector import Inspector
+from backends.change.predict.tasks import deleted
 from backends.change.prediction import predicted
 from backends.change.request import Request
 from backends.change.stack.surging import confined, own_spec, surged
@@ -24,6 +25,7 @@ from backends.model.spec import Spec, nested
 from backends.nodes.cluster_api import Cluster
 from backends.state.evaluation import services_health
 from backends.state.health_checks import effective_check
+from backends.state.relations import relations
 from backends.util.errors import BackendError
 from backends.util.quoting import command_line
 from backends.util.wording import listing
@@ -102,7 +104,10 @@ async def surge_steps(service: Service, extra: int, inspector: Inspector) -> tup
     spec = own_spec((await inspector.service(service.id))["Spec"])
     start = PredictedEffect(Action.START, "task", owner=service.name, count=extra, certain=False, note="temporary")
     up = service_step(service, surged(spec, extra), start, *await volumes.of_new_tasks(service, inspector))
-    return up, service_step(service, spec)
+    # Swarm deletes the history of the slots that it scales away.
+    history = [task for task in relations(inspector.snapshot).tasks_of(service.id) if not task.is_active]
+    removals = (replace(effect, certain=False) for effect in deleted(history, service, inspector.snapshot))
+    return up, service_step(service, spec, *await with_lost_volumes(removals, inspector))
 
 
 async def with_lost_volumes(stops: Iterable[PredictedEffect], inspector: Inspector) -> tuple[PredictedEffect, ...]:

@@ -113,7 +113,7 @@ async def draft(request: Rebalance, inspector: Inspector, cluster: Cluster, env:
         # Swarm chooses among the nodes that have equally many.
         fullest = (t for t in relations(snapshot).tasks_of(shift.service.id) if shift.before[t.node_id] > 1)
         stops = (replace(e, certain=False) for e in deleted([*fullest], shift.service, snapshot))
-        downs.append(replace(down, effects=await planning.with_lost_volumes(stops, inspector)))
+        downs.append(replace(down, effects=(*down.effects, *await planning.with_lost_volumes(stops, inspector))))
     calls = await planning.with_lost_rollbacks([*ups, *downs], (shift.service for shift in moving), inspector)
     serving = {s.service.id: s.service for s in moving if s.service.networks or s.service.ports}
     nodes = {shift.service.id: shift.leaving[0].node_id for shift in moving}

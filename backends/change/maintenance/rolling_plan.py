@@ -200,8 +200,10 @@ async def _steps(
 
 def _lasting(effects: Iterable[PredictedEffect]) -> Iterator[PredictedEffect]:
     for effect in effects:
-        if effect.action is not Action.CHANGE:
-            yield effect if effect.action is Action.EVICT else replace(effect, certain=False)
+        if effect.action is Action.EVICT:  # its replacement starts once the node is back
+            yield replace(effect, action=Action.STOP)
+        elif effect.action is not Action.CHANGE:
+            yield replace(effect, certain=False)
 
 
 def _warnings(state: MaintainState, snapshot: Snapshot, own_node: str) -> Iterator[str]:
