@@ -156,7 +156,7 @@ def test_drain_shows_a_plan_and_empties_the_node(lab: Lab, app: Tmux) -> None:
         # WHEN its availability is set to drain
         app.keys("a")
         app.wait("Availability and role of worker2")
-        app.keys("Enter")
+        app.keys("Down", "Enter")
         # THEN the plan lists the rescheduled tasks, and enter alone cancels
         app.wait("Drain worker2")
         app.wait("likely ")
@@ -164,7 +164,7 @@ def test_drain_shows_a_plan_and_empties_the_node(lab: Lab, app: Tmux) -> None:
         app.wait("cancelled, nothing was sent")
         app.keys("a")
         app.wait("Availability and role of worker2")
-        app.keys("Enter")
+        app.keys("Down", "Enter")
         app.wait("likely ")
         app.answer("Tab", "Enter")
         # THEN no task remains on it
