@@ -7,6 +7,7 @@ import importlib
 import pkgutil
 import string
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -17,6 +18,7 @@ from textual import events
 import tui.screens
 from backends.change.cli.flag_error import FilePosition, FlagError
 from backends.change.line import parse_line
+from backends.change.maintenance.rolling_state import MaintainState, QueuedNode
 from backends.change.network_survey import survey
 from backends.change.request import Request
 from backends.change.run.bound import Prepared
@@ -35,11 +37,13 @@ from tui.app.questions import HostKeysDialog, SecretDialog, UnknownHostKeyDialog
 from tui.app.quitting import LeavePrompt
 from tui.screens.change.file_error import FileErrorDialog
 from tui.screens.change.fix import DockerFixDialog, FixDialog, FixOffer, FixResultDialog
+from tui.screens.change.maintenance import MaintenanceDialog
 from tui.screens.change.network_connect import ConnectDialog
 from tui.screens.change.network_in_use import NetworkInUseDialog
 from tui.screens.change.network_prune import PruneDialog
 from tui.screens.change.node_dialog import availability_dialog
 from tui.screens.change.plan_dialog import DryRunDialog, PlanDialog
+from tui.screens.change.rows_dialog import RowsDialog
 from tui.screens.change.transfer import TransferDialog
 from tui.screens.change.usage_dialog import UsageDialog
 from tui.screens.dialog import Dialog, DialogWidget
@@ -87,6 +91,9 @@ async def dialogs(s: Stage) -> list[Callable[[], Dialog | YesNo]]:
 
     fault, fix = NetworkFault(FaultCause.FIREWALL, "Blocked."), ShellFix("true", node.id, node.hostname)
 
+    state = MaintainState(queue=(QueuedNode(id=node.id, name=node.name, availability="active"),))
+    maintenance = replace(prepared, plan=replace(prepared.plan, compiled=replace(prepared.compiled, procedure=state)))
+
     def ignore(*_: object) -> None: ...
 
     return [
@@ -115,6 +122,8 @@ async def dialogs(s: Stage) -> list[Callable[[], Dialog | YesNo]]:
         lambda: FixResultDialog(workspace, FixResult(fix, 0)),
         lambda: HostKeysDialog(workspace, node),
         lambda: TransferDialog(workspace, prepared),
+        lambda: RowsDialog(workspace, prepared, False, ignore, stub),
+        lambda: MaintenanceDialog(workspace, maintenance),
     ]
 
 

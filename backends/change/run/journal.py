@@ -229,7 +229,7 @@ class Journal:
         if self.path is None:
             self._entries.append(entry)
             return
-        optional = ("user", "nodes", "watcher")
+        optional = ("user", "nodes", "watcher", "record", "restarts")
         fields = {name: value for name, value in asdict(entry).items() if value or name not in optional}
         fields["what"] = entry.what  # for earlier releases that share the file
         self._write(json.dumps({"format": FORMAT, **fields}, ensure_ascii=True, separators=(",", ":")).encode() + b"\n")
