@@ -76,7 +76,7 @@ async def draft(request: NodeDrain, inspector: Inspector, cluster: Cluster, env:
             needed = replace(needed, nodes=(*needed.nodes, *move.procedure.nodes), spare_image=service.image)
     plans = handlings(node, snapshot, planning.methods_of(choices) | dict.fromkeys(moves, Method.MOVE))
     calls += await planning.emptying_steps(request, node, plans, inspector)
-    calls = await planning.with_lost_rollbacks(calls, (p.service for p in plans if p.extra or p.confines), inspector)
+    calls = await planning.with_lost_rollbacks(calls, (p.service for p in plans if p.changes_spec), inspector)
     state = replace(
         needed,
         choices={id: method for id, method in planning.methods_of(choices).items() if method != Method.MOVE},

@@ -64,6 +64,10 @@ class Handling:
         return max(1, self.shortfall) if self.method is Method.SURGE else 0
 
     @property
+    def changes_spec(self) -> bool:
+        return bool(self.extra) or self.confines
+
+    @property
     def per_node(self) -> int:
         """The limit that keeps a waiting task off the service's other nodes."""
         return len(self.moved.tasks) if len(set(self.homes)) > 1 else 0

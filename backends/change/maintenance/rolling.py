@@ -17,7 +17,7 @@ from backends.change.maintenance.rolling_state import MaintainState, Maintenance
 from backends.change.predict.quorum import is_manager, votes
 from backends.change.run.procedure import Halted, ProcedureRun, offering, reach
 from backends.change.run.watch import NodeWatch
-from backends.model import Node, Snapshot
+from backends.model import Kind, Node, Snapshot
 from backends.model.base import MAINTENANCE_LABEL
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.host import Host, HostStatus
@@ -136,7 +136,7 @@ class _Maintenance:
         return await self._until(lambda: steps.read_swarm(self._cluster), _RESPONSE_TIMEOUT)
 
     async def _swarm_node(self) -> Node:
-        return steps.node_in(await steps.read_swarm(self._cluster), self._node.id)
+        return steps.node_in(await steps.read_swarm(self._cluster, kinds=(Kind.NODE,)), self._node.id)
 
     async def _connect(self) -> Host:
         (access,) = await self._cluster.inside.check_access([self._node.id])

@@ -136,7 +136,7 @@ async def draft(request: Maintain, inspector: Inspector, cluster: Cluster, env: 
     )
     calls = [call for node in nodes for call in await _steps(request, state, node, plans[node.id], inspector)]
     surgeable = (plan for plan in everything if nodes[1:] and _may_surge(plan, choices))
-    written = [plan.service for plan in (*surgeable, *(plan for plan in everything if plan.extra or plan.confines))]
+    written = [plan.service for plan in (*surgeable, *(plan for plan in everything if plan.changes_spec))]
     calls = await planning.with_lost_rollbacks(calls, written, inspector)
     warnings = [*_warnings(state, snapshot, own_node)]
     warnings += await planning.emptying_warnings(everything, inspector)

@@ -34,6 +34,7 @@ from backends.util.wording import listing
 LOCK = "the nodes"
 #: Seconds between polls, and for Swarm to act on a new spec.
 POLL, _RECONCILE_TIMEOUT = 0.3, 20.0
+_KINDS = (Kind.NETWORK, Kind.NODE, Kind.SERVICE, Kind.TASK)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,9 +58,8 @@ class EmptyingState(SurgeState):
     """``Handling.expected`` by service ID, once the node may have been drained."""
 
 
-async def read_swarm(cluster: Cluster, *, with_data: bool = False) -> Snapshot:
-    """Fetches all nodes, services, tasks and networks and, ``with_data``, whether their stores are shared."""
-    kinds = (Kind.NETWORK, Kind.NODE, Kind.SERVICE, Kind.TASK)
+async def read_swarm(cluster: Cluster, *, with_data: bool = False, kinds: Iterable[Kind] = _KINDS) -> Snapshot:
+    """Fetches all objects of ``kinds`` and, ``with_data``, whether the services' stores are shared."""
     listed = {kind: tuple(await cluster.engine.list(kind)) for kind in kinds}
 
     def folded(snapshot: Snapshot) -> Snapshot:
@@ -188,11 +188,11 @@ async def empty(
         if node_in(snapshot, node_id).availability != "drain":
             await set_availability(run, node_id, "pause")
             await scale_back(run, run.state.written)
-            await _await_jobs(run, node_id)
+            await _await_jobs(run, node_id, snapshot)
             snapshot = await read_swarm(run.cluster, with_data=True)
             plans = handlings(node_in(snapshot, node_id), snapshot, run.state.choices)
             _require_planned(plans, run.state)
-            await stack.enter_async_context(run.locking(locks_of(p.service for p in plans if p.extra or p.confines)))
+            await stack.enter_async_context(run.locking(locks_of(p.service for p in plans if p.changes_spec)))
             for plan in (plan for plan in plans if plan.confines):
                 run.save(written=(*run.state.written, plan.service.id))
                 confine = partial(confined, homes=plan.homes, node_ids=snapshot.nodes, per_node=plan.per_node)
@@ -207,9 +207,9 @@ async def empty(
         await _await_replacements(run, node_id, snapshot)
 
 
-async def _await_jobs(run: ProcedureRun[Any], node_id: str) -> None:
+async def _await_jobs(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) -> None:
     """Swarm leaves a job's tasks running on a drained node."""
-    jobs = {id: service.name for id, service in (await read_swarm(run.cluster)).services.items() if service.is_job}
+    jobs = {id: service.name for id, service in snapshot.services.items() if service.is_job}
     started, shown = run.clock.monotonic(), ""
     while jobs:
         tasks = await fetch_tasks(run.cluster.engine, run.cluster.snapshot, {"node": [node_id]})
