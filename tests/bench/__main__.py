@@ -8,7 +8,7 @@ import os
 import subprocess
 import sys
 
-from tests.bench import beside, clusters, folder, keys, measure, metrics, nodes, profile, recording, soak, timeline
+from tests.bench import beside, clusters, folder, keys, measure, metrics, nodes, profile, recording, scale, soak, timeline
 from tests.bench.flood import flood
 
 
@@ -49,6 +49,8 @@ def main() -> None:
         print(f"a folder of {files:,} files: listed after {shown:.0f} ms, key p50 {p50:.1f}, p90 {p90:.1f} ms")
     print()
     nodes.table([1, 30] if options.quick else [1, 30, 300])
+    print()
+    scale.table([100] if options.quick else [100, 1000])
     print()
     clusters.table()
     print()

@@ -1,7 +1,7 @@
 """A swarm of any number of simulated nodes behind one SSH server, in a separate process.
 
 Each node is a loopback address whose ``docker.sock`` leads to its simulated engine. The metrics collector is simulated
-too: it reports all containers every ``EVERY`` seconds, except to the user ``quiet``.
+too: it reports all containers as asked, but at most every ``EVERY`` seconds, and nothing to the user ``quiet``.
 """
 
 from __future__ import annotations
@@ -9,7 +9,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import gc
+import itertools
+import os
 import random
+import re
+import resource
 import signal
 import socket
 import subprocess
@@ -37,6 +41,7 @@ from backends.nodes.ssh import library
 from tests.bench.terminal import TerminalProgram
 from tests.fake import FakeServer
 from tests.fake.scenario import open_scene
+from tests.fake.scenes import large
 
 with warnings.catch_warnings(action="ignore"):  # about deprecated key types
     import asyncssh
@@ -71,12 +76,17 @@ def scene(nodes: int, containers: int = CONTAINERS_PER_NODE) -> Scene:
 
 
 class _Server(asyncssh.SSHServer):
-    def __init__(self, folder: Path, numbers: dict[str, int]) -> None:
-        self._folder, self._numbers = folder, numbers
+    def __init__(self, folder: Path, numbers: dict[str, int], connections: dict[int, list[Any]]) -> None:
+        self._folder, self._numbers, self._connections = folder, numbers, connections
         self._connection: asyncssh.SSHServerConnection | None = None
 
     def connection_made(self, conn: asyncssh.SSHServerConnection) -> None:
         self._connection = conn
+        number = self._numbers.get(conn.get_extra_info("sockname")[0])
+        if number is None:
+            conn.abort()
+        else:
+            self._connections.setdefault(number, []).append(conn)
 
     def unix_connection_requested(self, dest_path: str) -> Any:
         assert self._connection is not None
@@ -84,38 +94,49 @@ class _Server(asyncssh.SSHServer):
         return self._connection.forward_unix_connection(str(self._folder / f"{self._numbers[local_address]}.sock"))
 
 
-async def _watch(process: asyncssh.SSHServerProcess[bytes], ids: list[str], every: float) -> None:
+async def _watch(process: asyncssh.SSHServerProcess[bytes], ids: list[str], shortest: float) -> None:
     """Fake metrics collector: every container's counters change in every report."""
-
-    def write(report: CollectorMessage) -> None:
-        process.stdout.write(msgspec.json.encode(report) + b"\n")
-
     if process.command is None or TITLE not in process.command:
         process.exit(127)
         return
-    write(CollectorMessage(hello=Hello("python")))
+    process.stdout.write(msgspec.json.encode(CollectorMessage(hello=Hello("python"))) + b"\n")
     rng, cpu = random.Random(ids[0]), dict.fromkeys(ids, 10**12)
-    await asyncio.sleep(rng.random() * EVERY)
-    while not process.stdin.at_eof():
-        for id in ids:
-            cpu[id] += int(rng.paretovariate(1.2) * 10**7)
-        node = NodeCounters(sum(cpu.values()) / 1e9, 16, 64 << 30, 20 << 30, 98 << 30, 37 << 30)
-        changed = {
-            id: ContainerCounters(usage, usage >> 14, 1 << 30, 0.0, usage >> 4, usage >> 5, usage >> 6, 0, 3)
-            for id, usage in cpu.items()
-        }
-        if process.get_extra_info("username") == "quiet":
-            process.stdout.write(b"\n")
-        else:
-            write(CollectorMessage(load=LoadReport(time.monotonic(), every, 0.4, node, changed)))
-        await asyncio.sleep(every)
+
+    async def report(interval: float) -> None:
+        for every in itertools.chain([min(1.0, interval)], itertools.repeat(max(interval, shortest))):
+            for id in ids:
+                cpu[id] += int(rng.paretovariate(1.2) * 10**7)
+            node = NodeCounters(sum(cpu.values()) / 1e9, 16, 64 << 30, 20 << 30, 98 << 30, 37 << 30)
+            changed = {
+                id: ContainerCounters(usage, usage >> 14, 1 << 30, 0.0, usage >> 4, usage >> 5, usage >> 6, 0, 3)
+                for id, usage in cpu.items()
+            }
+            message = CollectorMessage(load=LoadReport(time.monotonic(), every, 0.4, node, changed))
+            is_quiet = process.get_extra_info("username") == "quiet"
+            process.stdout.write((b"" if is_quiet else msgspec.json.encode(message)) + b"\n")
+            await asyncio.sleep(every)
+
+    interval, reporter = 0.0, asyncio.ensure_future(asyncio.sleep(0))
+    try:
+        with contextlib.suppress(asyncssh.Error):
+            async for line in process.stdin:
+                if (request := re.search(rb'{"do":"watch","load":([\d.]+)', line)) and float(request[1]) != interval:
+                    reporter.cancel()
+                    interval = float(request[1])
+                    reporter = asyncio.create_task(report(interval))
+    finally:
+        reporter.cancel()
 
 
 async def _serve(folder: Path, nodes: int, containers: int, rate: int) -> None:
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     end = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, end.set)
     await library.load()  # no empty packets, as from sshd
-    swarm = open_scene("synthetic", count=containers, rate=rate) if rate else scene(nodes, containers)
+    if not containers:
+        swarm = large.scene(nodes, name)
+    else:
+        swarm = open_scene("synthetic", count=containers, rate=rate) if rate else scene(nodes, containers)
     hosts = list(swarm.world.hosts.values())
     ids = [[id[:ID_LENGTH] for id in host.containers] for host in hosts]
     host_key = asyncssh.generate_private_key("ssh-ed25519")
@@ -128,12 +149,23 @@ async def _serve(folder: Path, nodes: int, containers: int, rate: int) -> None:
             server = FakeServer(swarm, folder / f"{number}.sock", node=hosts[number].name)
             await stack.enter_async_context(server)
         numbers = {address(number): number for number in range(nodes)}
+        connections: dict[int, list[Any]] = {}
+
+        def fail() -> None:
+            failing = large.failing(nodes)
+            large.fail(swarm.world, [hosts[number] for number in failing])
+            for number in failing:
+                del numbers[address(number)]
+                for connection in connections.pop(number, ()):
+                    connection.abort()
+
+        asyncio.get_running_loop().add_signal_handler(signal.SIGUSR1, fail)
         # Reserves a port for all addresses to use.
         port = stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
         acceptor = await asyncssh.listen(
             list(numbers),
             port,
-            server_factory=lambda: _Server(folder, numbers),
+            server_factory=lambda: _Server(folder, numbers, connections),
             process_factory=lambda process: _watch(
                 process, ids[numbers[process.get_extra_info("sockname")[0]]], SLOW if rate else EVERY
             ),
@@ -148,6 +180,7 @@ async def _serve(folder: Path, nodes: int, containers: int, rate: int) -> None:
             f"Host *\n  Port {port}\n  User ops\n  IdentityFile {folder}/key\n  IdentityAgent none\n"
             f"  UserKnownHostsFile {folder}/known_hosts\n"
         )
+        (folder / "pid").write_text(str(os.getpid()))
         gc.freeze()
         gc.set_threshold(100_000)
         print("ready", flush=True)
@@ -160,6 +193,7 @@ def serving(nodes: int, containers: int = CONTAINERS_PER_NODE, rate: int = 0) ->
     """Runs the nodes and yields the folder with their sockets and SSH files.
 
     With a ``rate`` of events, the one node is that of the synthetic scene, and reports as often as a recorder asks.
+    With no ``containers``, the nodes are those of the large scene.
     """
     with tempfile.TemporaryDirectory(prefix="nodes-") as folder:
         argv = [sys.executable, "-m", __name__, folder, str(nodes), str(containers), str(rate)]
@@ -172,10 +206,20 @@ def serving(nodes: int, containers: int = CONTAINERS_PER_NODE, rate: int = 0) ->
                 server.terminate()
 
 
+def fail_nodes(folder: Path) -> float:
+    """Takes a tenth of the large scene's nodes down, and returns the time just before."""
+    now = time.perf_counter()
+    os.kill(int((folder / "pid").read_text()), signal.SIGUSR1)
+    return now
+
+
 def start(
     folder: Path, user: str, nodes: int, host: str, args: Sequence[str] = ("--view", "containers")
 ) -> TerminalProgram:
-    """Starts dnet-tui as a user whose SSH configuration points to the simulated nodes."""
+    """Starts dnet-tui as a user whose SSH configuration points to the simulated nodes.
+
+    It gets the soft limit of 1,024 open files that most distributions set.
+    """
     home = folder / user
     (home / ".ssh").mkdir(parents=True, exist_ok=True)
     (home / ".ssh" / "config").write_text((folder / "config").read_text().replace("User ops", f"User {user}"))
@@ -184,7 +228,9 @@ def start(
     # Without ``ssh`` on the PATH, its configuration is read from HOME, not from the account's home directory.
     environment = {"HOME": str(home), "DNET_TUI_CONFIG": str(home / "config.toml"), "PATH": "/nonexistent"}
     environment["XDG_STATE_HOME"] = str(home / "state")
-    return TerminalProgram((sys.executable, "-m", "tui.app.cli", "-H", host, *args), env=environment)
+    environment["PYTHONDONTWRITEBYTECODE"] = ""
+    limited = ("/bin/sh", "-c", 'ulimit -Sn 1024; exec "$@"', "sh")
+    return TerminalProgram((*limited, sys.executable, "-m", "tui.app.cli", "-H", host, *args), env=environment)
 
 
 if __name__ == "__main__":

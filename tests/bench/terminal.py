@@ -54,7 +54,8 @@ class TerminalProgram:
         self.pid = self.process.pid
         """The process whose CPU and memory are measured."""
         self._data = bytearray()
-        self._marks: list[tuple[float, int]] = []
+        self.marks: list[tuple[float, int]] = []
+        """The time and end offset of each piece of output."""
         self._sent_at = 0
         """The offset of the output when keys were last sent."""
         self._updated = threading.Condition()
@@ -71,7 +72,7 @@ class TerminalProgram:
             now = time.perf_counter()
             with self._updated:
                 self._data += chunk
-                self._marks.append((now, len(self._data)))
+                self.marks.append((now, len(self._data)))
                 self._updated.notify_all()
 
     @property
@@ -90,10 +91,10 @@ class TerminalProgram:
         """
         deadline = time.perf_counter() + timeout
         with self._updated:
-            seen = bisect.bisect_right(self._marks, offset or self._sent_at - 1, key=lambda mark: mark[1])
+            seen = bisect.bisect_right(self.marks, offset or self._sent_at - 1, key=lambda mark: mark[1])
             while True:
-                while seen < len(self._marks):
-                    at, end = self._marks[seen]
+                while seen < len(self.marks):
+                    at, end = self.marks[seen]
                     seen += 1
                     if end > offset and condition(bytes(self._data[offset:end])):
                         return at
@@ -104,7 +105,7 @@ class TerminalProgram:
 
     def pieces(self, offset: int) -> list[tuple[float, int]]:
         """Time and size of each piece of output after an offset."""
-        marks = [(0.0, offset), *(mark for mark in self._marks if mark[1] > offset)]
+        marks = [(0.0, offset), *(mark for mark in self.marks if mark[1] > offset)]
         return [(at, end - before) for (_, before), (at, end) in itertools.pairwise(marks)]
 
     def rest(self, seconds: float = 0.2, longest: float = 2.0) -> None:
@@ -124,10 +125,10 @@ class TerminalProgram:
         # The clock of another process (Linux: CPUCLOCK_SCHED in ``posix-timers.h``), which glibc makes the same way.
         return time.clock_gettime((~self.pid << 3) | 2)
 
-    def rss(self) -> int:
-        """Resident memory in bytes."""
+    def rss(self, field: str = "VmRSS") -> int:
+        """Resident memory in bytes; ``VmHWM`` is its peak."""
         status = Path(f"/proc/{self.pid}/status").read_text()
-        match = re.search(r"VmRSS:\s+(\d+) kB", status)
+        match = re.search(rf"{field}:\s+(\d+) kB", status)
         return int(match[1]) * 1024 if match else 0
 
     def resize(self, columns: int, rows: int) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import copy
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from backends.demo import container_ops
 from backends.demo.engine_json import Obj, hex_id, swarm_id
@@ -17,7 +17,7 @@ from backends.demo.make.storage import add_image, add_volume
 from backends.demo.make.task import endpoint_json, network_of_task
 from backends.demo.rows import container_row, service_row
 from backends.demo.scenario import Scene
-from backends.demo.world import World
+from backends.demo.world import FakeHost, World
 
 #: A single manager: other nodes would trigger SSH connections and distort the measurement.
 _NODES = 1
@@ -65,22 +65,24 @@ def scene(world: World, count: int, rate: float) -> Scene:
         for n in range(groups)
     ]
     for n in range(groups):
-        _service(world, n, networks[n], count // groups + (1 if n < count % groups else 0))
+        replicas = count // groups + (1 if n < count % groups else 0)
+        add_running_service(world, n, f"stack-{n % 20:02}", networks[n], [host] * replicas, 2)
     for n in range(count // 2):
         add_image(world, host, f"registry.example/team/app-{n % 40}:1.{n // 40}")
     for n in range(count // 5):
         add_volume(world, host, f"data-{n:05}", age=86400.0)
-    _warm(world)
+    warm(world)
     result = Scene(world, "node-1")
     result.background.append(_Events(result, networks, rate).run)
     return result
 
 
-def _warm(world: World) -> None:
+def warm(world: World) -> None:
     """Pre-encodes the JSON of the list responses, so that a benchmark measures the client and not the simulation."""
     now = world.now()
-    for container in world.hosts["node-1"].containers.values():
-        world.encode_row("container", container, lambda one: container_row(one, now))
+    for host in world.hosts.values():
+        for container in host.containers.values():
+            world.encode_row("container", container, lambda one: container_row(one, now))
     for task in world.tasks.values():
         world.encode_row("task", task, dict)
     for service in world.services.values():
@@ -88,78 +90,67 @@ def _warm(world: World) -> None:
         world.encode_row("counts", service, lambda one: service_row(world, one, counts=True))
 
 
-def _service(world: World, n: int, network: Obj, replicas: int) -> None:
-    """Adds a service with running tasks and containers.
+def add_running_service(world: World, n: int, stack: str, network: Obj, hosts: Sequence[FakeHost], first: int) -> None:
+    """Adds service number ``n``, with a running task on each of ``hosts``.
 
-    IP addresses are assigned directly, because the simulation's allocator is too slow for this many tasks.
+    Its IP addresses follow each other from the host number ``first``: the simulation's allocator is too slow for this
+    many tasks.
     """
-    host = world.hosts["node-1"]
-    stack = f"stack-{n % 20:02}"
     name = f"{stack}_svc-{n:04}"
     image = f"registry.example/team/app-{n % 40}:1.{n % 7}"
     key = swarm_id(f"service/{name}")
     service_spec = spec(
-        name, image, stack=stack, replicas=replicas, networks=[(network["Id"], ["svc"])], env=[f"N={n}"]
+        name, image, stack=stack, replicas=len(hosts), networks=[(network["Id"], ["svc"])], env=[f"N={n}"]
     )
     base = network["IPAM"]["Config"][0]["Subnet"].rpartition(".")[0]
-    world.balancers[network["Id"], host.name] = f"{base}.254"
-    world.services[key] = {
-        "ID": key,
-        "Version": {"Index": world.next_index()},
-        "CreatedAt": world.stamp(86400.0),
-        "UpdatedAt": world.stamp(3600.0),
+    service = world.services[key] = world.new_object(key, 86400.0, 3600.0) | {
         "Spec": service_spec,
         "Endpoint": {
             "Spec": service_spec["EndpointSpec"],
-            "VirtualIPs": [{"NetworkID": network["Id"], "Addr": f"{base}.2/24"}],
+            "VirtualIPs": [{"NetworkID": network["Id"], "Addr": f"{base}.{first}/24"}],
         },
     }
-    attached = network_of_task(network)
-    stamp = world.stamp(3600.0)
-    for slot in range(1, replicas + 1):
-        task_id = swarm_id(f"task/{name}/{slot}")
-        container_id = hex_id(f"box/{name}/{slot}")
-        address = f"{base}.{slot + 2}/24"
-        labels = {
-            "com.docker.stack.namespace": stack,
-            "com.docker.swarm.node.id": host.node_id,
-            "com.docker.swarm.service.id": key,
-            "com.docker.swarm.service.name": name,
-            "com.docker.swarm.task": "",
-            "com.docker.swarm.task.id": task_id,
-            "com.docker.swarm.task.name": f"{name}.{slot}.{task_id}",
-        }
-        add_container(
-            world,
-            host,
-            f"{name}.{slot}.{task_id}",
-            image,
-            age=3600.0,
-            labels=labels,
-            networks={network["Name"]: endpoint_json(task_id, network, address)},
-            key=container_id,
-        )
-        world.put_task(
-            {
-                "ID": task_id,
-                "Version": {"Index": world.next_index()},
-                "CreatedAt": stamp,
-                "UpdatedAt": stamp,
-                "Labels": {},
-                "Spec": service_spec["TaskTemplate"],
-                "ServiceID": key,
-                "Slot": slot,
-                "NodeID": host.node_id,
-                "Status": {
-                    "Timestamp": stamp,
-                    "State": "running",
-                    "Message": "started",
-                    "ContainerStatus": {"ContainerID": container_id, "PID": 4000 + slot, "ExitCode": 0},
-                },
-                "DesiredState": "running",
-                "NetworksAttachments": [{"Network": attached, "Addresses": [address]}],
-            }
-        )
+    for slot, host in enumerate(hosts, 1):
+        world.balancers[network["Id"], host.name] = f"{base}.254"
+        attachment = {"Network": network_of_task(network), "Addresses": [f"{base}.{first + slot}/24"]}
+        task = assign_task(world, service, slot, host, attachment, age=3600.0)
+        run_task(world, task, host, age=3600.0)
+
+
+def assign_task(world: World, service: Obj, slot: int, host: FakeHost, attachment: Obj, age: float = 0.0) -> Obj:
+    task = world.new_object(swarm_id(f"task/{service['Spec']['Name']}/{slot}/{host.name}"), age) | {
+        "Labels": {},
+        "Spec": service["Spec"]["TaskTemplate"],
+        "ServiceID": service["ID"],
+        "Slot": slot,
+        "NodeID": host.node_id,
+        "Status": {"Timestamp": world.stamp(age), "State": "preparing", "Message": "preparing"},
+        "DesiredState": "running",
+        "NetworksAttachments": [attachment],
+    }
+    world.put_task(task)
+    return task
+
+
+def run_task(world: World, task: Obj, host: FakeHost, age: float = 0.0) -> Obj:
+    """Gives a task its running container, and returns that."""
+    service_spec, attachment = world.services[task["ServiceID"]]["Spec"], task["NetworksAttachments"][0]
+    name, network = f"{service_spec['Name']}.{task['Slot']}.{task['ID']}", world.networks[attachment["Network"]["ID"]]
+    labels = {
+        "com.docker.stack.namespace": service_spec["Labels"]["com.docker.stack.namespace"],
+        "com.docker.swarm.node.id": host.node_id,
+        "com.docker.swarm.service.id": task["ServiceID"],
+        "com.docker.swarm.service.name": service_spec["Name"],
+        "com.docker.swarm.task": "",
+        "com.docker.swarm.task.id": task["ID"],
+        "com.docker.swarm.task.name": name,
+    }
+    networks = {network["Name"]: endpoint_json(task["ID"], network, attachment["Addresses"][0])}
+    image = task["Spec"]["ContainerSpec"]["Image"]
+    container = add_container(world, host, name, image, age=age, labels=labels, networks=networks, key=hex_id(name))
+    status = {"ContainerID": container["Id"], "PID": 4000 + task["Slot"], "ExitCode": 0}
+    task["Status"] = {"Timestamp": world.stamp(age), "State": "running", "Message": "started", "ContainerStatus": status}
+    return container
 
 
 class _Events:
