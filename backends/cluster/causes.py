@@ -47,10 +47,12 @@ class CauseReader:
         if snapshot.link.state is not LinkState.LIVE or snapshot.manager_problem:
             return []
         health, troubled = services_health(snapshot, now), troubled_services(snapshot, now)
-        nodes = [(node.version, node.state) for node in snapshot.nodes.values()]
-        live = {id for id, link in snapshot.links.items() if link.state is LinkState.LIVE}
-        shared = (nodes, live, set(snapshot.listed))
         last = self._last = {id: self._last.get(id, (0.0, None)) for id in troubled}
+        if not last:
+            return []
+        nodes = tuple((node.version, node.state) for node in snapshot.nodes.values())
+        live = frozenset(id for id, link in snapshot.links.items() if link.state is LinkState.LIVE)
+        shared = hash((nodes, live, frozenset(snapshot.listed)))
         due = {}
         for id, (at, before) in last.items():
             culprit = health[id].culprit

@@ -42,6 +42,7 @@ from backends.model.api import (
 from backends.nodes.cluster_api import Cluster, Nodes
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.feed.feed import Feed
+from backends.state.feed.turns import Turns
 from backends.state.fold.inputs import ClockChanged, NodeLeft
 from backends.state.relations import node_of, relations
 from backends.state.store import Store
@@ -87,6 +88,7 @@ class EngineCluster:
         self._interest = interest
         self._primary = Feed(engine, self._store, clock=self._clock, rand=chance, engine_at=self.engine_at)
         self._others: dict[str, Feed] = {}
+        self._turns = Turns()
         self._closed = False
         self._routes_of = routes
         self._routes: RouteSource | None = None
@@ -242,6 +244,7 @@ class EngineCluster:
             rand=self._chance,
             engine_count=lambda: len(self._others),
             link=link,
+            turn=lambda: self._turns.wait(len(self._others)),
         )
         self._others[node_id] = feed
         feed.watch(self._interest)

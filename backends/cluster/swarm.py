@@ -7,7 +7,6 @@ last resort is a ``Logins`` provider, which accepts every node. ``open_swarm`` u
 from __future__ import annotations
 
 import asyncio
-import gc
 import logging
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from typing import TYPE_CHECKING
@@ -39,8 +38,6 @@ PER_NODE = frozenset({Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE, Kind.ENGINE})
 CONNECT_TIMEOUT = 20.0
 #: Seconds over which reachability changes are batched.
 REACH_DEBOUNCE = 0.05
-#: Node count at which the GC threshold is raised, the raised threshold, and its duration in seconds.
-_MANY_NODES, _GC_THRESHOLD, _GC_RELAX_SECONDS = 50, 50_000, 5.0
 
 
 class SwarmCluster(EngineCluster):
@@ -282,10 +279,10 @@ class SwarmCluster(EngineCluster):
 
     def _changed(self, changes: Changes) -> None:
         self.relay_service.on_changes(changes)
-        if Kind.NODE in changes.kinds or changes.links:
+        if not changes.kinds.isdisjoint((Kind.NODE, Kind.ENGINE)):
             self._sync_nodes()
-            if self._may_switch:
-                self._failover.update(self.snapshot)
+        if self._may_switch and (Kind.NODE in changes.kinds or changes.links):
+            self._failover.update(self.snapshot)
 
     def _sync_nodes(self) -> None:
         """Connects to new nodes, and closes the connections to those that have left the swarm."""
@@ -318,8 +315,6 @@ class SwarmCluster(EngineCluster):
     def _connect(self, node: Node) -> None:
         offers = (provider.link(node, self) for provider in self._providers)
         link = self._links[node.id] = next(filter(None, offers))
-        if len(self._links) == _MANY_NODES:
-            _relax_gc()
         self.add(node.id, self._engine_for(link))
 
     # -- connecting a single node on demand -------------------------------------------------------------
@@ -387,17 +382,6 @@ class SwarmCluster(EngineCluster):
         if error := link.lacks(capability, engine):
             raise error
         return link
-
-
-def _relax_gc() -> None:
-    """Raises the GC threshold while nodes connect.
-
-    Each node adds about a thousand long-lived objects, and scanning them repeatedly frees nothing.
-    """
-    before = gc.get_threshold()
-    if 0 < before[0] < _GC_THRESHOLD:
-        gc.set_threshold(_GC_THRESHOLD)
-        asyncio.get_running_loop().call_later(_GC_RELAX_SECONDS, gc.set_threshold, *before)
 
 
 def open_swarm(

@@ -52,7 +52,7 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger(__name__)
 #: Responses up to this many bytes are decoded inline, which is faster than handing them to a thread.
-_MAX_INLINE_BYTES = 32 * 1024
+_MAX_INLINE_BYTES = 96 * 1024
 #: Maximum threads per engine for decoding responses, and for waiting until a pull starts or the first screen is drawn.
 _MAX_HELPERS = 64
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import io
 import time
 import zlib
 from collections.abc import AsyncIterator, Mapping
@@ -141,11 +142,13 @@ class HttpClient:
 
     async def _read_whole(self, response: OpenResponse) -> EngineResponse:
         """Reads the rest of a response and releases its connection. Raises ``BackendError`` for an error status."""
-        parser, stream = response.parser, response.stream
+        # Joining a list of parts would need the memory twice, and 30,000 tasks are 50 MB.
+        parser, stream, buffer = response.parser, response.stream, io.BytesIO()
         try:
-            parts, response.rest = [parser.feed(response.rest)], b""
+            buffer.write(parser.feed(response.rest))
+            response.rest = b""
             while not parser.complete and (data := await self._receive(response)):
-                parts.append(parser.feed(data))
+                buffer.write(parser.feed(data))
             parser.finish()
         except BadResponse as error:
             raise ValueError(str(error)) from error
@@ -155,7 +158,7 @@ class HttpClient:
                 self._idle.append(stream)
             else:
                 stream.close()
-        body = b"".join(parts)
+        body = buffer.getvalue()
         if body and is_compressed(parser.headers):
             body = zlib.decompress(body, zlib.MAX_WBITS | 32)  # gzip or deflate
         if parser.status >= 300:

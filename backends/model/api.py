@@ -523,6 +523,8 @@ class Interest:
     """The 12-digit IDs of the containers on screen, and the IDs of the nodes on screen. Their resource usage history is
     kept longer, and they take priority when there are too many containers to sample them all.
     """
+    nodes: frozenset[str] = frozenset()
+    """The IDs of the nodes that ``visible`` is on. In a large swarm, the others report their metrics less often."""
     alarm_load: bool = False
     """Whether alarm rules need CPU, memory and other usage metrics. If only they do, the metrics are sampled less
     often.
@@ -541,6 +543,7 @@ class Interest:
             networks=self.networks | other.networks,
             load=self.load or other.load,
             visible=self.visible | other.visible,
+            nodes=self.nodes | other.nodes,
             alarm_load=self.alarm_load or other.alarm_load,
             all_load=self.all_load or other.all_load,
             traffic=self.traffic or other.traffic,

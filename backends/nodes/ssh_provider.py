@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 from weakref import WeakSet
 
 from backends.nodes.transport.base import transport_for
+from backends.state.grouping import Grouping
 from backends.util.errors import BackendError, Unreachable
 
 if TYPE_CHECKING:
@@ -32,6 +33,7 @@ _log = logging.getLogger(__name__)
 
 #: Open file limit that suffices for any swarm. The usual 1024 is too low for a few hundred nodes.
 _MAX_OPEN_FILES = 65_536
+_BY_HOSTNAME: Grouping[Node] = Grouping("nodes", lambda node: (node.hostname,), id)
 
 
 class Machines:
@@ -101,10 +103,9 @@ class Machines:
     def link(self, node: Node, cluster: LinkListener, *, quiet: bool = False) -> SshNodeLink:
         async def resolve() -> Resolution:
             nonlocal quiet
-            nodes = cluster.snapshot.nodes
-            current = nodes.get(node.id, node)
+            current = cluster.snapshot.nodes.get(node.id, node)
             # Machines cloned from one image have the same host name.
-            twin = any(other.hostname == current.hostname and other.id != node.id for other in nodes.values())
+            twin = any(id != node.id for id in _BY_HOSTNAME.ids(cluster.snapshot, current.hostname))
             resolution = await self._resolve(self.resolver, current, twin)
             if quiet:
                 quiet = False  # a retry that the user asks for may prompt

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import IPv4Network, ip_address, ip_network
+from itertools import islice
 
 from msgspec import Struct
 
@@ -114,7 +115,7 @@ def address_use(
         node_ids = {t.node_id for t in live if t.node_id}
     else:
         task_count = sum(s.running for s in services)
-        node_ids = {n.id for n in list(nodes.values())[: min(task_count, len(nodes))] if n.state == "ready"}
+        node_ids = {n.id for n in islice(nodes.values(), task_count) if n.state == "ready"}
     node_ids |= {c.node_id for c in containers if c.state == "running" and c.node_id and _has_address(c, network)}
     if network.ingress:
         # Every node of the swarm has a sandbox on the ingress network, with or without tasks.

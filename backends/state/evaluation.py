@@ -1,15 +1,17 @@
 """Computes and caches the health of every service in the cluster.
 
-A service's health is recomputed when that service, its tasks or the nodes change.
+A service's health is recomputed when that service, its tasks or the nodes that it depends on change.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from math import inf
 from operator import is_
-from typing import cast
+from typing import NamedTuple, cast
 
-from backends.model import Kind, Service, Snapshot, Task
+from backends.model import EMPTY, Key, Kind, Node, Service, Snapshot, Task
+from backends.state.grouping import differing
 from backends.state.relations import relations
 from backends.state.service_health import ServiceHealth, service_health
 
@@ -35,54 +37,93 @@ def _tasks_read(service: Service, snapshot: Snapshot) -> float:
     return max(snapshot.tasks_of.get(service.id, 0.0), snapshot.listed.get(Kind.TASK, 0.0))
 
 
-_CacheEntry = tuple[Service, tuple[Task, ...] | None, object, ServiceHealth, bool]
+class _Sources(NamedTuple):
+    """The parts of a snapshot that health depends on."""
+
+    services: Mapping[str, Service]
+    tasks: Mapping[str, Task]
+    nodes: Mapping[str, Node]
+    tasks_of: Mapping[str, float]
+    all_tasks: float
+    all_counts: float
+    as_of: Mapping[Key, float]
+
+    @classmethod
+    def of(cls, s: Snapshot) -> _Sources:
+        listed = s.listed.get
+        return cls(s.services, s.tasks, s.nodes, s.tasks_of, listed(Kind.TASK, 0.0), listed(Kind.SERVICE, 0.0), s.as_of)
 
 
 class _ServiceHealthCache:
     """Caches each service's health together with the inputs it was computed from."""
 
     def __init__(self) -> None:
-        self._inputs: tuple[object, ...] = ()
-        self._until = 0.0
+        self._seen = _Sources.of(EMPTY)
         self._all: Mapping[str, ServiceHealth] = {}
-        self._entries: dict[str, _CacheEntry] = {}
+        self._inputs: dict[str, tuple[Service, tuple[Task, ...] | None, bool]] = {}
+        self._expiry: dict[str, float] = {}
+        self._until = inf
 
     def of(self, snapshot: Snapshot, now: float) -> Mapping[str, ServiceHealth]:
-        s = snapshot
-        inputs = (s.services, s.tasks, s.nodes, s.listed, s.tasks_of)
-        same = len(inputs) == len(self._inputs) and all(map(is_, inputs, self._inputs))
-        if same and now < self._until:
+        s, old, sources = snapshot, self._seen, _Sources.of(snapshot)
+        # Every container event changes ``as_of``, so that alone is no reason to look.
+        if all(map(is_, sources[:-1], old)) and now < self._until:
             return self._all
-        entries: dict[str, _CacheEntry] = {}
-        until = float("inf")
-        # Shared values are looked up once, outside the loop: this may run over a thousand services per redraw.
-        nodes, before, tasks_of = s.nodes, self._entries, relations(s).tasks_of
-        all_tasks, read_of = s.listed.get(Kind.TASK, 0.0), s.tasks_of
-        kind, all_counts = Kind.SERVICE, s.listed.get(Kind.SERVICE, 0.0)
+        outdated = self._on_changed_nodes(s) if s.nodes is not old.nodes else set()
+        if now >= self._until:
+            outdated.update(id for id, until in self._expiry.items() if now >= until)
+        new: dict[str, ServiceHealth] = {}
+        # Shared values are looked up once, outside the loop, which may run over thousands of services.
+        services, tasks_of, read_of = s.services, relations(s).tasks_of, s.tasks_of
+        all_tasks, all_counts = sources.all_tasks, sources.all_counts
         as_of = cast("Mapping[tuple[Kind, str], float]", s.as_of)  # a plain tuple is faster to build than a Key
-        changed = len(s.services) != len(before)
-        for id, service in s.services.items():
+        for id in (suspects := _suspects(old, sources) | outdated):
+            if (service := services.get(id)) is None:
+                self._inputs.pop(id, None)
+                self._expiry.pop(id, None)
+                continue
             tasks, newer = None, False
             if all_tasks or id in read_of:
                 tasks, read = tasks_of(id), max(all_tasks, read_of.get(id, 0.0))
-                newer = service.has_counts and (all_counts > read or as_of.get((kind, id), 0.0) > read)
-            entry = before.get(id)
-            if (
-                entry is None
-                or entry[0] is not service
-                or entry[1] is not tasks
-                or entry[2] is not nodes
-                or entry[4] != newer
-                or ((soon := entry[3].until) is not None and now >= soon)
-            ):
-                health = service_health(service, tasks, nodes, now, counts_newer=newer)
-                changed = changed or entry is None or entry[3] != health
-                entry = (service, tasks, nodes, health, newer)
-            entries[id] = entry
-            soon = entry[3].until
-            if soon is not None and soon < until:
-                until = soon
-        if changed:
-            self._all = {i: k[3] for i, k in entries.items()}
-        self._inputs, self._until, self._entries = inputs, until, entries
+                newer = service.has_counts and (all_counts > read or as_of.get((Kind.SERVICE, id), 0.0) > read)
+            inputs = (service, tasks, newer)
+            if id in self._inputs and id not in outdated and all(map(is_, inputs, self._inputs[id])):
+                continue
+            self._inputs[id], health = inputs, service_health(service, tasks, s.nodes, now, counts_newer=newer)
+            if health != self._all.get(id):
+                new[id] = health
+            if health.until is None:
+                self._expiry.pop(id, None)
+            else:
+                self._expiry[id] = health.until
+        if new or len(self._all) != len(services):
+            self._all = dict(zip(services, map({**self._all, **new}.__getitem__, services), strict=True))
+        if suspects:
+            self._until = min(self._expiry.values(), default=inf)
+        self._seen = sources
         return self._all
+
+    def _on_changed_nodes(self, s: Snapshot) -> set[str]:
+        """Returns the services that may depend on a changed node.
+
+        Only a global service, or one with tasks that is not healthy, looks beyond the nodes of its own tasks.
+        """
+        nodes = differing(self._seen.nodes, s.nodes)
+        if not nodes <= s.nodes.keys():
+            return set(self._inputs)
+        return {task.service_id for id in nodes for task in relations(s).tasks_on(id)}.union(
+            id
+            for id, (service, tasks, _) in self._inputs.items()
+            if service.mode.is_global or (tasks and self._all[id].state != "healthy")
+        )
+
+
+def _suspects(old: _Sources, new: _Sources) -> set[str]:
+    """Returns the services whose spec, counts or tasks may differ between two snapshots."""
+    if (old.all_tasks, old.all_counts) != (new.all_tasks, new.all_counts):
+        return {*old.services, *new.services}
+    ids = differing(old.services, new.services) | differing(old.tasks_of, new.tasks_of)
+    ids.update(key.id for key in differing(old.as_of, new.as_of) if key.kind is Kind.SERVICE)
+    for id in differing(old.tasks, new.tasks):
+        ids.update(tasks[id].service_id for tasks in (old.tasks, new.tasks) if id in tasks)
+    return ids

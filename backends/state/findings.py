@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from backends.model import Config, Container, Key, Kind, NetworkCheckFault, Node, Service, Snapshot, Task
+from backends.model import Config, Container, Key, Kind, Network, NetworkCheckFault, Node, Service, Snapshot, Task
 from backends.model.base import HELD_LABEL, LOCK_LABEL
 from backends.model.load import HEAVY_THROTTLING, ID_LENGTH
 from backends.model.own_configs import LOCK_EXPIRY
@@ -15,7 +15,7 @@ from backends.model.service import ONE_OFF_LABEL
 from backends.state.evaluation import services_health
 from backends.state.grouping import Grouping, Memo
 from backends.state.health import container_health, network_health, node_health, quorum
-from backends.state.placement import why_pending
+from backends.state.placement import no_node_summary
 from backends.state.ports import PublishedAt
 from backends.state.relations import FEW_NETWORKS, Relations, relations
 from backends.state.service_health import ServiceHealth, stop_reason
@@ -28,9 +28,9 @@ DOCTOR = Key(Kind.SWARM, "doctor")
 _CA_SOON = 30 * 86400.0
 #: A service that is still starting gets a warning once its tasks have not changed for this many seconds.
 _SLOW_START = 120.0
-#: The exact address count is skipped for a network whose estimated usage is below this fraction. The value is far
-#: below the warning threshold, so a bad estimate is harmless.
-_LOW_USAGE = 0.2
+#: The exact address count is skipped for a network whose estimated usage is below this fraction. The estimate errs
+#: on the high side, and the value is well below the warning threshold.
+_LOW_USAGE = 0.6
 
 
 class Finding(Struct, frozen=True):
@@ -75,18 +75,19 @@ def findings(snapshot: Snapshot, now: float) -> tuple[Finding, ...]:
     s = snapshot
     # Containers change with every event, so the findings that do not depend on them are cached separately.
     locks = s.own_configs if Kind.CONFIG in s.listed else None
+    overlays, tick = _SWARM_NETWORKS.of(s, ""), int(now // 5)
     slow = _SLOW.get(
         s,
-        (health, s.services, s.engine, s.nodes, s.networks, s.swarm, s.tasks, s.killed, s.diagnoses, locks),
+        (health, s.services, s.engine, s.nodes, overlays, s.swarm, s.tasks, s.killed, s.diagnoses, locks),
         lambda: (
             *_swarm_findings(snapshot, now),
             *_service_findings(snapshot, health, now),
             *_hold_findings(snapshot, now),
             *_oom_findings(snapshot, health, now),
             *_node_findings(snapshot),
-            *_network_findings(snapshot),
+            *_network_findings(snapshot, overlays),
         ),
-        tick=int(now // 5),
+        tick,
     )
     ports = relations(snapshot).ports
     troubled = _TROUBLE.of(s, "trouble")
@@ -249,9 +250,8 @@ def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: flo
             suggestions = ["why", "open"]
         elif h.state == "pending":
             suggestions = ["why", "open"]
-            why = why_pending(service, s)
-            if why is not None and not why.fitting and why.nodes:
-                brief = f"no suitable node: {why.summary}"
+            if obstacle := no_node_summary(service, s):
+                brief = f"no suitable node: {obstacle}"
                 message = f"{count_of(h.running, h.desired, 'replicas')}; {brief}"
         if h.state in ("failing", "stuck", "degraded") and service.rollback_may_help:
             suggestions.append("rollback")
@@ -350,11 +350,11 @@ def _describe_rescheduled(node: Node, index: Relations) -> str:
     return f"{replaced} of its {plural(len(tasks), 'task')} moved to other nodes{rest}"
 
 
-def _network_findings(s: Snapshot) -> Iterator[Finding]:
+def _network_findings(s: Snapshot, networks: Sequence[Network]) -> Iterator[Finding]:
     index = relations(s)
-    fullness = index.fullness if len(s.networks) > FEW_NETWORKS else {}
-    for id, network in s.networks.items():
-        if fullness.get(id, 1.0) < _LOW_USAGE or not network.is_swarm:
+    fullness = index.fullness if len(networks) > FEW_NETWORKS else {}
+    for network in networks:
+        if fullness.get(network.id, 1.0) < _LOW_USAGE:
             continue
         h = network_health(network, index.addresses(network))
         if h.state in ("filling", "failing"):
@@ -394,8 +394,9 @@ def _container_problem(container: Container) -> tuple[str, ...]:
 
 
 _TROUBLE: Grouping[Container] = Grouping("containers", _container_problem, lambda c: (c.name, c.id))
-_SLOW: Memo[tuple[Finding, ...]] = Memo()
+_SWARM_NETWORKS: Grouping[Network] = Grouping("networks", lambda n: ("",) if n.is_swarm else (), lambda n: n.id)
+_SLOW: Memo[tuple[Finding, ...]] = Memo(stable=True)
 _LOAD: Memo[tuple[Finding, ...]] = Memo(stable=True)
 _SHOWN: Memo[Mapping[str, ServiceHealth]] = Memo()
 _DATA: Memo[tuple[Finding, ...]] = Memo(stable=True)
-_SORTED: Memo[tuple[Finding, ...]] = Memo()
+_SORTED: Memo[tuple[Finding, ...]] = Memo(stable=True)

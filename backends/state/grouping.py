@@ -17,8 +17,19 @@ from typing import Any, Generic, TypeVar
 
 from backends.model import Snapshot
 
+K = TypeVar("K")
 V = TypeVar("V")
 R = TypeVar("R")
+
+
+def differing(old: Mapping[K, V], new: Mapping[K, V]) -> set[K]:
+    """Returns the keys that were added or removed, or whose value is another object."""
+    if old is new:
+        return set()
+    keys = set(compress(new, map(is_not, new.values(), map(old.get, new))))
+    if len(old) + sum(key not in old for key in keys) > len(new):
+        keys |= old.keys() - new.keys()
+    return keys
 
 
 class Grouping(Generic[V]):
@@ -83,8 +94,7 @@ class _Index(Generic[V]):
         old = self.source
         written = self._written
         if source is not self._newest and old:
-            written = old.keys() - source.keys()
-            written.update(compress(source, map(is_not, source.values(), map(old.get, source))))
+            written = differing(old, source)
         if not old or len(written) * 2 > len(source):
             self.ids.clear()
             self.resolved.clear()

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import re
 
-from backends.model import KnownCause, Snapshot, Task
-from backends.state.evaluation import listed_tasks, services_health
+from backends.model import Kind, KnownCause, Snapshot, Task
+from backends.state.evaluation import services_health
+from backends.state.grouping import Memo
 from backends.state.service_health import ServiceHealth
 from backends.state.severity import rank
 
@@ -23,8 +24,15 @@ def has_problem(health: ServiceHealth) -> bool:
 def troubled_services(snapshot: Snapshot, now: float) -> list[str]:
     """Returns the IDs of the services that have a problem and whose tasks are loaded, worst first."""
     health = services_health(snapshot, now)
-    ids = (id for id in health if has_problem(health[id]) and listed_tasks(snapshot.services[id], snapshot) is not None)
-    return sorted(ids, key=lambda id: rank(health[id].state))
+
+    def worst_first() -> list[str]:
+        return sorted((id for id in health if has_problem(health[id])), key=lambda id: rank(health[id].state))
+
+    ids = _TROUBLED.get(snapshot, (health,), worst_first)
+    return [id for id in ids if Kind.TASK in snapshot.listed or id in snapshot.tasks_of]
+
+
+_TROUBLED: Memo[list[str]] = Memo()
 
 
 def service_cause(snapshot: Snapshot, id: str, now: float) -> str:

@@ -14,6 +14,7 @@ from msgspec import Struct
 from backends.model import Kind, Mode, Node, Resources, Service, Snapshot, Task
 from backends.model.task import ENDED
 from backends.state.constraints import Constraint, matching_nodes, parse_constraint, platform_fits, satisfies
+from backends.state.grouping import Memo
 from backends.state.ports import PublishedAt
 from backends.state.relations import Relations, relations
 from backends.util.wording import listing, plural
@@ -146,6 +147,23 @@ def why_pending(subject: Task | Service, snapshot: Snapshot) -> Placement | None
     if service is None or task is None:
         return None
     return placement(service, snapshot, task.error or task.message)
+
+
+def no_node_summary(service: Service, snapshot: Snapshot) -> str:
+    """Returns why no node can take a service's pending task; empty if one can, or if nothing is pending."""
+
+    def build() -> str:
+        why = why_pending(service, snapshot)
+        return why.summary if why is not None and why.nodes and not why.fitting else ""
+
+    s, index, need = snapshot, relations(snapshot), service.resources
+    competes = need.reserve_cpu or need.reserve_memory or need.reserve_generic or service.ports
+    inputs = (service, index.tasks_of(service.id), s.nodes, *((s.tasks, s.services, index.ports) if competes else ()))
+    networks = hash((*_addresses(service, index), *required_plugins(service, index)))
+    return _NO_NODE.get(s, inputs, build, networks, id=service.id)
+
+
+_NO_NODE: Memo[str] = Memo(per="services")
 
 
 def _tests(

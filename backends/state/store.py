@@ -2,25 +2,29 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 from bisect import insort
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import islice
-from operator import attrgetter
+from operator import attrgetter, methodcaller
 from types import MappingProxyType
 
 from msgspec import structs
 
 from backends.model import EMPTY, Caches, Changes, Event, Snapshot
 from backends.model.load import NodeLoad
+from backends.state.feed.clock import YIELD_DELAY
 from backends.state.fold.fold import FoldResult, fold
 from backends.state.fold.inputs import EngineEvents, Input
 
 _ORDER = attrgetter("order")
 #: Minimum number of recent events remembered for spotting duplicates; Docker resends up to 256 after a reconnect.
 _MIN_MEMORY = 2048
+#: Seconds for which ``apply_together`` collects inputs, and how many it applies at once.
+_BATCH_DELAY, _MAX_BATCH = 0.1, 20
 
 
 def identity(event: Event) -> int:
@@ -123,6 +127,7 @@ class Store:
         self.snapshot = replace(snapshot, caches=Caches())
         self.events = EventRing()
         self._listeners: list[Callable[[Changes], None]] = []
+        self._waiting: list[tuple[Input, asyncio.Future[FoldResult]]] = []
 
     def apply(self, inputs: Sequence[Input]) -> FoldResult:
         """Applies engine responses and events to the cluster state, and notifies listeners.
@@ -145,6 +150,31 @@ class Store:
         if changes:
             self.notify(changes)
         return folded
+
+    async def apply_together(self, item: Input) -> FoldResult:
+        """Applies ``item`` together with those that follow it closely, and returns the result for all of them.
+
+        Each ``apply`` copies the mappings that it changes, which adds up while hundreds of nodes send their lists.
+        """
+        loop = asyncio.get_running_loop()
+        if not self._waiting:
+            loop.call_later(_BATCH_DELAY, self._apply_waiting)
+        self._waiting.append((item, result := loop.create_future()))
+        return await result
+
+    def _apply_waiting(self) -> None:
+        waiting = [(item, result) for item, result in self._waiting[:_MAX_BATCH] if not result.cancelled()]
+        del self._waiting[:_MAX_BATCH]
+        if self._waiting:
+            asyncio.get_running_loop().call_later(YIELD_DELAY, self._apply_waiting)
+        outcome: Callable[[asyncio.Future[FoldResult]], None]
+        try:
+            outcome = methodcaller("set_result", self.apply([item for item, _ in waiting]))
+        except Exception as error:
+            outcome = methodcaller("set_exception", error)
+        for _, result in waiting:
+            if not result.cancelled():
+                outcome(result)
 
     def update_load(self, load: Mapping[str, NodeLoad]) -> None:
         """Stores new CPU, memory and other resource metrics. ``load`` is keyed by node ID.

@@ -25,7 +25,7 @@ from tests.tui.stage import NOW, FakeSessionFactory, cluster_of, make_app, scree
 from tests.tui.test_changing_app import Stage
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
-from tui.app import alarms, clusters
+from tui.app import alarms, clusters, heap
 from tui.app import workspace as workspaces
 from tui.app.app import DnetApp, _finish_startup
 from tui.app.cli import parse
@@ -325,9 +325,9 @@ async def test_quit_asks_about_a_port_forward_in_the_background() -> None:
 
 async def test_objects_are_frozen_again_after_a_close(monkeypatch) -> None:
     calls = []
-    monkeypatch.setattr(clusters, "FREEZE_DELAY", 0.0)
+    monkeypatch.setattr(heap, "RELEASE_DELAY", 0.0)
     spy = {name: lambda name=name: calls.append(name) for name in ("unfreeze", "collect", "freeze")}
-    monkeypatch.setattr(clusters, "gc", SimpleNamespace(**spy))
+    monkeypatch.setattr(heap, "gc", SimpleNamespace(**spy, callbacks=[], enable=lambda: None))
     app = make_app(other_contexts=["prod-eu"])
     async with app.run_test() as pilot:
         s = TwoSwarms(app, pilot, None)
@@ -425,7 +425,7 @@ async def test_same_alarm_in_clusters_with_similar_names_leads_to_the_right_one(
 
 async def test_close_declines_questions_and_frees_the_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
     # Collecting the whole test run's heap can block the loop for longer than the delay, and frozen objects stay.
-    monkeypatch.setattr(clusters, "FREEZE_DELAY", 600.0)
+    monkeypatch.setattr(heap, "RELEASE_DELAY", 600.0)
     async with two_swarms() as s:
         await s.line("close")
         await s.see("this is the only open cluster")

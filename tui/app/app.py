@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gc
 import logging
 import os
 from collections.abc import Callable, Sequence
@@ -181,11 +180,7 @@ class DnetApp(TerminalApp, inherit_bindings=False):
 
 
 def _finish_startup(clusters: OpenClusters) -> None:
-    """Imports the modules for opening a shell in advance, then enables garbage collection.
-
-    The objects created during startup are frozen first, so that the collector does not scan them again and again.
-    """
+    """Imports the modules for opening a shell in advance, then enables garbage collection."""
     for module in ("tui.app.dock.shell", "backends.engine.exec"):
         import_module(module)
-    clusters.freeze_heap()
-    gc.enable()
+    clusters.heap.start()

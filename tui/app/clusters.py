@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import gc
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
@@ -12,6 +11,7 @@ from msgspec.structs import replace
 from backends.model import Changes, LinkState
 from backends.util.errors import BackendError
 from tui.actions.views import PAGE_IDS
+from tui.app.heap import Heap
 from tui.app.quitting import LeavePrompt, confirm_leaving
 from tui.app.workspace import Workspace
 from tui.views.locations import Location
@@ -24,8 +24,6 @@ if TYPE_CHECKING:
 
 #: Seconds over which changes of background clusters are batched into one update of the header.
 HEADER_INTERVAL = 1.0
-#: Seconds to wait for Textual to release a closed cluster's widgets, before ``gc.collect`` and ``gc.freeze`` run.
-FREEZE_DELAY = 2.0
 
 
 class OpenClusters:
@@ -43,7 +41,7 @@ class OpenClusters:
         self.all: list[Workspace] = []
         self._unsubscribe: dict[Workspace, Callable[[], None]] = {}
         self._header_timer: asyncio.TimerHandle | None = None
-        self._freeze_timer: asyncio.TimerHandle | None = None
+        self.heap = Heap()
         self._states: dict[Workspace, str] = {}
         """Each cluster's overall health, such as ``ok`` or ``err``. It is cached so that redrawing the header on a key
         press does not recompute it.
@@ -222,15 +220,7 @@ class OpenClusters:
 
     def _closed(self, workspace: Workspace) -> None:
         del self._closing[workspace]
-        gc.unfreeze()  # ``gc.freeze`` at startup would otherwise keep the closed cluster from being collected
-        if self._freeze_timer is not None:
-            self._freeze_timer.cancel()
-        self._freeze_timer = asyncio.get_running_loop().call_later(FREEZE_DELAY, _freeze)
-
-    def freeze_heap(self) -> None:
-        """Calls ``gc.freeze``, unless closing a cluster has scheduled that for after its collection."""
-        if self._freeze_timer is None:
-            gc.freeze()
+        self.heap.release()
 
     def quit(self) -> None:
         """Quits, asking first if any cluster has a change in progress or a form that is partly filled in."""
@@ -255,11 +245,12 @@ class OpenClusters:
             self._app.exit()
 
     async def aclose(self) -> None:
-        for timer in filter(None, (self._header_timer, self._freeze_timer)):
-            timer.cancel()
+        if self._header_timer is not None:
+            self._header_timer.cancel()
         for unsubscribe in self._unsubscribe.values():
             unsubscribe()
         await asyncio.gather(*(workspace.disconnect() for workspace in (*self.all, *self._closing)))
+        self.heap.stop()
 
     # State for the header and the list of contexts
 
@@ -290,12 +281,3 @@ class OpenClusters:
         self._header_timer = None
         self.update_states()
         self._app.main.chrome.header()
-
-
-def _freeze() -> None:
-    """Collects the garbage left by closed clusters, then excludes all remaining objects from garbage collection.
-
-    This keeps later collections short.
-    """
-    gc.collect()
-    gc.freeze()

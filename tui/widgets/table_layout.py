@@ -44,6 +44,8 @@ _BARS = 8
 _MESSAGE = 5
 #: Seconds after which the columns are measured again, if one was dropped or if cut text may now fit.
 _MEASURE_INTERVAL = 5.0
+#: In a longer list, a row counts as one line until it comes near the screen.
+_ALL_COUNTED = 200
 
 
 class TableLook(Struct, frozen=True):
@@ -216,9 +218,10 @@ class TableLayout:
             else:
                 self._end = gone
         above = {at: len(lines) for at, lines in self._headings.items()}
-        self.row_lines.layout(len(model.order), above, self._sizes(), len(self._end))
         key, line = anchor
         index = model.index(key)
+        self._count_near(index)
+        self.row_lines.layout(len(model.order), above, self._sizes(), len(self._end))
         if index >= 0:
             self.scroll.top = self.row_lines.top(index) - line
         elif not self.moved_by_user and key is None:
@@ -245,8 +248,7 @@ class TableLayout:
         """Returns whether any changed row now takes up a different number of lines."""
         if self.spec.extra_lines is None:
             return False
-        line_counts = self._under
-        before = {key: line_counts.pop(key, None) for key in delta.rows}
+        before = {key: self._under.pop(key) for key in delta.rows if key in self._under}
         return any(self._count_under(key) != before[key] for key in before if self.model.shows(key))
 
     def _count_under(self, key: Key) -> int:
@@ -265,12 +267,20 @@ class TableLayout:
         """Returns the line count of each row, or ``None`` if all rows have one line."""
         if self.spec.extra_lines is None:
             return None
-        line_counts, order = self._under, self.model.order
-        for key in order:
-            if key not in line_counts:
-                self._count_under(key)
-        self._opened = self.model.cursor
-        return [1 + (line_counts[key] if self._is_open(key) else 0) for key in order]
+        sizes, self._opened = [1] * len(self.model.order), self.model.cursor
+        for key, count in self._under.items():
+            if count and self._is_open(key) and (index := self.model.index(key)) >= 0:
+                sizes[index] += count
+        return sizes
+
+    def _count_near(self, index: int) -> bool:
+        """Counts the extra lines of the rows around ``index``. Returns whether it found new ones."""
+        if self.spec.extra_lines is None:
+            return False
+        keys = self.model.order
+        if len(keys) > _ALL_COUNTED:
+            keys = keys[max(0, index - self.height) : max(0, index) + self.height]
+        return sum(self._count_under(key) for key in keys if key not in self._under) > 0
 
     def _pin_foot(self) -> None:
         ctx, foot = self.model.ctx, self.spec.footer
@@ -290,9 +300,9 @@ class TableLayout:
     def reveal(self) -> None:
         """Scrolls as little as possible to show the cursor's whole row and the heading above it."""
         other = self._opened != self.model.cursor and rows.expands_on_cursor(self.spec, self.width)
-        if other or self.row_lines.count != len(self.model.order) or (self.lost and self.model.lost is None):
+        taller = self._count_near(index := self.model.index(self.model.cursor))
+        if other or taller or self.row_lines.count != len(self.model.order) or (self.lost and self.model.lost is None):
             self.relayout(self.anchor())
-        index = self.model.index(self.model.cursor)
         if 0 <= index < self.row_lines.count:
             pinned = self.scroll.height > 1 and self.model.heading_of(self.model.cursor) is not None
             self.scroll.reveal(self.row_lines.start(index) - pinned, self.row_lines.end(index))
@@ -490,6 +500,8 @@ class TableLayout:
         elif not self.model.order:
             body = self._empty(view)
         else:
+            if self._count_near(self.visible().start):
+                self.relayout(self.anchor())
             body = self._rows(view, clock)
             if self._fit_columns(clock):
                 body = self._rows(view, clock)

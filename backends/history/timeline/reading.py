@@ -31,8 +31,10 @@ from backends.model.wire import decode
 from backends.nodes.probe.probes import PrivilegeMethod
 from backends.state.data.problems import with_data
 from backends.state.feed.past_events import buffered_events
+from backends.state.feed.turns import Turns
 from backends.state.fresh_tasks import fetch_tasks
 from backends.state.known_causes import known_cause, troubled_services
+from backends.state.relations import relations
 from backends.state.secrets import service_secrets
 from backends.state.waiting import wait_until
 from backends.util.errors import BackendError, NotFound, TimedOut
@@ -61,13 +63,15 @@ async def read_timeline(
     journal: Path | None,
     recording: RecordedHistory | None = None,
     node_logs: bool = True,
+    partial: bool = True,
     timeout: float = 20.0,
     clock: Callable[[], float] = time.time,
 ) -> AsyncGenerator[Timeline, None]:
     """Reads what happened in the cluster between ``since`` and ``until``, and yields it as a ``Timeline``.
 
     The first timeline is yielded as soon as the engine that dnet-tui is connected to has responded. More complete
-    timelines follow as other nodes respond. In the last one, ``Timeline.pending`` is empty.
+    timelines follow as other nodes respond. In the last one, ``Timeline.pending`` is empty. Only that
+    one is built if ``partial`` is false.
 
     Only existing connections to nodes are used, so this never prompts the user or starts a service. When a recording is
     being replayed, only ``recording`` is read.
@@ -91,10 +95,11 @@ async def read_timeline(
     try:
         sources = await _with_swarm(sources, cluster.engine, journal, timeout)
         await reader.primary_responded.wait()
+        gather = _GATHER
         while True:
             waiting = [job for job in jobs if not job.done()]
             if waiting:
-                _, waiting[:] = await asyncio.wait(waiting, timeout=_GATHER)
+                _, waiting[:] = await asyncio.wait(waiting, timeout=gather if partial else None)
             for job in jobs.keys() - waiting:
                 job.result()
             pending = tuple(sorted(snapshot.node_name(jobs[job]) for job in waiting))
@@ -108,7 +113,10 @@ async def read_timeline(
             fresh = ("clocks", "diagnoses", "volumes", "listed_on", "network_mounts")
             current = replace(sources.snapshot, **{name: getattr(cluster.snapshot, name) for name in fresh})
             sources = replace(sources, snapshot=current, nodes=dict(reader.results), pending=pending)
-            yield await asyncio.to_thread(fold_timeline, sources)
+            started = time.monotonic()
+            timeline = await asyncio.to_thread(fold_timeline, sources)
+            gather = max(_GATHER, 2 * (time.monotonic() - started))  # folding a large swarm takes seconds
+            yield timeline
             if not waiting:
                 return
             await asyncio.wait(waiting, return_when=asyncio.FIRST_COMPLETED)
@@ -201,7 +209,7 @@ async def _with_swarm(sources: Sources, engine: Engine, journal: Path | None, ti
 class _NodeReader:
     def __init__(self, cluster: Cluster, sources: Sources, logs: bool, timeout: float) -> None:
         self._cluster, self._sources, self._logs, self._timeout = cluster, sources, logs, timeout
-        self._slots = asyncio.Semaphore(_PARALLEL_NODES)
+        self._slots, self._turns = asyncio.Semaphore(_PARALLEL_NODES), Turns()
         self.results: dict[str, NodeSources | Unread] = {}
         self.primary_responded = asyncio.Event()
 
@@ -228,6 +236,7 @@ class _NodeReader:
             async with asyncio.timeout(self._timeout):
                 if (problem := await self._wait_for_link(node_id)) is not None:
                     return problem
+            await self._turns.wait(len(self._sources.snapshot.nodes))
             async with self._slots, asyncio.timeout(self._timeout):
                 return await self._read_engine(node_id, await self._engine(node_id))
         except (BackendError, TimeoutError) as error:
@@ -278,7 +287,7 @@ class _NodeReader:
         created = {network.name: network.created for network in networks if network.scope == "local"}
         info = snapshot.engines.get(node_id, snapshot.engine)
         if (Kind.CONTAINER, node_id) in snapshot.listed_on:
-            containers = [container for container in snapshot.containers.values() if container.node_id == node_id]
+            containers = [*relations(self._cluster.snapshot).containers_on(node_id)]
         else:
             containers = [*cast("Sequence[Container]", await engine.list(Kind.CONTAINER))]
         suspects = sorted(filter(self._may_have_failed, containers), key=lambda container: -(container.since or 0.0))

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from backends.model import RUNNING, Changes, EngineInfo, LinkState
+from backends.model import RUNNING, Changes, EngineInfo, Kind, LinkState
 from backends.model.api import ExecSession, Interest
 from backends.model.load import ID_LENGTH, Load, NodeLoad
 from backends.model.node_reports import (
@@ -33,6 +33,8 @@ from backends.nodes.containerd_root import containerd_root
 from backends.nodes.metrics.history import LoadHistory
 from backends.nodes.metrics.meter import Meter
 from backends.nodes.node_program import METRICS, messages
+from backends.state.feed.clock import YIELD_DELAY
+from backends.state.feed.turns import Turns
 from backends.state.load import monitored_nodes
 from backends.state.relations import relations
 from backends.state.traffic.connections import ConnectionTable
@@ -60,8 +62,13 @@ _BATCH_DELAY, _FIRST_DELAY = 0.7, 0.1
 _KEY_DELAY, _MAX_DELAY = 0.15, 3.0
 #: Maximum number of metrics collectors that are being started at the same time.
 _MAX_CONCURRENT = 16
-#: Starting a metrics collector is delayed by this many seconds per swarm node, so that the nodes' objects load first.
-_WAIT_PER_NODE = 0.01
+#: Starting a metrics collector is delayed by this many seconds per swarm node, up to a limit, so that the nodes'
+#: objects load first. While more than ``_ARRIVALS`` nodes connect in that time, only those on screen get one.
+_WAIT_PER_NODE, _MAX_WAIT, _ARRIVALS = 0.01, 1.0, 8
+#: Reports per second that the nodes on screen may send together, and likewise all others.
+_REPORT_RATE = 32
+#: Seconds for which reports are processed before keys get a turn.
+_SLICE = 0.004
 #: Longest line that a node may send.
 _MAX_LINE = 32 << 20
 
@@ -84,10 +91,11 @@ class Collectors:
         self.history, self.traffic = LoadHistory(), ConnectionTable(ReverseDnsCache(name_of, self._on_name_resolved))
         self._request = WatchRequest()
         self._on_screen = Interest()
-        self._request_changed = asyncio.Event()
-        """Wakes up waiting coroutines when the UI needs different data (``_request``). Each time the event is set, a
-        new one replaces it.
-        """
+        self._in_view: frozenset[str] = frozenset()
+        """The nodes whose metrics, or whose containers' metrics, are on screen."""
+        self._sent: dict[str, tuple[WatchRequest, asyncio.Event]] = {}
+        """For each running collector, its last request, and an event that has the next one sent."""
+        self._readable = 0
         self._links_changed = asyncio.Event()
         """Wakes up waiting coroutines when any node connects or disconnects. Each time the event is set, a new one
         replaces it.
@@ -95,12 +103,13 @@ class Collectors:
         self._processes: tuple[ProcessReport, ProcessReport] | None = None
         """The last two process lists of the container whose processes are on screen, for computing CPU use."""
         self._tasks: dict[str, asyncio.Task[None]] = {}
-        self._gate = asyncio.Semaphore(_MAX_CONCURRENT)
+        self._gate, self._turns = asyncio.Semaphore(_MAX_CONCURRENT), Turns()
         self._new: deque[tuple[str, Callable[[], NodeLoad | None]]] = deque()
         """Metric reports that have not been processed yet, in order of arrival.
 
         They are processed in batches: handling each report on arrival would delay drawing after a key press.
         """
+        self._computed: dict[str, NodeLoad] = {}
         self._traffic_dirty = False
         """True if the network connections have changed since the UI was last notified."""
         self._publish_timer: asyncio.TimerHandle | None = None
@@ -116,20 +125,39 @@ class Collectors:
 
         Starts the collectors if they are not running yet.
         """
-        request = WatchRequest(
-            load=LOAD if interest.load or interest.processes else SLOW,
-            traffic=TRAFFIC if interest.traffic else 0.0,
-            processes=interest.processes[:ID_LENGTH],
+        before, self._request = (
+            self._request,
+            WatchRequest(
+                load=LOAD if interest.load or interest.processes else SLOW,
+                traffic=TRAFFIC if interest.traffic else 0.0,
+                processes=interest.processes[:ID_LENGTH],
+            ),
         )
         self.history.pin(interest.visible)
         self._on_screen = interest
-        if request.traffic and not self._request.traffic:
+        if self._request.traffic and not before.traffic:
             self.traffic.resume(time.time())
-        if request != self._request:
-            self._request, changed, self._request_changed = request, self._request_changed, asyncio.Event()
-            changed.set()
+        self._update_requests(everywhere=self._request != before)
         if self._sync_timer is None:
             self._sync_nodes()
+
+    def _update_requests(self, *, everywhere: bool = False) -> None:
+        s, interest = self._store.snapshot, self._on_screen
+        tasks = (task for id in interest.services for task in relations(s).tasks_of(id) if task.state == "running")
+        host = [s.containers[interest.processes].node_id] if interest.processes in s.containers else []
+        before, self._in_view = self._in_view, interest.nodes.union(host, (task.node_id for task in tasks))
+        for node_id in self._sent if everywhere else (before | self._in_view) & self._sent.keys():
+            sent, outdated = self._sent[node_id]
+            if sent != self._request_to(node_id):
+                outdated.set()
+
+    def _request_to(self, node_id: str) -> WatchRequest:
+        """Slows a node's reports down if there are many nodes. Doubling keeps the interval steady while scrolling."""
+        nodes = self._in_view if node_id in self._in_view else self._store.snapshot.nodes
+        interval = self._request.load
+        while 0 < interval < len(nodes) / _REPORT_RATE and not self._on_screen.all_load:
+            interval *= 2
+        return replace(self._request, load=min(SLOW, interval))
 
     def on_key(self) -> None:
         """Briefly postpones computing metrics after a key press, to keep the UI responsive."""
@@ -164,12 +192,14 @@ class Collectors:
 
     def _changed(self, changes: Changes) -> None:
         if changes.links:
-            changed, self._links_changed = self._links_changed, asyncio.Event()
-            changed.set()
-            if self._sync_timer is None:
-                self._sync_timer = self._loop.call_later(
-                    _WAIT_PER_NODE * len(self._store.snapshot.nodes), self._sync_nodes
-                )
+            self._sync_later()
+        if Kind.TASK in changes.kinds and self._on_screen.services:
+            self._update_requests()
+
+    def _sync_later(self) -> None:
+        if self._sync_timer is None:
+            delay = min(_MAX_WAIT, _WAIT_PER_NODE * len(self._store.snapshot.nodes))
+            self._sync_timer = self._loop.call_later(delay, self._sync_nodes)
 
     def _sync_nodes(self) -> None:
         """Starts collecting metrics from every node that dnet-tui can reach.
@@ -179,11 +209,17 @@ class Collectors:
         snapshot, self._sync_timer = self._store.snapshot, None
         if snapshot.engine is None:
             return
+        changed, self._links_changed = self._links_changed, asyncio.Event()
+        changed.set()
         readable = monitored_nodes(snapshot)
+        arrived, self._readable = len(readable) - self._readable, len(readable)
         for gone in self._tasks.keys() - readable - snapshot.nodes.keys():
             self._tasks.pop(gone).cancel()
             self.traffic.lost(gone)
             self._put(gone, NodeLoad)
+        if arrived > _ARRIVALS and len(readable) < len(snapshot.nodes) and not self._on_screen.all_load:
+            readable &= self._in_view
+            self._sync_later()
         for node_id in readable - self._tasks.keys():
             task = self._loop.create_task(self._follow(node_id), name=f"watch {node_id[:12]}")
             self._tasks[node_id] = task
@@ -250,6 +286,7 @@ class Collectors:
         Returns ``False`` if the collector could not be started.
         """
         try:
+            await self._turns.wait(len(self._tasks))
             async with self._gate:
                 session = await self._start(node_id)
             try:
@@ -271,7 +308,7 @@ class Collectors:
         meter, by, every = Meter(""), "", 0.0
 
         def timeout() -> float:
-            return _TIMEOUT + 3 * max(self._request.load, every)
+            return _TIMEOUT + 3 * max(self._request_to(node_id).load, every)
 
         try:
             async for line in messages(session, timeout, _MAX_LINE):
@@ -297,6 +334,7 @@ class Collectors:
             raise TimedOut("its metrics collector stopped responding") from error
         finally:
             sender.cancel()
+            self._sent.pop(node_id, None)
         return by
 
     async def _send_requests(self, node_id: str, session: ExecSession) -> None:
@@ -307,14 +345,14 @@ class Collectors:
         images, looked_up = "", False
         with contextlib.suppress(BackendError):
             while True:
-                changed = self._request_changed
+                request, changed = self._sent[node_id] = self._request_to(node_id), asyncio.Event()
                 info = self._info(node_id)
                 if info is None or not info.containerd_store:
                     images, looked_up = "", False
                 elif not looked_up:
                     images, looked_up = await containerd_root(self._cluster.nodes, node_id, info), True
                 folder = info.root_dir if info is not None and info.root_dir else "/var/lib/docker"
-                await session.write(encode_request(replace(self._request, folder=folder, images=images)) + b"\n")
+                await session.write(encode_request(replace(request, folder=folder, images=images)) + b"\n")
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(SILENCE / 3):
                         await changed.wait()
@@ -325,12 +363,8 @@ class Collectors:
         engine, info = await self._cluster.engine_at(node_id), self._info(node_id)
         return reports(
             engine,
-            lambda: [
-                container
-                for container in self._store.snapshot.containers.values()
-                if container.node_id == node_id and container.state in RUNNING
-            ],
-            lambda: self._request.load,
+            lambda: [each for each in relations(self._store.snapshot).containers_on(node_id) if each.state in RUNNING],
+            lambda: self._request_to(node_id).load,
             info.memory if info is not None else 0,
             self._shown,
         )
@@ -388,10 +422,11 @@ class Collectors:
         if self._loop.time() < min(self._idle_at, self._publish_deadline):
             self._publish_timer = self._loop.call_at(min(self._idle_at, self._publish_deadline), self._publish)
             return
-        self._publish_timer = None
-        traffic_changed, self._traffic_dirty = self._traffic_dirty, False
-        new = {}
+        new, end = self._computed, self._loop.time() + _SLICE
         while self._new:  # each report is freed as soon as it is computed
+            if self._loop.time() > end:
+                self._publish_timer = self._loop.call_later(YIELD_DELAY, self._publish)
+                return
             node_id, load = self._new.popleft()
             try:
                 node_load = load()
@@ -400,6 +435,8 @@ class Collectors:
                 node_load = NodeLoad(problem=f"invalid response: {error}")
             if node_load is not None:
                 new[node_id] = node_load
+        self._publish_timer, self._computed = None, {}
+        traffic_changed, self._traffic_dirty = self._traffic_dirty, False
         for node_id, node_load in new.items():
             if not node_load.at:
                 self.history.forget(node_id)  # graphs cannot show a gap, so start over

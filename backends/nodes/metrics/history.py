@@ -33,6 +33,8 @@ class LoadHistory:
 
         Each sample is a flat array: for 10,000 containers, that takes a quarter of the memory of separate objects.
         """
+        self._node_of: dict[str, str] = {}
+        """The node of each container and node in the latest steps."""
         self._last: dict[str, int] = {}
         """For each node, the number of the latest ``STEP``-second interval that has a sample."""
         self._pinned: dict[str, array[int]] = {}
@@ -60,6 +62,9 @@ class LoadHistory:
             exact.fromlist([load.cpu, load.memory, load.received, load.sent, load.read, load.written])
         values = array("H", exact.tobytes())[_UPPER::2]
         before = steps[-1] if steps else (names, values)
+        if not steps or before[0] != names:
+            self._unlist(node_id)
+            self._node_of.update(dict.fromkeys(names, node_id))
         for name in self._pinned.keys() & set(before[0]) - loads.keys():
             self._pinned[name] = array("H")  # it has stopped; its graph starts over if it comes back
         if before[0] == names:
@@ -70,8 +75,7 @@ class LoadHistory:
             steps.pop()
         new = min(max(1, passed), LONG) if steps else 1  # a sample covers all the time since the previous one
         steps.extend([(names, values)] * new)
-        count = sum(len(node_steps[-1][0]) for node_steps in self._steps.values())
-        while len(steps) > min(SHORT, 1 + MAX_TOTAL_STEPS // (count or 1)):
+        while len(steps) > min(SHORT, 1 + MAX_TOTAL_STEPS // (len(self._node_of) or 1)):
             steps.popleft()
         for name in self._pinned.keys() & loads.keys():
             pinned = self._pinned[name]
@@ -82,8 +86,13 @@ class LoadHistory:
 
     def forget(self, node_id: str) -> None:
         """Deletes the history of a node that has left the swarm."""
+        self._unlist(node_id)
         self._steps.pop(node_id, None)
         self._last.pop(node_id, None)
+
+    def _unlist(self, node_id: str) -> None:
+        for name in steps[-1][0] if (steps := self._steps.get(node_id)) else ():
+            self._node_of.pop(name, None)
 
     def of(self, name: str) -> Sequence[Load]:
         """Returns the recent CPU, memory, network and disk usage of a container or node, oldest first.
@@ -98,10 +107,8 @@ class LoadHistory:
 
     def _values(self, name: str) -> array[int]:
         values = array("H")
-        for steps in self._steps.values():
-            if name in steps[-1][0]:
-                for step in steps:
-                    values = values + _of(step, name) if name in step[0] else array("H")
+        for step in self._steps[self._node_of[name]] if name in self._node_of else ():
+            values = values + _of(step, name) if name in step[0] else array("H")
         return values
 
 

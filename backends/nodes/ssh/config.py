@@ -98,11 +98,7 @@ class SshConfig:
         key = (host, user, port)
         async with self._gate:
             if key not in self._cache:
-                program = self._which("ssh") if self._program is None else self._program
-                if program:
-                    self._cache[key] = await self._from_ssh(program, host, user, port)
-                else:
-                    self._cache[key] = await self._read(host, user, port)
+                self._cache[key] = await self._shared(host, user, port)
         return self._cache[key]
 
     def sets_user(self, host: str) -> bool:
@@ -114,16 +110,21 @@ class SshConfig:
 
     def _host_blocks(self) -> HostBlocks:
         if self._blocks is None:
-            self._blocks = HostBlocks(self.home if self._program == "" else _ssh_home(self.home), self._file)
+            self._blocks = HostBlocks(_ssh_home(self.home) if self._ssh else self.home, self._file)
         return self._blocks
 
-    async def _from_ssh(self, program: str, host: str, user: str, port: int) -> SshSettings:
+    @property
+    def _ssh(self) -> str:
+        return (self._which("ssh") or "") if self._program is None else self._program
+
+    async def _shared(self, host: str, user: str, port: int) -> SshSettings:
+        look_up = functools.partial(self._run_ssh, self._ssh) if self._ssh else self._read
         blocks = self._host_blocks().signature(host)
         if blocks is None:
-            return await self._run_ssh(program, host, user, port)
+            return await look_up(host, user, port)
         if (shared := self._by_signature.get((blocks, user, port))) is not None:
             return replace(shared, values={**shared.values, "host": (host,), "hostname": (host.lower(),)})
-        settings = await self._run_ssh(program, host, user, port)
+        settings = await look_up(host, user, port)
         if _is_host_independent(settings, host):
             self._by_signature[blocks, user, port] = settings
         return settings

@@ -95,6 +95,7 @@ class _File:
         self.entries = tuple(entries)
         self._plain: dict[str, list[HostKeyEntry]] = {}
         self._hashed: list[tuple[Callable[[bytes], bool], HostKeyEntry]] = []
+        self._hashed_matches: dict[bytes, list[HostKeyEntry]] = {}
         self._others: list[HostKeyEntry] = []
         for entry in self.entries:
             if entry.names.startswith("|") and (parts := _split_hash(entry.names)):
@@ -111,8 +112,9 @@ class _File:
         Entries with a pattern, such as ``*.example.com``, are always included. The caller must check whether they
         match.
         """
-        name = host.lower().encode()
-        hashed = [entry for is_match, entry in self._hashed if is_match(name)]
+        if (name := host.lower().encode()) not in self._hashed_matches:
+            self._hashed_matches[name] = [entry for is_match, entry in self._hashed if is_match(name)]
+        hashed = self._hashed_matches[name]
         return sorted([*self._plain.get(host.lower(), ()), *hashed, *self._others], key=lambda entry: entry.line)
 
 

@@ -49,6 +49,7 @@ class SshLink:
         self._listeners: list[Callable[[], None]] = []
         self._was_connected = False
         self._closed = False
+        self._alive_until = 0.0
         self.sessions = Sessions()
         self.holders = 0
         self._hop_lease: contextlib.AsyncExitStack | None = None
@@ -125,10 +126,11 @@ class SshLink:
         Requests that wait on the connection then fail instead of hanging.
         """
         connection, login = self._connection, self._login
-        if connection is None or login is None:
+        if connection is None or login is None or (now := time.monotonic()) < self._alive_until:
             return
         sock = connection.get_extra_info("socket")
-        if sock is not None and dial.seconds_since_received(sock) > dial.DEAD_LINK_TIMEOUT:
+        self._alive_until = now + dial.DEAD_LINK_TIMEOUT - (dial.seconds_since_received(sock) if sock else 0.0)
+        if self._alive_until < now:
             self.abort_reason = TimeoutError("timed out")
             self._on_lost(login, self.abort_reason)
             connection.abort()

@@ -71,15 +71,17 @@ class Feed:
         engine_count: Callable[[], int] = lambda: 1,
         link: Link | None = None,
         engine_at: Callable[[str], Awaitable[Engine]] | None = None,
+        turn: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
         """Prepares to monitor one Docker engine. Call ``start`` to connect.
 
         ``engine_count`` returns how many engines dnet-tui monitors; the more there are, the less often each is polled.
         If this engine was already being monitored, as after a failover, pass the last state of its connection as
-        ``link``. ``engine_at`` returns a node's engine, which is needed to examine completed tasks.
+        ``link``. ``engine_at`` returns a node's engine, which is needed to examine completed tasks. ``turn`` is
+        awaited before each attempt to connect.
         """
         self.engine = engine
-        self._store, self._clock, self._rand = store, clock, rand
+        self._store, self._clock, self._rand, self._turn = store, clock, rand, turn
         self._node_id = "" if primary else node_id
         self._primary = primary
         self.schedule = QuerySchedule(primary=primary, engine_count=engine_count)
@@ -118,8 +120,7 @@ class Feed:
 
     def watch(self, interest: Interest) -> None:
         """Sets which cluster data to keep up to date. ``interest`` describes what the current screen needs."""
-        if interest != self.schedule.interest:
-            self.schedule.watch(interest)
+        if self.schedule.watch(interest):
             self._timer.wake()
 
     def retry(self) -> None:
@@ -189,6 +190,8 @@ class Feed:
     async def _session(self) -> None:
         """Connects to the engine and keeps the snapshot up to date. Raises an error when the connection is lost."""
         self._up_since = None
+        if self._turn is not None:
+            await self._turn()
         await self.engine.connect()
         info = await self.engine.info()
         self._fetcher.reset()
@@ -242,6 +245,8 @@ class Feed:
                     self._fetcher.on_unanswered(query, failure)
                 elif not broken.done():
                     broken.set_exception(unresponsive_error() if isinstance(failure, TimedOut) else failure)
+            elif query.kind is Kind.NETWORK:
+                self._listener.on_networks_listed()
             self._publish_problem()
         except WrongEngine as error:
             if not broken.done():

@@ -248,6 +248,11 @@ class Fetcher:
         batched = listing.complete and kind is not Kind.TASK and kind in self._store.snapshot.listed
         changed: list[str] = []
         node_id = self.status.node_id
+        if self._schedule.is_one_of_many and count <= _FOLD_BATCH_SIZE:
+            folded = await self._store.apply_together(listing)
+            own = (dirty for dirty in folded.dirty if dirty.node_id == node_id)
+            self._schedule.mark(own, self._store.snapshot, self._clock.monotonic())
+            return changed  # only those of swarm objects are needed
         for start, stop in pairwise((0, *range(_FOLD_BATCH_SIZE, count if batched else 0, _FOLD_BATCH_SIZE), None)):
             folded = self._store.apply([replace(listing, start=start, stop=stop)])
             self._schedule.mark(folded.dirty, folded.snapshot, self._clock.monotonic())

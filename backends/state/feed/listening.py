@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from itertools import islice
 
 from msgspec.structs import replace
 
-from backends.model import Changes, Event, EventSource, Kind, Network
+from backends.model import Event, EventSource, Kind
 from backends.model.api import Engine
 from backends.state.event_times import FIRST_START, fix_removal_times
 from backends.state.feed.clock import YIELD_DELAY, Clock, WakeableTimer
 from backends.state.feed.engine_status import PREFETCH_AGE, EngineStatus
 from backends.state.feed.schedule import QuerySchedule
+from backends.state.fold.draft import BY_NODE
 from backends.state.fold.inputs import EngineEvents, Gap
 from backends.state.store import Store, identity
 from backends.util.errors import Disconnected, TimedOut, Unreachable
@@ -116,10 +117,6 @@ class EventListener:
         ``None`` once that check is done.
         """
         self._knows_start = False
-        self._networks: Mapping[str, Network] = {}
-        """The networks that ``_mark_engine_start`` last searched for ``bridge``, whose creation time shows when the
-        engine started. Kept to avoid repeating the search.
-        """
 
     async def listen(self) -> None:
         """Reads Docker events until the stream ends, then raises the error that ended it.
@@ -191,19 +188,12 @@ class EventListener:
             return 0.0
         return FLOOD_BATCH if events > FLOOD_RATE * elapsed else STEADY_BATCH
 
-    async def deliver(self) -> None:
-        """Applies incoming Docker events to the cached cluster state, at most once every ``BATCH`` seconds."""
-        unsubscribe = self._store.subscribe(self._wake_for_networks)
-        try:
-            await self._deliver()
-        finally:
-            unsubscribe()
-
-    def _wake_for_networks(self, changes: Changes) -> None:
-        if not self._knows_start and Kind.NETWORK in changes.kinds:
+    def on_networks_listed(self) -> None:
+        if not self._knows_start:
             self._timer.wake()
 
-    async def _deliver(self) -> None:
+    async def deliver(self) -> None:
+        """Applies incoming Docker events to the cached cluster state, at most once every ``BATCH`` seconds."""
         while True:
             if self._possible_gap_since is not None and self._replay_until:
                 await self._timer.wait(max(0.0, self._replay_until - self._clock.monotonic()))
@@ -274,10 +264,9 @@ class EventListener:
         containers keeps the network, so its restart is not detected.
         """
         node_id, snapshot = self._status.node_id, self._store.snapshot
-        if self._history is None or snapshot.networks is self._networks:
+        if self._history is None:
             return
-        self._networks = snapshot.networks
-        created = {net.name: net.created for net in self._networks.values() if net.node_id == node_id and net.created}
+        created = {net.name: net.created for net in BY_NODE[Kind.NETWORK].of(snapshot, node_id) if net.created}
         self._knows_start, (since, opened) = "bridge" in created, self._history
         started = created.get("bridge", 0.0)
         if since < started <= opened and started - created.get("host", 0.0) > FIRST_START:

@@ -74,6 +74,8 @@ COUNTS = PollRate(40_000, 1.0, 120.0)
 COUNTS_BACKGROUND = PollRate(20_000, 15.0, 120.0)
 #: Poll rate for the list of all tasks, which is fetched only while the screen needs it.
 TASKS = PollRate(80_000, 2.0, 300.0)
+#: Minimum seconds between lists of all tasks that replace the polls for more than ``FEW_IDS`` changed services.
+TASKS_SWAMPED = 60.0
 #: Poll rate for the tasks of services that have just changed.
 TASKS_HOT = PollRate(40_000, 1.0, 10.0)
 #: Poll rate for the tasks of services on screen.
@@ -88,6 +90,8 @@ PROBE_FIRST, PROBE_LAST = 5.0, 15.0
 #: Seconds that each monitored engine adds to the interval between background polls or pings, so that 300 nodes together
 #: get at most about three queries per second.
 SECONDS_PER_ENGINE = 1.0
+#: From this many nodes, they take turns to connect, and their responses are applied in batches.
+MANY_NODES = 50
 
 #: Estimated bytes per object, used until a listing has been measured.
 TYPICAL_SIZE = {

@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Iterable
 from itertools import islice
 from operator import itemgetter
 
-from backends.model import Key, Kind, Snapshot
+from backends.model import Key, Kind, Network, Snapshot
 from backends.model.api import Interest
 from backends.model.load import ID_LENGTH
 from backends.state.feed.queries import (
@@ -20,6 +20,7 @@ from backends.state.feed.queries import (
     GAP_FACTOR,
     LARGE_BACKLOG,
     LONG_GAP,
+    MANY_NODES,
     MAX_IDS,
     MAX_IDS_IN_FLOOD,
     NEVER,
@@ -29,14 +30,16 @@ from backends.state.feed.queries import (
     ROLE_INTERVAL,
     SECONDS_PER_ENGINE,
     TASKS,
+    TASKS_SWAMPED,
     TYPICAL_SIZE,
     WITHOUT_EVENTS,
     EngineQuery,
     PollState,
     prefer_full_listing,
 )
-from backends.state.feed.task_polls import MAX_SERVICES, TaskPolls
+from backends.state.feed.task_polls import MAX_SERVICES, ROLLOUT, TaskPolls
 from backends.state.fold.inputs import LOCAL_KINDS, SWARM_KINDS, Dirty, Scope
+from backends.state.relations import relations
 
 #: A query counts as due this many seconds early: a shorter wait would be rounded away.
 _SLACK = 0.001
@@ -75,11 +78,15 @@ class QuerySchedule:
 
     # -- inputs -----------------------------------------------------------------------------------------
 
-    def watch(self, interest: Interest) -> None:
-        if interest.visible != self.interest.visible:
-            containers = self._kinds[Kind.CONTAINER]
+    def watch(self, interest: Interest) -> bool:
+        """Returns whether other queries may be due now. A move of the cursor rarely concerns the other nodes."""
+        before, self.interest, containers = self.interest, interest, self._kinds[Kind.CONTAINER]
+        if containers.dirty and interest.visible != before.visible:
             containers.maybe_urgent.update(containers.dirty)
-        self.interest = interest
+            return True
+        if self.primary:
+            return interest != before
+        return interest.kinds != before.kinds or interest.networks != before.networks
 
     def mark(self, dirty: Iterable[Dirty], snapshot: Snapshot, now: float) -> None:
         """Schedules API queries to refetch the objects that Docker events have reported as changed."""
@@ -108,7 +115,7 @@ class QuerySchedule:
         if change.scope == "service":
             self.tasks.mark_dirty((change.id,), now)
         elif change.scope == "node":
-            affected = {t.service_id for t in snapshot.tasks.values() if t.node_id == change.id and t.service_id}
+            affected = {t.service_id for t in relations(snapshot).tasks_on(change.id) if t.service_id}
             self.tasks.mark_dirty(affected, now)
             # For services whose tasks are not loaded, the replica counts show whether they are affected.
             self._kinds[Kind.SERVICE].request_full(now)
@@ -262,6 +269,10 @@ class QuerySchedule:
         return {*islice(kind.dirty, MAX_IDS_IN_FLOOD), *kind.maybe_urgent}
 
     @property
+    def is_one_of_many(self) -> bool:
+        return not self.primary and self._engine_count() >= MANY_NODES
+
+    @property
     def background_interval(self) -> float:
         """Minimum seconds between polls of this engine. The more nodes are monitored, the longer the interval.
 
@@ -300,8 +311,12 @@ class QuerySchedule:
         full_at: float | None = None
         if Kind.TASK in self.interest.kinds:
             full_at = kind.not_before if kind.needs_full else kind.full_at + TASKS.interval(kind.size)
-        when, services = self.tasks.due(now, snapshot, self.interest.services, self._kinds[Kind.SERVICE].flooded)
-        if when is not None and (full_at is None or when < full_at):
+        flooded = self._kinds[Kind.SERVICE].flooded
+        if kind.full_at > NEVER and not flooded and (since := self.tasks.swamped_since) is not None:
+            # Polling in turns would take minutes, as after the failure of many nodes.
+            full_at = min(full_at or math.inf, max(since + ROLLOUT, kind.full_at + TASKS_SWAMPED))
+        when, services = self.tasks.due(now, snapshot, self.interest.services, flooded)
+        if when is not None and (full_at is None or (when < full_at and now < full_at)):
             # The engine looks up each service of a filter separately.
             if len(services) > max(MAX_SERVICES, min(MAX_IDS, len(snapshot.services) // 2)):
                 return when, EngineQuery(Kind.TASK)
@@ -318,12 +333,22 @@ class QuerySchedule:
             network = snapshot.networks.get(id)
             if network is None or not (network.is_swarm or network.node_id in ("", self.node_id)):
                 continue  # local network of another node
+            if self.is_one_of_many and not self._may_have_endpoints(network, snapshot):
+                continue
             when = self._inspected.get(id, NEVER) + REPAIR[Kind.NETWORK].shortest
             if id in self._endpoints.dirty:
                 when = min(when, self._endpoints.dirty[id] + DEBOUNCE)
             if best is None or when < best[0]:
                 best = (when, EngineQuery(Kind.NETWORK, None, id))
         return None if best is None else (max(floor, best[0]), best[1])
+
+    def _may_have_endpoints(self, network: Network, snapshot: Snapshot) -> bool:
+        if not network.is_swarm or network.ingress or (Kind.CONTAINER, self.node_id) not in snapshot.listed_on:
+            return True
+        containers = relations(snapshot).containers_on(self.node_id)
+        return any(end.node_id == self.node_id for end in network.endpoints) or any(
+            attachment.is_on(network.id, network.name) for container in containers for attachment in container.networks
+        )
 
     # -- outcomes ---------------------------------------------------------------------------------------
 

@@ -6,7 +6,16 @@ from collections.abc import Iterable, Mapping
 from itertools import chain, islice
 
 from backends.model import Kind, Mode, Service, Snapshot
-from backends.state.feed.queries import DEBOUNCE, NEVER, TASKS_HOT, TASKS_SHORT, TASKS_VISIBLE, TYPICAL_SIZE, PollRate
+from backends.state.feed.queries import (
+    DEBOUNCE,
+    FEW_IDS,
+    NEVER,
+    TASKS_HOT,
+    TASKS_SHORT,
+    TASKS_VISIBLE,
+    TYPICAL_SIZE,
+    PollRate,
+)
 from backends.state.grouping import Grouping
 
 #: Maximum services per request, except for the first one.
@@ -40,6 +49,11 @@ class TaskPolls:
     def backlogged(self) -> bool:
         """True while more than ``MANY_SERVICES`` changed services are waiting for their tasks to be polled."""
         return len(self._dirty) > MANY_SERVICES
+
+    @property
+    def swamped_since(self) -> float | None:
+        """If more than ``FEW_IDS`` changed services are waiting, the time since which the first one has been."""
+        return next(iter(self._dirty.values())) if len(self._dirty) > FEW_IDS else None
 
     def mark_dirty(self, services: Iterable[str], now: float) -> None:
         """Marks services as changed. Their tasks are polled soon, and then frequently for ``ROLLOUT`` seconds."""

@@ -56,7 +56,7 @@ TOMBSTONE_TTL = 600.0
 #: Expired removals are deleted from ``Snapshot.as_of`` each time it has grown by this many entries.
 _SWEEP = 1024
 #: Indexes of node-local objects by node. Their order does not matter, so the builtin ``id`` is the sort key.
-_BY_NODE: dict[Kind, Grouping[Any]] = {
+BY_NODE: dict[Kind, Grouping[Any]] = {
     kind: Grouping(FIELDS[kind], lambda item: (item.node_id,), id) for kind in LOCAL_KINDS
 }
 
@@ -120,7 +120,7 @@ class SnapshotDraft:
 
         The result can include objects that were removed or are on other nodes. The caller must filter those out.
         """
-        return self._written[kind].union(_BY_NODE[kind].ids(self.base, node_id))
+        return self._written[kind].union(BY_NODE[kind].ids(self.base, node_id))
 
     @property
     def containers(self) -> Mapping[str, Container]:

@@ -158,7 +158,8 @@ def _drop_local(draft: SnapshotDraft, kind: Kind, node_id: str) -> bool:
 
     Returns whether objects of that kind had been fetched from the node.
     """
-    for id, value in list(draft.all(kind).items()):
+    for id in draft.candidate_ids_on(kind, node_id):
+        value = draft.get(kind, id)
         if getattr(value, "node_id", "") == node_id and not (isinstance(value, Network) and value.is_swarm):
             draft.drop(kind, id)
     if (kind, node_id) not in draft.field("listed_on"):
@@ -198,10 +199,9 @@ def _clock(draft: SnapshotDraft, change: ClockChanged) -> None:
     """Corrects the stored "last fetched" times after an engine's clock was set back, so none is in the future."""
     names = ("listed_on", "as_of", "listed", "tasks_of") if change.primary else ("listed_on", "as_of")
     for name in names:
-        late = [key for key, at in draft.field(name).items() if at > change.at]
-        if name == "listed_on":
-            late = [key for key in late if key[1] == change.node_id]
-        for key in late:
+        times = draft.field(name)
+        keys = [(kind, change.node_id) for kind in LOCAL_KINDS] if name == "listed_on" else times
+        for key in [key for key in keys if times.get(key, 0.0) > change.at]:
             draft.map(name)[key] = change.at
 
 

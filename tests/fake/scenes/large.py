@@ -66,8 +66,7 @@ def fail(world: World, hosts: Sequence[FakeHost]) -> None:
         world.emit_swarm("node", "update", host.node_id, change)
 
     def start() -> None:
-        for task, host in replacements:
-            container = run_task(world, task, host)
+        for container, task, host in [(run_task(world, task, host), task, host) for task, host in replacements]:
             world.changed("task", task)
             world.emit_container(host, container, "create")
             world.emit_container(host, container, "start")

@@ -6,10 +6,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from itertools import islice
 
-from backends.model import ContainerDetail, Key, Kind, LinkState
+from backends.model import EMPTY, ContainerDetail, Key, Kind, LinkState
 from backends.model.api import Interest
 from backends.model.wire.decode import config_content, container_detail
-from backends.state.load import history_key
 from backends.state.relations import node_of
 from tui.screens.pages.equivalent import CommandReader, copy_command
 from tui.screens.pages.facts import ABSENT, GONE, InspectPage
@@ -21,6 +20,7 @@ from tui.views.details.objects import name_of
 from tui.views.details.storage import content_rows
 from tui.views.locations import Location
 from tui.views.render import RenderContext
+from tui.views.tables.interest import load_interest
 from tui.widgets.frame.states import connecting, not_recorded
 
 #: Object types that are fetched from the engine only while something on screen needs them.
@@ -70,7 +70,7 @@ class DescribePage(InspectPage):
             return (state, *content_rows(self._content, width), BLANK, *rest)
         node = ctx.snapshot.nodes.get(node_of(ctx.snapshot, key)) if key.kind is Kind.CONTAINER else None
         if node is not None and is_blocked(node.id, ctx):
-            _, why, hint = missing_line(node, ctx)
+            why, hint = missing_line(node, ctx)
             return (BLANK, why, BLANK, hint)
         if key.kind in _LISTED and not self._is_fully_listed(ctx, key.kind):
             return not_recorded(ctx, {key.kind}) if ctx.replay else (BLANK, connecting(ctx, self.ui.session))
@@ -109,5 +109,5 @@ class DescribePage(InspectPage):
                 kinds |= {key.kind}
             elif key.kind is Kind.STACK:
                 kinds |= {Kind.CONFIG}  # its revisions
-        tracked = {history_key(self._ctx.snapshot, key) for key in self.targets if self._ctx} - {""}
-        return replace(base, kinds=kinds, services=services, load=True, visible=base.visible | tracked)
+        metrics = load_interest(self._ctx.snapshot if self._ctx else EMPTY, self.targets)
+        return replace(base, kinds=kinds, services=services).merged(metrics)

@@ -27,7 +27,7 @@ from tui.views.tables.cells import (
 )
 from tui.views.tables.groups import stack_key
 from tui.views.tables.load import load_measures, metric_columns
-from tui.views.tables.spec import ByStack, Column, Record, TableSpec
+from tui.views.tables.spec import ByStack, Column, Record, TableSpec, changed_nodes
 from tui.views.tables.unconnected import coverage_note, unconnected_rows
 
 
@@ -100,10 +100,10 @@ def _row(snapshot: Snapshot, location: Location, key: Key) -> ContainerRow | Non
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[Key] | None:
     """Returns the keys of the container rows to rebuild after ``changes``, or ``None`` to rebuild all rows."""
     engine = snapshot.engine if snapshot.node_id not in snapshot.nodes else None
-    if Kind.NODE in changes.kinds or (engine is not None and engine.key in changes.keys):
+    if (nodes := changed_nodes(snapshot, changes)) is None or (engine is not None and engine.key in changes.keys):
         return None
     related = relations(snapshot)
-    keys: set[Key] = set()
+    keys = {container.key for id in nodes for container in related.containers_on(id)}
     for key in changes.keys:
         if key.kind is Kind.CONTAINER:
             keys.add(key)

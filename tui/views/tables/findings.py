@@ -40,9 +40,16 @@ class FindingRow(Value, frozen=True, kw_only=True):
     finding: Finding
 
 
+class _Listed:
+    """The findings from which the rows were last built."""
+
+    findings: tuple[Finding, ...] = ()
+
+
 def _rows(snapshot: Snapshot, location: Location) -> Iterable[FindingRow]:
     rows: dict[Key, FindingRow] = {}
-    for index, finding in enumerate(findings(snapshot, snapshot.taken)):
+    listed = snapshot.caches[_Listed].findings = findings(snapshot, snapshot.taken)
+    for index, finding in enumerate(listed):
         key = finding.key
         if key in rows:
             key = Key(Kind.ENGINE, f"finding/{finding.key.kind}/{finding.key.id}/{finding.state}/{index}")
@@ -52,7 +59,10 @@ def _rows(snapshot: Snapshot, location: Location) -> Iterable[FindingRow]:
 
 def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> Iterable[Key] | None:
     # Check ``kinds`` too: loading the task list can change a service's state even if no object has changed.
-    return None if changes.keys or changes.links or changes.kinds else ()
+    if not (changes.keys or changes.links or changes.kinds):
+        return ()
+    listed = snapshot.caches[_Listed].findings
+    return () if listed and listed is findings(snapshot, snapshot.taken) else None
 
 
 def _since(row: FindingRow, ctx: RenderContext) -> Line:

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Any
 
-from backends.model import Key, Kind, Snapshot
+from backends.model import EMPTY, Key, Kind, Snapshot
 from backends.model.api import Interest
 from backends.state.fold.inputs import LOCAL_KINDS
 from backends.state.load import history_key
-from backends.state.relations import relations
+from backends.state.relations import node_of, relations
 from tui.views.locations import Location
 from tui.views.tables.spec import TableSpec
 
@@ -65,8 +65,14 @@ def interest_of(
             services |= {service.id for service in snapshot.services.values() if service.stack == cursor.id}
     # Test for "cpu", because ``measures`` can also hold numbers that are not resource usage, such as address counts.
     load = "cpu" in spec.measures or location.view == "overview"
-    tracked = frozenset(history_key(snapshot, key) for key in visible) if load and snapshot is not None else frozenset()
-    return Interest(frozenset(kinds), frozenset(services), frozenset(networks), load=load, visible=tracked - {""})
+    interest = Interest(frozenset(kinds), frozenset(services), frozenset(networks))
+    return interest.merged(load_interest(snapshot or EMPTY, visible)) if load else interest
+
+
+def load_interest(snapshot: Snapshot, keys: Collection[Key]) -> Interest:
+    """Returns what is needed to show the metrics of these objects."""
+    nodes = frozenset(key.id if key.kind is Kind.NODE else node_of(snapshot, key) for key in keys)
+    return Interest(load=True, visible=frozenset(history_key(snapshot, key) for key in keys) - {""}, nodes=nodes - {""})
 
 
 def services_without_tasks_read(snapshot: Snapshot) -> frozenset[str]:

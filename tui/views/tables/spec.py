@@ -216,6 +216,15 @@ class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
         return filter(None, self.objects(row)) if self.objects else (self.key(row),) if self.kind else ()
 
 
+def changed_nodes(snapshot: Snapshot, changes: Changes) -> list[str] | None:
+    """Returns the IDs of the changed nodes and of their namesakes; ``None`` if a node was removed."""
+    ids = [key.id for key in changes.keys if key.kind is Kind.NODE] if Kind.NODE in changes.kinds else []
+    if not snapshot.nodes.keys() >= {*ids}:
+        return None
+    names = {snapshot.nodes[id].name for id in ids}
+    return [id for id, node in snapshot.nodes.items() if node.name in names] if names else []
+
+
 def affected_by(others: frozenset[Kind], kind: Kind | None = None) -> Affected:
     """Returns a callback for ``TableSpec.affected``, which decides which table rows to rebuild after a change.
 

@@ -29,7 +29,7 @@ from tui.views.tables.cells import (
 )
 from tui.views.tables.groups import stack_key
 from tui.views.tables.load import load_measures, metric_columns
-from tui.views.tables.spec import ByStack, Column, Record, TableSpec
+from tui.views.tables.spec import ByStack, Column, Record, TableSpec, changed_nodes
 
 #: Errors up to this length go in the ERROR column; longer ones get their own rows below.
 MAX_INLINE_ERROR = 23
@@ -152,17 +152,17 @@ def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> set[K
     """Returns the keys of the task rows to rebuild after ``changes``, or ``None`` for all rows.
 
     If a task or service changed, all tasks of that service are rebuilt, because a task's row also depends on the
-    service's other tasks. If a node changed, all rows are rebuilt.
+    service's other tasks.
     """
-    keys: set[Key] = set()
+    if (nodes := changed_nodes(snapshot, changes)) is None:
+        return None
+    keys = {task.key for id in nodes for task in relations(snapshot).tasks_on(id)}
     for key in changes.keys:
         if key.kind is Kind.TASK:
             keys.add(key)
             task = snapshot.tasks.get(key.id)
             if task is not None:
                 keys |= {other.key for other in relations(snapshot).tasks_of(task.service_id)}
-        elif key.kind is Kind.NODE:
-            return None
         elif key.kind is Kind.SERVICE:
             keys |= {other.key for other in relations(snapshot).tasks_of(key.id)}
     return keys

@@ -6,15 +6,16 @@ The notes appear for objects that each node lists separately, such as containers
 from __future__ import annotations
 
 from collections.abc import Sequence
+from operator import attrgetter
 
-from backends.model import Kind, LinkState, Snapshot
-from backends.state.relations import relations
+from backends.model import Kind, LinkState, Node, Snapshot
+from backends.state.fold.draft import BY_NODE
+from backends.state.grouping import Memo
 from backends.util.wording import listing
 from tui.text.ago import plural
 from tui.text.fit import cut_line, fit, line_width
 from tui.text.span import Line
-from tui.views.details.machines.access import blocked_nodes, missing_line
-from tui.views.details.objects import all_of, is_connected
+from tui.views.details.machines.access import blocked_nodes, missing, missing_line
 from tui.views.locations import Location
 from tui.views.render import RenderContext
 
@@ -33,14 +34,13 @@ def coverage_note(ctx: RenderContext, location: Location, lead: str = "on ") -> 
     snapshot = ctx.snapshot
     if len(snapshot.nodes) < 2 or (location.scope and location.scope[-1].kind is Kind.NODE):
         return ""
-    live = sum(1 for i, link in snapshot.links.items() if i in snapshot.nodes and link.state is LinkState.LIVE)
-    return f"{lead}{1 + live} of {len(snapshot.nodes)} nodes"
+    return f"{lead}{len(snapshot.nodes) - len(_not_live(snapshot)):,} of {len(snapshot.nodes):,} nodes"
 
 
 def coverage_gaps(ctx: RenderContext) -> str:
     """Returns a summary of why some nodes are not connected, such as ``1 down, 1 without SSH``."""
     snapshot = ctx.snapshot
-    down = sum(node.state == "down" and not is_connected(snapshot, node.id) for node in snapshot.nodes.values())
+    down = sum(node.state == "down" for node in _not_live(snapshot))
     counts = {"down": down, "without SSH": len(blocked_nodes(ctx))}
     return ", ".join(f"{count:,} {label}" for label, count in counts.items() if count)
 
@@ -52,31 +52,21 @@ def unconnected_rows(ctx: RenderContext, location: Location, kind: Kind, cells: 
     SSH login input come first, then those with errors.
     """
     snapshot = ctx.snapshot
-    rows: list[tuple[int, str, tuple[Line, Line]]] = []
-    never_connected: list[str] = []
-    for node in snapshot.nodes.values():
-        link = snapshot.links.get(node.id)
-        if node.id == snapshot.node_id or (link is not None and link.state is LinkState.LIVE):
-            continue
-        if not _concerns(node.id, location):
-            continue
-        if link is None:
-            never_connected.append(node.name)
-            continue
-        rank, message, key = missing_line(node, ctx, _object_count(node.id, snapshot, kind), kind.value)
-        rows.append((rank, node.name, (message, key)))
-    rows.sort(key=lambda row: row[:2])
+    nodes = [node for node in _not_live(snapshot) if _concerns(node.id, location)]
+    never_connected = [node.name for node in nodes if node.id not in snapshot.links]
+    rows = sorted((node for node in nodes if node.id in snapshot.links), key=lambda node: missing(node.id, ctx).rank)
     limit = MAX_ROWS if cells >= _NARROW else _MAX_ROWS_NARROW
     shown = rows if len(rows) <= limit else rows[: limit - 1]
-    out = [_fitted(message, key, cells) for _, _, (message, key) in shown]
+    notes = (missing_line(node, ctx, _object_count(node.id, snapshot, kind), kind.value) for node in shown)
+    out = [_fitted(message, key, cells) for message, key in notes]
     if len(rows) > len(shown):
         text = f"  {plural(len(rows) - len(shown), 'more node')}"
         out.append(_fitted(((text, "muted"),), ctx.key_hint("2", "list nodes"), cells))
     if never_connected:
-        names = ", ".join(sorted(never_connected)[:MAX_ROWS]) + (
+        names = ", ".join(never_connected[:MAX_ROWS]) + (
             f" and {len(never_connected) - MAX_ROWS} more" if len(never_connected) > MAX_ROWS else ""
         )
-        any_up = any(node.state != "down" and node.name in never_connected for node in snapshot.nodes.values())
+        any_up = any(node.state != "down" for node in nodes if node.id not in snapshot.links)
         state = "not connected" + (" yet" if ctx.ssh_enabled else ", SSH is off" if any_up else "")
         state = "not recorded" if ctx.replay else state
         out.append(cut_line((("? ", "muted"), (f"{state}: {names}", "muted")), cells))
@@ -86,13 +76,26 @@ def unconnected_rows(ctx: RenderContext, location: Location, kind: Kind, cells: 
 def unconnected_summary(ctx: RenderContext, location: Location, what: str, cells: int) -> Sequence[Line]:
     """Renders one note for all nodes that are not connected, such as ``no events from worker-1 (not connected)``."""
     snapshot = ctx.snapshot
-    missing = [id for id in snapshot.nodes if _concerns(id, location) and not is_connected(snapshot, id)]
-    if not missing:
+    ids = [node.id for node in _not_live(snapshot) if _concerns(node.id, location)]
+    if not ids:
         return ()
-    names = listing(sorted(map(snapshot.node_name, missing)), 2)
+    names = listing(sorted(map(snapshot.node_name, ids)), 2)
     text = f"no {what} from {names} (not {'recorded' if ctx.replay else 'connected'})"
     key = ctx.key_hint("A", "connect") if blocked_nodes(ctx) else ctx.key_hint("2", "list nodes")
     return (_fitted((("? ", "muted"), (text, "muted")), key, cells),)
+
+
+def _not_live(s: Snapshot) -> list[Node]:
+    """Returns the other nodes whose engine is not connected, by name."""
+
+    def build() -> list[Node]:
+        live = {s.node_id, *[id for id, link in s.links.items() if link.state is LinkState.LIVE]}
+        return sorted([node for id, node in s.nodes.items() if id not in live], key=attrgetter("name"))
+
+    return _NOT_LIVE.get(s, (s.nodes, s.links, s.engine), build)
+
+
+_NOT_LIVE: Memo[list[Node]] = Memo()
 
 
 def _concerns(node_id: str, location: Location) -> bool:
@@ -101,9 +104,11 @@ def _concerns(node_id: str, location: Location) -> bool:
 
 
 def _object_count(node_id: str, snapshot: Snapshot, kind: Kind) -> int:
-    if kind is Kind.CONTAINER:
-        return len(relations(snapshot).containers_on(node_id))
-    return sum(item.node_id == node_id for item in all_of(snapshot, kind).values() if kind is not Kind.NETWORK)
+    return (
+        len(BY_NODE[kind].ids(snapshot, node_id))
+        if kind is not Kind.NETWORK and (kind, node_id) in snapshot.listed_on
+        else 0
+    )
 
 
 def _fitted(message: Line, key: Line, cells: int) -> Line:

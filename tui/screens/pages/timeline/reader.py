@@ -22,7 +22,7 @@ from tui.widgets.frame import states
 #: Seconds between refreshes while the cluster is changing, and while it is idle. A refresh runs commands on the nodes.
 MIN_INTERVAL, MAX_INTERVAL = 5.0, 60.0
 #: Maximum share of the time that is spent reading.
-_TIME_SHARE = 0.1
+TIME_SHARE = 0.1
 
 
 class TimelineParts(Protocol):
@@ -48,7 +48,13 @@ async def until_loaded(ui: PageUi) -> None:
 
 
 async def readings(
-    ui: PageUi, since: float, until: float, *, node_logs: bool, on_problem: Callable[[str], object]
+    ui: PageUi,
+    since: float,
+    until: float,
+    *,
+    node_logs: bool,
+    partial: bool = True,
+    on_problem: Callable[[str], object],
 ) -> AsyncIterator[Timeline]:
     """Loads the cluster's incidents between ``since`` and ``until``. Yields partial timelines as the nodes respond, and
     the complete timeline last.
@@ -65,7 +71,14 @@ async def readings(
         on_problem(error.with_hint)
     journal, clock = ui.session.journal, ui.session.clock
     reading = read_timeline(
-        ui.cluster, since, until, journal=journal, recording=recording, node_logs=node_logs, clock=clock
+        ui.cluster,
+        since,
+        until,
+        journal=journal,
+        recording=recording,
+        node_logs=node_logs,
+        partial=partial,
+        clock=clock,
     )
     try:
         async with aclosing(reading):
@@ -156,7 +169,7 @@ class TimelineReader:
                 await self._read()
             if self._ui.session.replay is not None:
                 return
-            pause = min(max(MIN_INTERVAL, (time.monotonic() - started) / _TIME_SHARE), MAX_INTERVAL)
+            pause = min(max(MIN_INTERVAL, (time.monotonic() - started) / TIME_SHARE), MAX_INTERVAL)
             await self._wait(pause, nodes, activity)
 
     async def _wait(self, pause: float, nodes: frozenset[str], activity: object) -> None:

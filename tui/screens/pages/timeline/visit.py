@@ -11,7 +11,7 @@ from backends.model import Key
 from backends.state.findings import findings
 from backends.util.errors import BackendError
 from tui.actions.keys.input_guard import InputGuard
-from tui.screens.pages.timeline.reader import MAX_INTERVAL, TimelineUi, readings, until_loaded
+from tui.screens.pages.timeline.reader import MAX_INTERVAL, TIME_SHARE, TimelineUi, readings, until_loaded
 from tui.views.details.timeline.axis import DEFAULT_SPAN, MAX_SPAN
 from tui.views.overview.last_visit import last_visit, save_visit, visit_paths
 from tui.views.overview.recap import Recap
@@ -46,16 +46,18 @@ async def follow_visit(ui: VisitUi, show: Callable[[Recap], None], is_shown: Cal
 
     async def read(end: float) -> bool:
         try:
-            timelines = [each async for each in readings(ui, since, end, node_logs=False, on_problem=_log.warning)]
+            reading = readings(ui, since, end, node_logs=False, partial=False, on_problem=_log.warning)
+            timelines = [each async for each in reading]
         except BackendError as error:
             _log.warning("The incidents since the last visit could not be read: %s", error)
             return False
         show(Recap(timelines[-1], since == visited))
         return True
 
-    seen, due = problems(), until
+    seen = problems()
     if not await read(until):
         return
+    due = until + (session.clock() - until) / TIME_SHARE
     looked, saved, was_shown = until, None, False
     while True:
         keys, was_shown = ui.input_guard.count, was_shown or is_shown()
@@ -65,7 +67,8 @@ async def follow_visit(ui: VisitUi, show: Callable[[Recap], None], is_shown: Cal
         started = session.clock()
         seen |= (current := problems() if ui.on_screen else seen)
         if seen != current and started >= due and is_shown():
-            seen, due = current if await read(started) else seen, started + MAX_INTERVAL
+            seen = current if await read(started) else seen
+            due = started + max(MAX_INTERVAL, (session.clock() - started) / TIME_SHARE)
         await asyncio.sleep(CHECK_INTERVAL)
         if ui.on_screen and ui.input_guard.count != keys:
             looked = started

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from backends.model import Link, LinkState, Node
 from backends.model.snapshot import AccessMethod
@@ -232,44 +232,55 @@ def host_label(host: str, ctx: RenderContext) -> str:
 # -- notices below a list -------------------------------------------------------------------------------
 
 
-def missing_line(node: Node, ctx: RenderContext, cached: int = 0, noun: str = "") -> tuple[int, Line, Line]:
-    """Explains why a table has no live data from ``node``. Returns (sort order, message, keyboard hint).
+class Missing(NamedTuple):
+    """Why a table has no live data from a node."""
 
-    ``cached`` says what old data is still shown, such as ``5 containers``.
-    """
-    link, access_status = ctx.snapshot.links.get(node.id), ctx.access_status.get(node.id)
+    rank: int
+    symbol: str
+    why: str
+    key: str = ""
+    action: str = ""
 
-    def row(symbol: str, why: str) -> Line:
-        return line(bullet(symbol), (f"{node.name}  ", "err" if symbol == "fail" else ""), why)
 
+def missing_line(node: Node, ctx: RenderContext, cached: int = 0, noun: str = "") -> tuple[Line, Line]:
+    """Returns a message and a key hint. The table still shows ``cached`` objects called ``noun`` from the node."""
+    _, symbol, why, key, action = missing(node.id, ctx, cached, noun)
+    message = line(bullet(symbol), (f"{node.name}  ", "err" if symbol == "fail" else ""), why)
+    return message, ctx.key_hint(key, action) if key else ()
+
+
+def missing(node_id: str, ctx: RenderContext, cached: int = 0, noun: str = "") -> Missing:
+    link, access_status = ctx.snapshot.links.get(node_id), ctx.access_status.get(node_id)
     if ctx.replay and (link is None or link.state is not LinkState.STALE):
-        return 1, row("unknown", f"not recorded: {_as_clause(link.problem if link else '') or 'not connected'}"), ()
+        return Missing(1, "unknown", f"not recorded: {_as_clause(link.problem if link else '') or 'not connected'}")
     if link is None:
-        return 4, row("unknown", "not connected yet"), ()
+        return Missing(4, "unknown", "not connected yet")
     problem = access_status.problem if access_status is not None else None
     if access_status is not None and access_status.relay is not None and link.state is not LinkState.STALE:
         if access_status.relay.phase != "failed":
-            return 3, row("changing", "starting the relay service"), ()
-        return 1, row("fail", f"relay failed: {access_status.relay.reason or problem}"), ctx.key_hint("t", "retry")
-    obstacle = access_status.obstacle if access_status is not None and is_blocked(node.id, ctx) else None
+            return Missing(3, "changing", "starting the relay service")
+        return Missing(1, "fail", f"relay failed: {access_status.relay.reason or problem}", "t", "retry")
+    obstacle = access_status.obstacle if access_status is not None and is_blocked(node_id, ctx) else None
     if obstacle is not None and not isinstance(problem, errors.HostKeyChanged):
-        return 0, row("look", f"not connected: {obstacle.reason}"), ctx.key_hint("A", "connect")
+        return Missing(0, "look", f"not connected: {obstacle.reason}", "A", "connect")
     if _phase(access_status) == "asking":
-        return 0, row("look", f"needs {awaited_input(access_status, ctx)}"), ctx.key_hint("A", "open")
+        return Missing(0, "look", f"needs {awaited_input(access_status, ctx)}", "A", "open")
     if link.state is LinkState.CONNECTING:
-        return 3, row("changing", "connecting"), ()
+        return _CONNECTING
     if isinstance(problem, errors.HostKeyChanged):
-        return 1, row("fail", "not connected: its host key has changed."), ctx.key_hint("K", "show keys")
+        return Missing(1, "fail", "not connected: its host key has changed.", "K", "show keys")
     if isinstance(problem, errors.HostKeyUnknown):
-        return 1, row("fail", "not connected: its host key is unknown."), ctx.key_hint("t", "verify")
+        return Missing(1, "fail", "not connected: its host key is unknown.", "t", "verify")
     if link.state is LinkState.STALE:
         when = link.fresh or link.since
         verb = "is" if cached == 1 else "are"
         old = f" Its {plural(cached, noun)} {verb} shown as of {clock(when, ctx.now)}." if cached else ""
         since = duration(int(max(0.0, ctx.now - when)))
-        return 2, row("unknown", f"no response for {since}.{old}"), () if ctx.replay else ctx.key_hint("t", "retry now")
-    why = _as_clause(str(problem or link.problem) or "no response")
-    return 1, row("fail", f"unreachable: {why}"), ctx.key_hint("t", "retry")
+        return Missing(2, "unknown", f"no response for {since}.{old}", "" if ctx.replay else "t", "retry now")
+    return Missing(1, "fail", f"unreachable: {_as_clause(str(problem or link.problem) or 'no response')}", "t", "retry")
+
+
+_CONNECTING = Missing(3, "changing", "connecting")
 
 
 def link_notes(ctx: RenderContext, *, linked: bool = False) -> list[Line]:

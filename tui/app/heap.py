@@ -1,0 +1,75 @@
+"""Keeps the garbage collector's pauses short, by freezing long-lived objects so that it skips them."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import time
+
+#: Seconds to wait for Textual to release a closed cluster's widgets, before they are collected.
+RELEASE_DELAY = 2.0
+#: What survives a collection that takes this many seconds is frozen. A large swarm adds a million objects.
+SLOW = 0.01
+#: Frozen objects may become garbage, so all are scanned this many seconds later, once no key was pressed for a while.
+SWEEP_DELAY, _IDLE = 600.0, 10.0
+
+
+class Heap:
+    def __init__(self) -> None:
+        self._sweep_timer: asyncio.TimerHandle | None = None
+        self._may_freeze = True
+        self._started = self._last_key = 0.0
+
+    def start(self) -> None:
+        """Freezes the objects of start-up, and enables the collector."""
+        self._loop = asyncio.get_running_loop()
+        if self._may_freeze:
+            gc.freeze()
+        if self._on_collection not in gc.callbacks:
+            gc.callbacks.append(self._on_collection)
+        gc.enable()
+
+    def stop(self) -> None:
+        if self._on_collection in gc.callbacks:
+            gc.callbacks.remove(self._on_collection)
+        self._may_freeze = False
+        if self._sweep_timer is not None:
+            self._sweep_timer.cancel()
+
+    def on_key(self) -> None:
+        self._last_key = time.monotonic()
+
+    def release(self) -> None:
+        """Lets the objects of a closed cluster be collected."""
+        gc.unfreeze()
+        self._may_freeze = False
+        self._sweep_in(RELEASE_DELAY)
+
+    def _on_collection(self, phase: str, _: dict[str, int]) -> None:
+        """Runs on whichever thread has triggered the collection."""
+        if phase == "start":
+            self._started = time.thread_time()
+        elif self._may_freeze and time.thread_time() - self._started > SLOW and not self._loop.is_closed():
+            self._loop.call_soon_threadsafe(self._freeze)
+
+    def _freeze(self) -> None:
+        if self._may_freeze:
+            gc.freeze()
+            if self._sweep_timer is None:
+                self._sweep_in(SWEEP_DELAY)
+
+    def _sweep_in(self, seconds: float) -> None:
+        if self._sweep_timer is not None:
+            self._sweep_timer.cancel()
+        self._sweep_timer = asyncio.get_running_loop().call_later(seconds, self._sweep)
+
+    def _sweep(self) -> None:
+        if self._may_freeze and time.monotonic() - self._last_key < _IDLE:
+            self._sweep_in(_IDLE)
+            return
+        if self._may_freeze:
+            gc.unfreeze()
+        self._sweep_timer, self._may_freeze = None, False
+        gc.collect()
+        gc.freeze()
+        self._may_freeze = True
