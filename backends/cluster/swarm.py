@@ -19,6 +19,7 @@ from backends.model.access.relay_service import RelayPolicy
 from backends.model.api import Capability, Engine, ExecRequest, ExecSession, Interest, LinkProvider, NodeLink
 from backends.nodes.relay.provider import RelayProvider
 from backends.nodes.ssh_provider import Machines
+from backends.state.feed.queries import MANY_NODES
 from backends.state.relations import node_of
 from backends.util.errors import BackendError, Unreachable
 
@@ -281,6 +282,10 @@ class SwarmCluster(EngineCluster):
         self.relay_service.on_changes(changes)
         if not changes.kinds.isdisjoint((Kind.NODE, Kind.ENGINE)):
             self._sync_nodes()
+        if Kind.NODE in changes.kinds and len(self._links) >= MANY_NODES:  # they are retried rarely otherwise
+            for node in filter(None, (self.snapshot.nodes.get(key.id) for key in changes.keys)):
+                if node.state == "ready":
+                    self.feed_retry(node.id)
         if self._may_switch and (Kind.NODE in changes.kinds or changes.links):
             self._failover.update(self.snapshot)
 

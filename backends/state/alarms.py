@@ -260,7 +260,8 @@ def advance(state: Alarms, snapshot: Snapshot, events: Sequence[Event], now: flo
         alarm = new if old is None else _merge(old, new)
         if not alarm.preexisting and alarm.fired_at is None:
             fires_at = max(alarm.since + rule.wait, state.mutes.get(id, 0.0))
-            alarm = replace(alarm, due=now >= alarm.since + rule.wait)
+            if (due := now >= alarm.since + rule.wait) != alarm.due:
+                alarm = replace(alarm, due=due)
             if now < fires_at:
                 next_check = min(next_check, fires_at)
             elif not alarm.muted and not rule.excludes(alarm.name):

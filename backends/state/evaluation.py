@@ -12,8 +12,8 @@ from typing import NamedTuple, cast
 
 from backends.model import EMPTY, Key, Kind, Node, Service, Snapshot, Task
 from backends.state.grouping import differing
-from backends.state.relations import relations
-from backends.state.service_health import ServiceHealth, service_health
+from backends.state.relations import TASKS_BY_SERVICE, relations
+from backends.state.service_health import Problem, ServiceHealth, counts_agree, service_health
 
 
 def services_health(snapshot: Snapshot, now: float) -> Mapping[str, ServiceHealth]:
@@ -61,14 +61,25 @@ class _ServiceHealthCache:
         self._seen = _Sources.of(EMPTY)
         self._all: Mapping[str, ServiceHealth] = {}
         self._inputs: dict[str, tuple[Service, tuple[Task, ...] | None, bool]] = {}
+        self._tasks: dict[str, tuple[Task, ...]] = {}
         self._expiry: dict[str, float] = {}
         self._until = inf
+        self._results: list[tuple[_Sources, float, Mapping[str, ServiceHealth]]] = []
+        """The last ones that were used. The screen asks about an older snapshot than the alarms do."""
 
     def of(self, snapshot: Snapshot, now: float) -> Mapping[str, ServiceHealth]:
-        s, old, sources = snapshot, self._seen, _Sources.of(snapshot)
-        # Every container event changes ``as_of``, so that alone is no reason to look.
-        if all(map(is_, sources[:-1], old)) and now < self._until:
-            return self._all
+        sources = _Sources.of(snapshot)
+        for at, (seen, until, health) in enumerate(self._results):
+            # Every container event changes ``as_of``, so that alone is no reason to look.
+            if all(map(is_, sources[:-1], seen)) and now < until:
+                self._results.insert(0, self._results.pop(at))
+                return health
+        self._update(snapshot, sources, now)
+        self._results = [(sources, self._until, self._all), *self._results[:2]]
+        return self._all
+
+    def _update(self, s: Snapshot, sources: _Sources, now: float) -> None:
+        old = self._seen
         outdated = self._on_changed_nodes(s) if s.nodes is not old.nodes else set()
         if now >= self._until:
             outdated.update(id for id, until in self._expiry.items() if now >= until)
@@ -77,15 +88,20 @@ class _ServiceHealthCache:
         services, tasks_of, read_of = s.services, relations(s).tasks_of, s.tasks_of
         all_tasks, all_counts = sources.all_tasks, sources.all_counts
         as_of = cast("Mapping[tuple[Kind, str], float]", s.as_of)  # a plain tuple is faster to build than a Key
-        for id in (suspects := _suspects(old, sources) | outdated):
+        suspects = _suspects(old, sources) | outdated
+        if s.tasks is not old.tasks:
+            suspects.update(TASKS_BY_SERVICE.changed(s, self._tasks))
+        for id in suspects:
             if (service := services.get(id)) is None:
-                self._inputs.pop(id, None)
-                self._expiry.pop(id, None)
+                for known in (self._inputs, self._tasks, self._expiry):
+                    known.pop(id, None)
                 continue
             tasks, newer = None, False
             if all_tasks or id in read_of:
                 tasks, read = tasks_of(id), max(all_tasks, read_of.get(id, 0.0))
+                self._tasks[id] = tasks
                 newer = service.has_counts and (all_counts > read or as_of.get((Kind.SERVICE, id), 0.0) > read)
+                newer = newer and not counts_agree(service, tasks)
             inputs = (service, tasks, newer)
             if id in self._inputs and id not in outdated and all(map(is_, inputs, self._inputs[id])):
                 continue
@@ -97,33 +113,32 @@ class _ServiceHealthCache:
             else:
                 self._expiry[id] = health.until
         if new or len(self._all) != len(services):
-            self._all = dict(zip(services, map({**self._all, **new}.__getitem__, services), strict=True))
+            self._all = {**self._all, **new}
+            if len(self._all) != len(services):
+                self._all = {id: self._all[id] for id in services}
         if suspects:
             self._until = min(self._expiry.values(), default=inf)
         self._seen = sources
-        return self._all
 
     def _on_changed_nodes(self, s: Snapshot) -> set[str]:
         """Returns the services that may depend on a changed node.
 
-        Only a global service, or one with tasks that is not healthy, looks beyond the nodes of its own tasks.
+        Only a global service, or a restart that a node's drain could explain, looks beyond the nodes of its own tasks.
         """
         nodes = differing(self._seen.nodes, s.nodes)
         if not nodes <= s.nodes.keys():
             return set(self._inputs)
         return {task.service_id for id in nodes for task in relations(s).tasks_on(id)}.union(
             id
-            for id, (service, tasks, _) in self._inputs.items()
-            if service.mode.is_global or (tasks and self._all[id].state != "healthy")
+            for id, health in self._all.items()
+            if self._inputs[id][0].mode.is_global or Problem.RESTARTING in [slot.problem for slot in health.slots]
         )
 
 
 def _suspects(old: _Sources, new: _Sources) -> set[str]:
-    """Returns the services whose spec, counts or tasks may differ between two snapshots."""
+    """Returns the services whose spec, counts or time of reading may differ between two snapshots."""
     if (old.all_tasks, old.all_counts) != (new.all_tasks, new.all_counts):
         return {*old.services, *new.services}
     ids = differing(old.services, new.services) | differing(old.tasks_of, new.tasks_of)
     ids.update(key.id for key in differing(old.as_of, new.as_of) if key.kind is Kind.SERVICE)
-    for id in differing(old.tasks, new.tasks):
-        ids.update(tasks[id].service_id for tasks in (old.tasks, new.tasks) if id in tasks)
     return ids

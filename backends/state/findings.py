@@ -29,8 +29,8 @@ _CA_SOON = 30 * 86400.0
 #: A service that is still starting gets a warning once its tasks have not changed for this many seconds.
 _SLOW_START = 120.0
 #: The exact address count is skipped for a network whose estimated usage is below this fraction. The estimate errs
-#: on the high side, and the value is well below the warning threshold.
-_LOW_USAGE = 0.6
+#: on the high side, and the value is below the warning threshold.
+_LOW_USAGE = 0.7
 
 
 class Finding(Struct, frozen=True):

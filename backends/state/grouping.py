@@ -65,6 +65,10 @@ class Grouping(Generic[V]):
         """
         return self._index(snapshot).ids.get(name, ())
 
+    def changed(self, snapshot: Snapshot, known: Mapping[str, tuple[V, ...]]) -> Iterable[str]:
+        """Returns at least those groups for which ``of()`` would no longer return the tuple in ``known``."""
+        return compress(known, map(is_not, known.values(), map(self._index(snapshot).resolved.get, known)))
+
     def sizes(self, snapshot: Snapshot) -> dict[str, int]:
         ids = self._index(snapshot).ids
         return dict(zip(ids, map(len, ids.values()), strict=True))
@@ -83,18 +87,32 @@ class _Index(Generic[V]):
 
     def __init__(self, names: Callable[[V], Iterable[str]]) -> None:
         self._names = names
+        self._reset()
+
+    def _reset(self) -> None:
         self.source: Mapping[str, V] = {}
         self.ids: dict[str, dict[str, None]] = {}
         self.resolved: dict[str, tuple[V, ...]] = {}
         self._newest: Mapping[str, V] = self.source
         self._written: set[str] = set()
-        """IDs of the objects that may have changed since the index was last updated."""
+        """IDs of the objects that may differ between ``source`` and ``_newest``."""
+        self._other: Mapping[str, V] | None = None
+        """The last mapping that was asked for although it was not the newest, such as the one on screen."""
+        self._since_other: set[str] = set()
 
     def advance(self, source: Mapping[str, V]) -> None:
         old = self.source
-        written = self._written
-        if source is not self._newest and old:
-            written = differing(old, source)
+        if source is self._newest:
+            written, self._written = self._written, set()
+            self._since_other |= written
+            if self._other is None or len(self._since_other) * 2 > len(source):
+                self._other, self._since_other = None, set()
+        else:
+            written = self._since_other if source is self._other else differing(old, source) if old else set()
+            self._other, self._since_other = source, set()
+            self._written |= written
+            if not old:
+                self._newest, self._written, self._other = source, set(), None
         if not old or len(written) * 2 > len(source):
             self.ids.clear()
             self.resolved.clear()
@@ -104,8 +122,7 @@ class _Index(Generic[V]):
         else:
             for key in written:
                 self._move(key, old.get(key), source.get(key))
-        self.source = self._newest = source
-        self._written = set()
+        self.source = source
 
     def _move(self, key: str, old: V | None, new: V | None) -> None:
         if old is new:
@@ -124,11 +141,13 @@ class _Index(Generic[V]):
         """Records the IDs of the objects that differ between the mappings ``old`` and ``new``, so that the next lookup
         has to reindex only those objects.
         """
-        if old is self._newest:
+        if old is self.source:
+            self._newest, self._written = new, set(ids)
+        elif old is self._newest:
             self._newest = new
             self._written.update(ids)
             if len(self._written) > len(new) + 64:
-                self.advance({})
+                self._reset()
 
 
 def replaced(snapshot: Snapshot, old: Mapping[str, Any], new: Mapping[str, Any], ids: Collection[str]) -> None:

@@ -60,7 +60,7 @@ class Relations(Struct, frozen=True):
 
     def tasks_of(self, service_id: str) -> tuple[Task, ...]:
         """Returns a service's tasks, sorted by slot (by node for global services) and then newest first."""
-        return _TASKS_BY_SERVICE.of(self.snapshot, service_id)
+        return TASKS_BY_SERVICE.of(self.snapshot, service_id)
 
     def tasks_on(self, node_id: str) -> tuple[Task, ...]:
         """Returns a node's tasks, including ended ones, sorted by service and slot."""
@@ -194,7 +194,7 @@ class Relations(Struct, frozen=True):
         containers = self.containers_in(network)
         return _ADDRESSES.get(
             self.snapshot,
-            (network, services, tasks, containers, nodes),
+            (network, services, tasks, containers, nodes if tasks is None or network.ingress else None),
             lambda: address_use(network, services, tasks, containers, nodes),
             id=network.id,
         )
@@ -203,7 +203,8 @@ class Relations(Struct, frozen=True):
     def fullness(self) -> Mapping[str, float]:
         """Estimated fraction of each network's IPv4 addresses that are in use, by network ID.
 
-        Much cheaper than the exact count from ``addresses()``. On a worker, it misses the addresses of swarm tasks.
+        Much cheaper than the exact count from ``addresses()``, and not lower, except that on a worker it misses the
+        addresses of swarm tasks.
         """
         s = self.snapshot
 
@@ -211,10 +212,12 @@ class Relations(Struct, frozen=True):
             sizes = _SIZES.get(
                 s, (s.networks,), lambda: {n.id: size for n in s.networks.values() if (size := rough_size(n))}
             )
-            counts = dict.fromkeys(sizes, 0)
+            counts, virtual = dict.fromkeys(sizes, 0), dict.fromkeys(sizes, 0)
             for service in s.services.values():
                 for id in [v.network_id for v in service.virtual_ips] or [n.id for n in self.networks_of(service)]:
-                    counts[id] = counts.get(id, 0) + 1 + service.running
+                    if id in sizes:
+                        counts[id] += service.running
+                        virtual[id] += 1
             for id, count in _LIVE_TASKS.sizes(s).items():
                 if count > counts.get(id, count):
                     counts[id] = count
@@ -222,7 +225,7 @@ class Relations(Struct, frozen=True):
                 counts[id] = counts.get(id, 0) + count
             nodes, networks = len(s.nodes), s.networks
             return {
-                id: ((used := counts[id]) + (nodes if nodes < used or networks[id].ingress else used)) / size
+                id: (virtual[id] + (used := counts[id]) + (nodes if networks[id].ingress else min(nodes, used))) / size
                 for id, size in sizes.items()
             }
 
@@ -330,7 +333,7 @@ def _held_by(container: Container) -> Iterable[str]:
     return (*volumes, f"image:{container.node_id}/{container.image_id}")
 
 
-_TASKS_BY_SERVICE: Grouping[Task] = Grouping("tasks", lambda t: (t.service_id,), _by_slot)
+TASKS_BY_SERVICE: Grouping[Task] = Grouping("tasks", lambda t: (t.service_id,), _by_slot)
 _TASKS_BY_NODE: Grouping[Task] = Grouping(
     "tasks", lambda t: (t.node_id,) if t.node_id else (), lambda t: (t.service_id, *_by_slot(t))
 )

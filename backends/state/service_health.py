@@ -116,7 +116,7 @@ def service_health(
     # Docker counts every task last reported as running, and for a global service those told to run.
     running, shown = service.running, (service.running, service.desired if service.has_counts else desired)
     if tasks is not None:
-        reported = sum(t.state == "running" and t.iteration == service.iteration for t in tasks)
+        reported = _reported(service, tasks)
         running = sum(slot.up is not None for slot in slots)
         if not counts_newer:
             shown = (reported, sum(t.desired_state == "running" for t in tasks))
@@ -154,6 +154,15 @@ def service_health(
         reason = f"{health.reason}; Docker still counts {plural(lost, 'task')} on a down node"
         health = replace(health, reason=reason, lost=min(lost, shown[0] - running))
     return health
+
+
+def _reported(service: Service, tasks: Sequence[Task]) -> int:
+    return sum([t.state == "running" and t.iteration == service.iteration for t in tasks])
+
+
+def counts_agree(service: Service, tasks: Sequence[Task]) -> bool:
+    """Returns whether ``service_health`` has the same result with and without ``counts_newer``."""
+    return service.mode is not Mode.GLOBAL and service.running == _reported(service, tasks)
 
 
 def _is_lost(task: Task, nodes: Mapping[str, Node]) -> bool:

@@ -159,7 +159,8 @@ class Store:
         loop = asyncio.get_running_loop()
         if not self._waiting:
             loop.call_later(_BATCH_DELAY, self._apply_waiting)
-        self._waiting.append((item, result := loop.create_future()))
+        result: asyncio.Future[FoldResult] = loop.create_future()
+        self._waiting.append((item, result))
         return await result
 
     def _apply_waiting(self) -> None:

@@ -35,7 +35,7 @@ def _wait(app: TerminalProgram, pattern: str, meanwhile: Callable[[], object] = 
 
 
 def _keys(times: list[float]) -> str:
-    return f"{measure.percentile(times, 0.5):.0f}, {measure.percentile(times, 0.95):.0f} ms"
+    return ", ".join(f"{measure.percentile(times, part):,.0f}" for part in (0.5, 0.95, 1)) + " ms"
 
 
 def _idle(app: TerminalProgram) -> str:
@@ -62,7 +62,7 @@ def _rows(folder: Path, nodes: int) -> Iterator[tuple[str, str]]:
         early: list[float] = []
         everything = _wait(app, f"━ {sizes['tasks']:,} ", lambda: early.extend(measure.press(app, DNET, 20)))
         yield "containers of all nodes", f"{everything - app.started:.1f} s"
-        yield "keys until then (median, p95)", _keys(early)
+        yield "keys until then (median, p95, slowest)", _keys(early)
         times = measure.press(app, DNET, _KEYS)
         for key, title in _LISTS.items():
             app.send(key.encode())

@@ -323,3 +323,19 @@ def test_the_cursor_can_always_be_seen(steps: list[str], random: Any) -> None:
         rows = text(listing)
         assert len(rows) == 8
         assert any(row.startswith("▌") for row in rows) == bool(world.things)
+
+
+def test_a_long_list_measures_only_rows_near_the_screen_and_draws_the_same(monkeypatch: pytest.MonkeyPatch) -> None:
+    world = World(*(Thing(f"{n:04}", f"t{n:04}", error="broken" * (n % 3 == 0)) for n in range(1000)))
+
+    def walk() -> tuple[list[list[str]], int]:
+        listing, screens = listing_of(world, extra_lines=errors), []
+        for id in ("0009", "0999", "0990", "0500", "0501", "0510", "0000"):
+            go(listing, id)
+            screens.append(text(listing))
+        return screens, len(listing._under)
+
+    screens, measured = walk()
+    monkeypatch.setattr("tui.widgets.table_layout._ALL_COUNTED", 1000)
+    assert walk() == (screens, 1000)
+    assert measured < 150

@@ -11,6 +11,7 @@ import json
 import os
 import signal
 import tempfile
+import time
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
@@ -37,6 +38,8 @@ CHECK_INTERVAL = 1.0
 #: After a batch of more than ``FLOOD_EVENTS`` Docker events, the interval grows to ``FLOOD_CHECK_INTERVAL`` seconds.
 #: More than ``MAX_PENDING_EVENTS`` unchecked events are evaluated at once, before the event history drops them.
 FLOOD_CHECK_INTERVAL, FLOOD_EVENTS, MAX_PENDING_EVENTS = 3.0, 600, 3000
+#: So does it after a check that took this many seconds, as with thousands of problems.
+SLOW_CHECK = 0.04
 #: Timeout of the user's command in seconds, and how many may run concurrently.
 COMMAND_TIMEOUT, MAX_COMMANDS = 10.0, 4
 #: Maximum number of alarms listed in one message.
@@ -105,8 +108,10 @@ class AlarmWatcher:
         if cluster.snapshot.link.state is not LinkState.LIVE:
             return  # the events stay queued
         events, self._seen = cluster.events.after(self._seen), cluster.events.total
-        self._interval = FLOOD_CHECK_INTERVAL if len(events) > FLOOD_EVENTS else CHECK_INTERVAL
+        started = time.thread_time()
         self.state = advance(self.state, cluster.snapshot, events, now)
+        is_flood = len(events) > FLOOD_EVENTS or time.thread_time() - started > SLOW_CHECK
+        self._interval = FLOOD_CHECK_INTERVAL if is_flood else CHECK_INTERVAL
         if self.state.fired:
             from tui.views.tables.alarms import ALARMS
 
@@ -115,7 +120,7 @@ class AlarmWatcher:
             history.remember(replace(history.last_in_view("alarms"), cursor=newest, filter=""))
             self.notify(self.state.fired)
         if now < self.state.next < float("inf"):
-            self._schedule_check(max(CHECK_INTERVAL, self.state.next - now))
+            self._schedule_check(max(self._interval, self.state.next - now))
 
     # Notifications
 

@@ -134,10 +134,11 @@ class Collectors:
             ),
         )
         self.history.pin(interest.visible)
+        is_new = self._request != before or interest.all_load != self._on_screen.all_load
         self._on_screen = interest
         if self._request.traffic and not before.traffic:
             self.traffic.resume(time.time())
-        self._update_requests(everywhere=self._request != before)
+        self._update_requests(everywhere=is_new)
         if self._sync_timer is None:
             self._sync_nodes()
 

@@ -33,6 +33,8 @@ if TYPE_CHECKING:
 #: Seconds between reconnect attempts; the last value repeats. Since an attempt takes at most 2.5 s, a restored link
 #: reconnects within 5 s.
 BACKOFF = (0.2, 1.0, 2.0)
+#: Attempts per second that all lost links make together. More would keep other nodes waiting for their turn.
+_RETRY_RATE = 5
 
 
 class SshLink:
@@ -300,13 +302,17 @@ class SshLink:
         self._update_report(phase=LinkPhase.LOST, problem=problems.lost(self.target, error))
         if self._reconnect_task is None or self._reconnect_task.done():
             self._reconnect_task = asyncio.create_task(self._reconnect(), name=f"ssh {self.target} reconnect")
+            self._pool.reconnecting.add(self._reconnect_task)
+            self._reconnect_task.add_done_callback(self._pool.reconnecting.discard)
 
     async def _reconnect(self) -> None:
         """Retries connecting until it succeeds, the login or host key is rejected, or nobody needs the connection."""
         tries = 0
         await self._release_tunnel()
         while self.holders and self._connection is None and not self._closed and self.target not in self._pool.refusals:
-            pause = BACKOFF[min(tries, len(BACKOFF) - 1)]
+            pause = max(
+                BACKOFF[min(tries, len(BACKOFF) - 1)], len(self._pool.reconnecting) / _RETRY_RATE if tries else 0.0
+            )
             self._wake.clear()
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(pause):
@@ -361,6 +367,7 @@ class SshPool:
         self.gate = asyncio.Semaphore(max_concurrent)
         self.host_key_prompter = HostKeyPrompter(self.answers, self.known_hosts)
         self.refusals = Refusals()
+        self.reconnecting: set[asyncio.Task[None]] = set()
         self._links: dict[SshTarget, SshLink] = {}
         self._surveys: dict[object, asyncio.Task[LoginRecord]] = {}
         self._check_timer: asyncio.TimerHandle | None = None

@@ -15,6 +15,8 @@ from backends.util.errors import WrongEngine
 PREFETCH_AGE = 1.0
 #: Seconds by which an engine's clock must fall behind the known offset to count as set back.
 _STEP = 1.0
+#: An event that is up to this many seconds old may only have been delayed, by a busy engine or by dnet-tui.
+_DELAYED = 30.0
 #: Seconds to wait before believing that an engine has left the swarm. An engine that is shutting down also reports
 #: "not in a swarm" until its containers have exited, but it accepts no new connections. So the swarm's objects are
 #: dropped only when the engine accepts a new connection, or when this time has passed.
@@ -69,16 +71,22 @@ class EngineStatus:
         """Estimates the current time on the engine's clock. The estimate may be slightly behind that clock."""
         return self._clock.time() + (self._offset or 0.0)
 
-    def on_event(self, time: float) -> None:
-        """Checks a Docker event's timestamp. If it shows that the engine's clock was set back, schedules a reload of
-        the node's containers and other local objects.
+    def on_event(self, time: float) -> bool:
+        """Checks whether an event's timestamp suggests that the engine's clock was set back.
+
+        If so, returns ``True``, and schedules a measurement of the clock or a reload of the node's local objects.
         """
         offset = time - self._clock.time()
-        if self._offset is not None and offset < self._offset - _STEP:
+        if self._offset is None or offset >= self._offset - _STEP:
+            return False
+        if offset < self._offset - _DELAYED:
             self._set_offset(offset)
+        else:
+            self._schedule.mark([Dirty(Kind.ENGINE, "whole")], self._store.snapshot, self._clock.monotonic())
+        return True
 
-    def _set_offset(self, offset: float) -> None:
-        back = self._offset is not None and offset < self._offset - _STEP
+    def _set_offset(self, offset: float, round_trip: float = 0.0) -> None:
+        back = self._offset is not None and offset + round_trip < self._offset - _STEP
         self._offset = offset
         if back:
             self._store.apply([ClockChanged(self.engine_time() - _STEP, self.node_id, self._primary)])
@@ -109,7 +117,8 @@ class EngineStatus:
             raise error
         # The response is slightly old, so this underestimates the engine's time: an event may be applied twice, which
         # is harmless, but is never skipped.
-        self._set_offset(info.system_time - self._clock.time() if info.system_time else 0.0)
+        offset = info.system_time - self._clock.time() if info.system_time else 0.0
+        self._set_offset(offset, 2 * info.clock.error if info.clock else 0.0)
         may_be_stopping = self.may_be_stopping(info)
         self.problem = STOPPING if may_be_stopping else ""
         if may_be_stopping:

@@ -40,6 +40,8 @@ _log = logging.getLogger(__name__)
 FIRST_WAIT, MAX_WAIT, JITTER = 0.5, 4.0, 0.2
 #: Seconds until the next attempt after permission was denied, which only an administrator can fix.
 DENIED_WAIT = 10.0
+#: Attempts per second that the nodes of a large swarm make together if all keep failing.
+RETRY_RATE = 20
 #: Timeout in seconds for stopping the background tasks, and for closing the connection.
 CLOSE_TIMEOUT = 2.0
 
@@ -180,6 +182,8 @@ class Feed:
                 wait = DENIED_WAIT
             elif isinstance(problem, (BadAddress, Unsupported)):
                 wait = None
+            if wait is not None and attempt > 1:
+                wait = max(wait, self.schedule.background_interval / RETRY_RATE)
             self.wrong_engine = problem if isinstance(problem, WrongEngine) else None
             if isinstance(problem, Unreachable) and self.engine.endpoint.startswith("unix://"):
                 self._listener.went_down()

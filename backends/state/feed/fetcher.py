@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from itertools import pairwise
 from typing import TYPE_CHECKING, cast
 
@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from backends.model import Container, Image, Kind, Network, Swarm, Task, Value, Volume
 from backends.model.api import Engine
+from backends.state.evaluation import services_health
 from backends.state.feed.clock import YIELD_DELAY, Clock, clock_timeout
 from backends.state.feed.engine_status import EngineStatus
 from backends.state.feed.queries import EngineQuery
@@ -23,6 +24,7 @@ from backends.state.fold.inputs import (
     Listing,
     ManagerProblem,
     NetworkInspected,
+    Scope,
     SwarmReceived,
 )
 from backends.state.manager_problems import NO_LEADER, NO_RESPONSE
@@ -58,6 +60,8 @@ _SWARM_TIMEOUT, _MIN_RATE = 8.0, 200_000.0
 _SLOW_FOR = 60.0
 #: Number of objects from a list response that are merged into the snapshot per batch.
 _FOLD_BATCH_SIZE = 250
+#: A longer list of tasks is merged for this many services at a time.
+_MANY_TASKS, _SERVICES_PER_BATCH = 2000, 25
 
 
 class Fetcher:
@@ -253,11 +257,17 @@ class Fetcher:
             own = (dirty for dirty in folded.dirty if dirty.node_id == node_id)
             self._schedule.mark(own, self._store.snapshot, self._clock.monotonic())
             return changed  # only those of swarm objects are needed
-        for start, stop in pairwise((0, *range(_FOLD_BATCH_SIZE, count if batched else 0, _FOLD_BATCH_SIZE), None)):
-            folded = self._store.apply([replace(listing, start=start, stop=stop)])
+        bounds = pairwise((0, *range(_FOLD_BATCH_SIZE, count if batched else 0, _FOLD_BATCH_SIZE), None))
+        parts = [replace(listing, start=start, stop=stop) for start, stop in bounds]
+        if kind is Kind.TASK and listing.complete and count > _MANY_TASKS:
+            parts[:0] = _by_services(listing)
+        for part in parts:
+            folded = self._store.apply([part])
             self._schedule.mark(folded.dirty, folded.snapshot, self._clock.monotonic())
             changed += [key.id for key in folded.changes.keys if key.kind is kind]
-            if stop is not None:
+            if part is not parts[-1]:
+                if kind is Kind.TASK:
+                    services_health(folded.snapshot, self._clock.time())  # or the next frame evaluates them all
                 await self._clock.sleep(YIELD_DELAY)
             if self.status.node_id != node_id:
                 break  # the engine has joined or left a swarm: the rest is outdated
@@ -301,6 +311,19 @@ class Fetcher:
 
     def _bytes(self) -> int:
         return self._engine.request_stats.bytes
+
+
+def _by_services(listing: Listing) -> Iterator[Listing]:
+    """Splits a list of all tasks. The whole list must still follow, to remove the tasks of other services."""
+    groups: dict[str, list[Task]] = {}
+    for task in cast("Sequence[Task]", listing.items):
+        groups.setdefault(task.service_id, []).append(task)
+    ids = list(groups)
+    for start in range(0, len(ids), _SERVICES_PER_BATCH):
+        part = ids[start : start + _SERVICES_PER_BATCH]
+        yield replace(
+            listing, items=[task for id in part for task in groups[id]], scope=Scope(services=frozenset(part))
+        )
 
 
 def _describe_query(query: EngineQuery) -> str:

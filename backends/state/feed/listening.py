@@ -226,8 +226,8 @@ class EventListener:
         if self._clock.monotonic() <= self._replay_until:
             replayed = [e for e in events if e.time <= self._listed_until]
             events = [e for e in events if e.time > self._listed_until] if replayed else events
-        if newest is not None and (not replayed or newest > self._listed_until):
-            self._status.on_event(newest)
+        if newest is not None and (not replayed or newest > self._listed_until) and self._status.on_event(newest):
+            self._on_dirty()
         inputs = [EngineEvents(replayed, replay=True)] if replayed else []
         if events:
             inputs.append(EngineEvents(events))

@@ -6,7 +6,7 @@ Each mapping of the previous snapshot, such as its services, is copied only when
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import repeat
 from types import MappingProxyType
@@ -33,6 +33,7 @@ from backends.model import (
 )
 from backends.state.fold.inputs import LOCAL_KINDS, Dirty
 from backends.state.grouping import Grouping, replaced
+from backends.state.relations import TASKS_BY_SERVICE
 
 K = TypeVar("K")
 V = TypeVar("V")
@@ -121,6 +122,10 @@ class SnapshotDraft:
         The result can include objects that were removed or are on other nodes. The caller must filter those out.
         """
         return self._written[kind].union(BY_NODE[kind].ids(self.base, node_id))
+
+    def tasks_of(self, service_ids: Collection[str]) -> list[Task]:
+        ids = self._written[Kind.TASK].union(*(TASKS_BY_SERVICE.ids(self.base, id) for id in service_ids))
+        return [task for task in map(self.tasks.get, ids) if task is not None and task.service_id in service_ids]
 
     @property
     def containers(self) -> Mapping[str, Container]:

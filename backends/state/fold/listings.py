@@ -39,7 +39,7 @@ def fold_listing(draft: SnapshotDraft, listing: Listing) -> None:
     else:
         relabelled = _with_new_fingerprints(draft, listing) if listing.kind is Kind.SERVICE else ()
         _objects(draft, set_relays_aside(draft, listing))
-        for task in [task for task in draft.tasks.values() if task.service_id in relabelled] if relabelled else ():
+        for task in draft.tasks_of(relabelled) if relabelled else ():
             if (safe := _redacted(draft, task)) is not task:
                 draft.put(Kind.TASK, task.id, safe)
     draft.touch(listing.at)
@@ -229,7 +229,7 @@ def _forget_tasks(draft: SnapshotDraft, at: float) -> None:
     }
     for id in gone:
         del draft.map("tasks_of")[id]
-    for task in [task for task in draft.tasks.values() if task.service_id in gone] if gone else ():
+    for task in draft.tasks_of(gone) if gone else ():
         draft.drop(Kind.TASK, task.id)
 
 
@@ -246,6 +246,7 @@ def _tasks(draft: SnapshotDraft, listing: Listing) -> None:
         t for t in items if (requested is None or t.service_id in requested) and before.get(t.service_id, 0.0) <= at
     ]
     old_tasks = draft.tasks
+    known = list(old_tasks.values()) if requested is None else draft.tasks_of(requested)
     differing: list[tuple[Task | None, Task]] = []
     for task in tasks:
         old = old_tasks.get(task.id)
@@ -260,13 +261,7 @@ def _tasks(draft: SnapshotDraft, listing: Listing) -> None:
     reportable = [(o, t) for o, t in differing if last_full is not None or t.service_id in before]
     draft.events += derive_task_events(draft, reportable, at)
     present = {t.id for t in tasks}
-    gone = [
-        t.id
-        for t in old_tasks.values()
-        if (requested is None or t.service_id in requested)
-        and t.id not in present
-        and before.get(t.service_id, 0.0) <= at
-    ]
+    gone = [t.id for t in known if t.id not in present and before.get(t.service_id, 0.0) <= at]
     for id in gone:
         draft.drop(Kind.TASK, id)
     if requested is None:
@@ -301,8 +296,8 @@ def derive_task_events(draft: SnapshotDraft, differing: Sequence[tuple[Task | No
     """
     events: list[Event] = []
     slots: dict[tuple[str, int], list[Task]] = {}
-    if any(new.state == "running" and new.slot for _, new in differing):
-        for task in draft.tasks.values():
+    if started := {new.service_id for _, new in differing if new.state == "running" and new.slot}:
+        for task in draft.tasks_of(started):
             slots.setdefault((task.service_id, task.slot), []).append(task)
     leader = leader_of(draft.nodes) if draft.field("clocks") else ""
     for old, new in differing:

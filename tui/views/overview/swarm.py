@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
-from backends.model import Node
+from backends.model import Node, Task
 from backends.model.load import NEAR_LIMIT, NodeLoad
 from backends.state.evaluation import services_health
+from backends.state.grouping import Grouping
 from backends.state.health import node_health, quorum
+from backends.state.relations import relations
 from backends.state.severity import rank
 from backends.util.wording import count_of
 from tui.text.ago import duration, number, plural
@@ -23,6 +25,10 @@ from tui.views.details.sheet import Sheet, one_row, spaced, tally
 from tui.views.details.stack.stack import stack_services, stack_state_counts, stack_state_line, stack_tasks
 from tui.views.details.task import task_state
 from tui.views.render import RenderContext
+
+_ACTIVE: Grouping[Task] = Grouping(
+    "tasks", lambda task: ("running" if task.state == "running" else "other",) if task.is_active else (), id
+)
 
 
 def quorum_line(ctx: RenderContext) -> Line:
@@ -54,8 +60,11 @@ def task_counts(ctx: RenderContext) -> Line:
         health = services_health(s, ctx.now).values()
         running, desired = sum(h.running for h in health), sum(h.desired for h in health if h.state != "complete")
         return line(count_of(running, desired, "running")) if s.services else ()
-    current = (task for task in s.tasks.values() if task.is_active)
-    states = Counter(task_state(task, ctx) for task in current)
+    # A task's state depends on its node only if that is down, so most tasks need no look.
+    down = (task.id for id, node in s.nodes.items() if node.state == "down" for task in relations(s).tasks_on(id))
+    others = {*_ACTIVE.ids(s, "other"), *(id for id in down if s.tasks[id].is_active)}
+    states = Counter(task_state(s.tasks[id], ctx) for id in others)
+    states["running"] += len(_ACTIVE.ids(s, "running")) + len(_ACTIVE.ids(s, "other")) - len(others)
     parts = [f"{number(states.pop('running', 0))} running"]
     parts += [f"{number(count)} {name}" for name, count in sorted(states.items(), key=lambda i: (rank(i[0]), i[0]))]
     return line(", ".join(parts))

@@ -104,11 +104,8 @@ def _concerns(node_id: str, location: Location) -> bool:
 
 
 def _object_count(node_id: str, snapshot: Snapshot, kind: Kind) -> int:
-    return (
-        len(BY_NODE[kind].ids(snapshot, node_id))
-        if kind is not Kind.NETWORK and (kind, node_id) in snapshot.listed_on
-        else 0
-    )
+    is_stale = snapshot.links[node_id].state is LinkState.STALE
+    return len(BY_NODE[kind].ids(snapshot, node_id)) if is_stale and kind is not Kind.NETWORK else 0
 
 
 def _fitted(message: Line, key: Line, cells: int) -> Line:

@@ -268,3 +268,15 @@ async def test_invalid_address_is_only_retried_manually(engine: ScriptedEngine) 
         cluster.retry()
         await engine.clock.advance(0.1)
         assert state(cluster) == LinkState.LIVE
+
+
+async def test_a_delayed_event_has_the_clock_checked_but_nothing_reloaded(engine: ScriptedEngine) -> None:
+    async with running(engine) as cluster:
+        died, at = engine.event("container", "die", "c0", exitCode="1"), engine.clock.now
+        await engine.clock.advance(5.0)
+        # WHEN an event arrives seconds after it happened
+        for stream in engine.streams:
+            stream.put_nowait([replace(died, id="c1")])
+        await engine.clock.advance(2.0)
+        assert cluster.snapshot.containers["c1"].state == "exited"
+        assert (engine.count("info", at), engine.count("list container", at)) == (1, 0)

@@ -2,13 +2,20 @@
 
 from __future__ import annotations
 
+import asyncio
 import traceback
+from collections import Counter
+
+from msgspec.structs import replace
 
 from backends.cluster.swarm import SwarmCluster
-from backends.model import Kind, Node
+from backends.model import Container, Kind, Node, Service, Task
 from backends.model.api import Interest, NodeLink
 from backends.nodes.ssh_provider import Machines
-from tests.unit.backends.cluster.scripted import ManualClock, ScriptedEngine, populate
+from backends.state.feed.queries import TASKS_SWAMPED
+from backends.state.fold.inputs import Listing
+from backends.state.store import Store
+from tests.unit.backends.cluster.scripted import ManualClock, ScriptedEngine, populate, running
 
 
 async def test_thousand_nodes_are_added_without_recursion() -> None:
@@ -70,3 +77,33 @@ async def test_duplicate_hostnames_are_distinguished_by_address() -> None:
     assert seen["n0"] == ["10.0.0.0", "debian"]
     assert seen["n1"] == ["10.0.0.1", "debian"]
     assert seen["n2"] == ["web", "10.0.0.2"]
+
+
+async def test_a_long_task_list_is_merged_in_parts_and_replaces_the_polls_after_a_failure() -> None:
+    # GIVEN many services, each with a task on the same worker
+    engine, ids = ScriptedEngine(ManualClock()), [f"s{number}" for number in range(700)]
+    populate(engine)
+    engine.bytes_of[Kind.TASK] = 20_000
+    engine.put(Node(id="w", hostname="w", state="ready"), *(Service(id=id, name=id, replicas=3) for id in ids))
+    tasks = [Task(id=f"{id}.{n}", service_id=id, slot=n, node_id="w", state="running") for id in ids for n in (1, 2, 3)]
+    engine.put(*tasks)
+    async with running(engine, Interest(kinds=frozenset({Kind.TASK}))) as cluster:
+        assert len(cluster.snapshot.tasks) == len(tasks) + 2
+        cluster.watch(Interest())
+        # WHEN the worker fails, and one of its tasks is gone
+        engine.put(*(replace(task, state="orphaned") for task in tasks))
+        engine.drop(tasks[-1].key)
+        engine.event("node", "update", "w", scope="swarm", **{"state.new": "down"})
+        await engine.clock.advance(TASKS_SWAMPED + 1)
+        assert Counter(task.state for task in cluster.snapshot.tasks.values()) == {"running": 2, "orphaned": 2099}
+
+
+async def test_the_lists_of_many_nodes_are_applied_together_unless_cancelled() -> None:
+    store, notified = Store(), []
+    store.subscribe(notified.append)
+    listings = [Listing(Kind.CONTAINER, [Container(id=id, node_id=id)], 1.0, id) for id in "abc"]
+    first, *others = [asyncio.create_task(store.apply_together(listing)) for listing in listings]
+    await asyncio.sleep(0)
+    first.cancel()
+    await asyncio.gather(*others)
+    assert (store.snapshot.containers.keys(), len(notified)) == ({"b", "c"}, 1)

@@ -10,7 +10,7 @@ from typing import Any, cast
 import msgspec
 import pytest
 
-from backends.model import Changes, Container, EngineInfo, Link, LinkState, Snapshot
+from backends.model import Changes, Container, EngineInfo, Link, LinkState, Node, Snapshot
 from backends.model.api import ExecSession, Interest
 from backends.model.load import NodeLoad
 from backends.model.node_reports import (
@@ -279,4 +279,25 @@ async def test_hanging_program_is_restarted_and_its_metrics_dropped(monkeypatch:
     await until(lambda: nodes.store.snapshot.load[""].problem)
     assert "stopped responding" in nodes.store.snapshot.load[""].problem
     assert not nodes.store.snapshot.load[""].containers
+    await pool.aclose()
+
+
+async def test_in_a_large_swarm_only_the_nodes_on_screen_report_often() -> None:
+    nodes, ids = Nodes(), [f"n{number}" for number in range(200)]
+    links = dict.fromkeys(ids, Link(endpoint="", state=LinkState.LIVE))
+    nodes.store.snapshot = replace(nodes.store.snapshot, links=links, nodes={id: Node(id=id) for id in ids})
+    pool = nodes.collectors()
+
+    def intervals(id: str) -> list[float]:
+        return [request.load for request in nodes.started[id].requests] if id in nodes.started else []
+
+    pool.watch(Interest(load=True, nodes=frozenset({"n1"})))
+    await until(lambda: all(map(intervals, ids)))
+    # WHEN another node scrolls into view
+    pool.watch(Interest(load=True, nodes=frozenset({"n2"})))
+    await until(lambda: len(intervals("n1")) == len(intervals("n2")) == 2)
+    assert [intervals(id) for id in ("n1", "n2", "n3")] == [[2.0, 8.0], [8.0, 2.0], [8.0]]
+    # A script wants all of them at once.
+    pool.watch(Interest(load=True, all_load=True))
+    await until(lambda: intervals("n3") == [8.0, 2.0])
     await pool.aclose()

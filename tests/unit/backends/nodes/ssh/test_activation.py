@@ -16,6 +16,7 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from backends.engine.contexts import EndpointSpec
+from backends.model import Snapshot
 from backends.model.api import NodeLink
 from backends.nodes.local_machine import run_local
 from backends.nodes.relay.link import RelayNodeLink
@@ -119,7 +120,7 @@ async def test_other_node_is_not_started_by_the_first_attempt(
             return Resolution((host.target(tmp_path),), socket=systemd.path)
 
         monkeypatch.setattr(machines, "_resolve", resolve)
-        link = machines.quiet_link(Mock(), Mock(snapshot=Mock(nodes={})))
+        link = machines.quiet_link(Mock(), Mock(snapshot=Snapshot()))
         with pytest.raises(EngineStopped):
             await link.open()
         # An obstacle would call for the relay service.

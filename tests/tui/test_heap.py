@@ -1,0 +1,33 @@
+"""Survivors of a slow garbage collection are frozen, and scanned again while the user is away."""
+
+from __future__ import annotations
+
+import asyncio
+from types import SimpleNamespace
+
+import pytest
+
+from tui.app import heap
+
+
+async def test_frozen_objects_are_swept_only_when_no_key_was_pressed(monkeypatch: pytest.MonkeyPatch) -> None:
+    calls, collected = [], asyncio.Event()
+    spy = {name: lambda name=name: calls.append(name) for name in ("unfreeze", "freeze")}
+    collector = SimpleNamespace(**spy, collect=collected.set, callbacks=[], enable=lambda: None)
+    for name, value in {"gc": collector, "SLOW": -1.0, "SWEEP_DELAY": 0.0, "_IDLE": 600.0}.items():
+        monkeypatch.setattr(heap, name, value)
+    objects = heap.Heap()
+    objects.start()
+    objects.on_key()
+    # WHEN a collection is slow THEN its survivors are frozen, and stay so
+    for phase in ("start", "stop"):
+        collector.callbacks[0](phase, {})
+    await asyncio.sleep(0.01)
+    assert calls == ["freeze", "freeze"]
+    # WHEN the user has been away for long enough
+    monkeypatch.setattr(heap, "_IDLE", 0.0)
+    objects._sweep_in(0.0)
+    await collected.wait()
+    assert calls[2:] == ["unfreeze", "freeze"]
+    objects.stop()
+    assert not collector.callbacks
