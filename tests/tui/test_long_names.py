@@ -4,6 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from backends.change.outline import brief_node_names
+from backends.model import PublishedPort
 from backends.model.api import LogLine
 from tests.tui.test_table_listing import listing_of, text, update
 from tests.unit.tui.views.tables.table_sample import Thing, World
@@ -14,6 +15,7 @@ from tui.text.fit import width, wrap
 from tui.text.rule import rule_line
 from tui.text.span import plain
 from tui.views.details.sheet import Sheet, excerpt, grid, one_row
+from tui.views.locations import Location
 from tui.views.logs import render as logs
 from tui.views.tables.events import events_table
 from tui.views.tables.registry import table_of
@@ -164,3 +166,17 @@ def test_an_empty_column_returns_with_its_first_text():
     assert text(table)[0].split() == ["NAME"]
     update(table, things, things.change("1", error="no space"))
     assert text(table)[1].endswith("no space")
+
+
+def test_many_ports_take_no_room_from_names():
+    def name_width(count):
+        base, ports = long_world(), tuple(PublishedPort(published=8000 + at, target=80) for at in range(count))
+        snapshot = world(services={id: replace(one, ports=ports) for id, one in base.services.items()})
+        table = TableLayout(table_of(Location("services")), Location("services"))
+        table.resize(80, 24, False)
+        table.changed(table.model.set(render_context(snapshot)), (None, 0))
+        table.screen(TableLook(), 0)
+        return table.slots[0].width
+
+    # GIVEN long names at 80 columns WHEN the services publish twelve ports instead of two THEN NAME is as wide
+    assert name_width(12) == name_width(2)

@@ -203,7 +203,7 @@ def _follow_content(
         whole.append(max(title, content.widths.get(column.id, size)))
         essential.append(max(title, content.essential.get(column.id, whole[-1])))
         sizes.append(min(essential[-1], size, least if column.width else max(least, column.narrow or 0, _SPARSE_WIDTH)))
-        yields = column.wraps or not (column.keep if column.width else column.id in content.filled)
+        yields = column.yields or column.wraps or not (column.keep if column.width else column.id in content.filled)
         first.append(0 if yields else essential[-1])
     spare = room - sum(sizes) - GAP * (len(columns) - 1)
     for goals in (first, essential, whole, usual):

@@ -185,7 +185,7 @@ _COLUMNS: tuple[Column[Service], ...] = (
     state_column(14, _state, lambda r, ctx: health(r, ctx).state),
     *metric_columns(lambda r: r.key, shown=2, drop_order=0),
     image_column(24, lambda r: r.image, drop_order=6, narrow=17, sort_key="I", brief=_TAG),
-    Column("ports", "PORTS", 10, _ports, _lowest_port, keep=True, sort_key="P", narrow=9),
+    Column("ports", "PORTS", 10, _ports, _lowest_port, keep=True, sort_key="P", narrow=9, yields=True),
     text_column("networks", "NETWORKS", 26, _networks, "muted", wide=True, sort_key="W", truncate="m"),
     age_column("updated", "UPDATED", 7, lambda r: r.updated, wide=True, sort_key="U"),
     text_column("stack", "STACK", 12, lambda r, ctx: r.stack, "muted", wide=True, sort_key="Z", truncate="m"),

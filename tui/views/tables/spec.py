@@ -77,6 +77,8 @@ class Column(Struct, Generic[R], frozen=True):
     wraps: bool = False
     """Whether text that does not fit continues below the row. Requires ``truncate="w"`` and ``TableSpec.extra_lines``.
     """
+    yields: bool = False
+    """Whether the column grows only after the other kept columns show their text."""
     brief: Column[R] | None = None
     """Replaces the column in a table that is less than 100 characters wide, except in wide mode."""
 
