@@ -51,7 +51,9 @@ def pane_rows(state: CommandLineState, cells: int, room: int) -> list[tuple[Line
     title = visible[0].title if visible else "Commands"
     rows: list[tuple[Line, str]] = [(_rule(title, cells, len(visible), len(state.candidates)), "on_raised")]
     names = min(max((width(one.text) for one in visible), default=0) + 2, max(12, cells * 3 // 5))
-    names = max(names, min(31, cells // 3))
+    # The descriptions give way to a name and tag, but not to a registry or folder.
+    essential = max((width(one.text.rpartition("/")[2]) for one in visible), default=0) + 2
+    names = max(names, min(31, cells // 3), min(essential, cells - 12))
     short = shorten_names((one.text for one in visible), names)
     for number, suggestion in enumerate(visible, first):
         selected = number == state.at

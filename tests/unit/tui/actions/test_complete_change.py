@@ -220,6 +220,15 @@ def test_rows_stay_within_their_width(cells: int) -> None:
     assert any(suggestions[-1].text[:12] in plain(row) for row, _ in rows)
 
 
+def test_a_long_tag_is_shown_whole() -> None:
+    # GIVEN an image that is tagged with a commit WHEN it is suggested at 80 columns THEN only its registry is cut
+    image = f"subscription-billing-api:{'4f9c2ab1' * 5}"
+    suggestion = replace(at("service create --")[0], text=f"registry.example.com/platform/{image}")
+    row, _ = pane_rows(CommandLineState("", [suggestion], 0, ()), 80, 74)[1]
+    assert image in plain(row)
+    assert line_width(row) <= 80
+
+
 @pytest.mark.parametrize(
     ("line", "kept"),
     [
