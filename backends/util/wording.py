@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 
 #: Meaning of a container's exit code (shell and engine conventions, 128 + signal).
@@ -67,6 +68,11 @@ def times(count: int) -> str:
 def short_image(reference: str) -> str:
     """Returns an image reference without its digest."""
     return reference.partition("@")[0]
+
+
+def short_digests(text: str) -> str:
+    """Cuts each digest and image ID in ``text`` to 12 digits."""
+    return re.sub(r"(sha256:[0-9a-f]{12})[0-9a-f]{52}", r"\1", text) if "sha256:" in text else text
 
 
 def image_change(old: str, new: str) -> str:

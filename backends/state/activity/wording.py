@@ -13,7 +13,7 @@ from backends.state.activity.fold import STEPS, UNHEALTHY, Activity, run_of, slo
 from backends.state.exits import keeps_running
 from backends.state.health_checks import has_health_check
 from backends.state.secrets import service_id_of, service_secrets
-from backends.util.wording import image_change, listing, plural
+from backends.util.wording import image_change, listing, plural, short_digests
 
 _RESULTS = {
     "unhealthy": "failed its health check",
@@ -62,7 +62,7 @@ def _name(event: Event, snapshot: Snapshot) -> str:
         service = snapshot.services.get(service_id_of(event))
         name = service.name if service else event.attributes.get("com.docker.swarm.service.name")
         return ".".join(filter(None, (name or event.name.rsplit(".", 1)[0], slot_of(event))))
-    return event.name or event.id or f"{event.type}s"
+    return short_digests(event.name or event.id) or f"{event.type}s"
 
 
 def _done(action: str) -> str:

@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-import re
-
 from backends.change.differences import FieldChange
 from backends.history.replay.differences import KINDS, Difference, NotCompared, StateComparison
 from backends.model import Kind
-from backends.util.wording import listing
+from backends.util.wording import listing, short_digests
 from tui.text.fit import cut_text, wrap_line
 from tui.text.span import BLANK, Line
 from tui.text.symbols import sym
 
 #: Maximum number of objects listed per kind, of fields per object, and of cells per value.
 MAX_OBJECTS, _MAX_FIELDS, _MAX_VALUE = 2000, 50, 300
-_DIGEST = re.compile(r"(@sha256:[0-9a-f]{12})[0-9a-f]{52}")
 _MARKS = {"added": ("+", "ok"), "removed": ("-", "err"), "changed": ("~", "chg")}
 
 
@@ -60,7 +57,7 @@ def _object_lines(row: Difference, width: int) -> list[Line]:
 def _field_line(change: FieldChange) -> Line:
     name, *key = change.path
     label = " ".join((name.replace("_", " ").replace(".", " "), *key))
-    before, after = (cut_text(_DIGEST.sub(r"\1", value), _MAX_VALUE, "m") for value in (change.before, change.after))
+    before, after = (cut_text(short_digests(value), _MAX_VALUE, "m") for value in (change.before, change.after))
     lead = (f"    {cut_text(label, _MAX_VALUE)}: ", "muted")
     if before and after:
         return (lead, (before, ""), (f" {sym('to')} ", "chg"), (after, "strong"))

@@ -8,6 +8,7 @@ from backends.model import Event, EventSource, Key, Kind, Snapshot
 from backends.model.relay import NAME_PREFIX
 from backends.state.describe import relay_text
 from backends.state.secrets import service_secrets
+from backends.util.wording import short_digests
 from tui.text.ago import clock, duration
 from tui.text.fit import cut_line, fit, line_width
 from tui.text.span import Line, line
@@ -55,7 +56,7 @@ def event_object(event: Event) -> str:
 
     In the name of a task's container, the task ID is cut to four characters: ``webapp1.2.k2v9``.
     """
-    name = event.name or event.id[:12]
+    name = short_digests(event.name) or event.id[:12]
     task = event.attributes.get("com.docker.swarm.task.id", "")
     if task and name.endswith(f".{task}"):
         return name[: -len(task)] + task[:4]

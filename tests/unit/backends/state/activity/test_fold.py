@@ -18,6 +18,7 @@ from backends.state.activity.wording import sentence
 from backends.state.describe import describe
 from backends.state.store import EventRing, identity
 from backends.util.redaction import redacted_text
+from tui.views.details.events import event_object
 
 WEB = Service(id="web", name="web", healthcheck=Healthcheck(test=("CMD-SHELL", "check")))
 TASKS = {f"t{n}": Task(id=f"t{n}", service_id="web", slot=1, node_id=f"w{n + 1}", created=n + 1.0) for n in (0, 1)}
@@ -144,6 +145,14 @@ def test_every_event_but_the_hidden_ones_is_in_exactly_one_activity(seed: int) -
 def test_internal_execs_are_hidden(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("backends.state.activity.noise.INTERNAL_EXECS", ["own"])
     assert not lines([box(0, action, execID="own") for action in ("exec_create: ls", "exec_start: ls", "exec_die")])
+
+
+@pytest.mark.parametrize("repository", ["", "app@"])
+def test_an_image_without_a_tag_is_named_by_its_short_digest(repository: str) -> None:
+    # GIVEN an event that names an image by its digest WHEN it is folded THEN twelve digits remain
+    (activity,) = folded([event(0, "image", "delete", f"{repository}sha256:{'0123456789abcdef' * 4}", {})])
+    assert sentence(activity, WORLD).name == f"{repository}sha256:0123456789ab"
+    assert event_object(activity.lead) == f"{repository}sha256:0123456789ab"
 
 
 def test_memory_is_bounded() -> None:
