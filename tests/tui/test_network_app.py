@@ -5,19 +5,20 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 import pytest
 from textual import events
 from textual.pilot import Pilot
 
+from backends.change.network_survey import Survey
 from backends.cluster.combined import EngineCluster
 from backends.demo.ip_routes import DemoRoutes
 from backends.demo.make.network import add_local_network
 from backends.engine.client import SdkEngine
 from backends.engine.contexts import EndpointSpec
-from backends.model import LinkState
+from backends.model import LinkState, Service, ServiceNetwork
 from backends.nodes.transport.base import transport_for
 from tests.fake import FakeServer
 from tests.fake.handlers import stale_endpoints
@@ -25,6 +26,7 @@ from tests.tui.stage import FakeSessionFactory, screen_text
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import actions_for
 from tui.app.app import DnetApp
+from tui.screens.change.network_in_use import NetworkInUseDialog
 from tui.views.locations import Location
 from tui.views.tables.registry import TABLES
 from tui.widgets.frame.session import Mark, Session
@@ -236,6 +238,22 @@ async def test_network_in_use_lists_its_users_and_detaches_by_number() -> None:
         await s.press("escape")
         await s.gone("Update webapp1?")
         assert s.network("myoverlaynetwork") is not None
+
+
+async def test_every_user_of_a_network_can_be_selected() -> None:
+    async with stage("networks") as s:
+        # GIVEN twelve services on a network
+        snapshot = _snapshot(s)
+        network = next(one for one in snapshot.networks.values() if one.name == "myoverlaynetwork")
+        attached = (ServiceNetwork(target=network.id),)
+        services = {name: Service(id=name, name=name, networks=attached) for name in (f"web{n}" for n in range(10, 22))}
+        result = Survey(replace(snapshot, services=services, tasks={}, containers={}))
+        dialog = NetworkInUseDialog(s.app.clusters.current, network, result)
+        # WHEN the cursor moves down to the last
+        for _ in range(11):
+            dialog.press("down", None)
+        # THEN the button detaches that one
+        assert dialog.buttons()[1].label == "Detach from web21"
 
 
 async def test_unused_network_is_removed_after_its_plan_with_an_undo() -> None:

@@ -83,8 +83,8 @@ async def recheck_users(ui: ChangeDialogUi, network: Network, original: str) -> 
 class NetworkInUseDialog(Dialog):
     """Dialog that lists the objects, such as containers, that prevent the removal of a network.
 
-    Pressing an object's number disconnects that object from the network, after confirmation. The default button is
-    Close.
+    The first nine have a number, which disconnects the object after confirmation; the second button does so for the
+    selected one. The default button is Close.
     """
 
     docked = False
@@ -94,7 +94,7 @@ class NetworkInUseDialog(Dialog):
     def __init__(self, ui: ChangeDialogUi, network: Network, result: Survey, original: str = "") -> None:
         self._ui, self._network, self._survey, self._original = ui, network, result, original
         self._holders = network_users(network, result.snapshot)
-        self._detachable = [holder for holder in self._holders if holder.line][:8]
+        self._detachable = [holder for holder in self._holders if holder.line]
         self._row = 0
 
     @property
@@ -111,7 +111,7 @@ class NetworkInUseDialog(Dialog):
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         network = self._network
-        numbers = {id(holder): number for number, holder in enumerate(self._detachable, 1)}
+        numbers = {id(holder): number for number, holder in enumerate(self._detachable[:9], 1)}
         selected = self._detachable[self._row] if self._detachable else None
         return blocker_rows(
             self._holders,

@@ -65,7 +65,7 @@ def format_unchecked(missing: Sequence[tuple[str, str]]) -> str:
 def _row(holder: NetworkUser, number: int) -> list[Line]:
     task, balancer = holder.kind is UsageKind.TASK, holder.kind is UsageKind.BALANCER
     verb = "detach" if holder.kind is UsageKind.SERVICE else "disconnect"
-    key = line((f"{number} ", "strong bold"), f"{verb}  ") if number else ()
+    key = line((f"{number or ' '} ", "strong bold"), f"{verb}  ") if holder.line else ()
     return [
         line(("  " * task + holder.name, "muted" if task or balancer else "strong")),
         line((_KINDS.get(holder.kind, holder.kind.value), "muted")),
