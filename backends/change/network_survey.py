@@ -55,9 +55,8 @@ async def survey(cluster: Cluster, network: str = "", *, limit: float = LIMIT, k
     gate = asyncio.Semaphore(AT_ONCE)
 
     async def query_node(node: Node) -> Mapping[Kind, Sequence[Value]] | str:
-        if why := skip_reason(node, snapshot):
-            status = cluster.nodes.access_status(node.id) if cluster.nodes and node.state != "down" else None
-            return status.blocker.reason if status and status.blocker else why
+        if why := skip_reason(node, snapshot, cluster.nodes.access_status(node.id) if cluster.nodes else None):
+            return why
         try:
             async with gate, asyncio.timeout(limit):
                 return await _query(await cluster.engine_at(node.id), node.id, network, all_kinds)

@@ -17,6 +17,7 @@ from backends.model.ip_routes import KnownRoutes, NodeRoutes, SubnetRoute
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.ip_routes_text import COMMAND, FILES, RouteTable, parse_routes, sections
 from backends.nodes.local_machine import why_not_local
+from backends.state.health import skip_reason
 from backends.util.errors import BackendError
 from backends.util.own_container import HostResource
 
@@ -114,15 +115,14 @@ class RouteCache:
             return "not checked: SSH is off"
         if node_id and snapshot.nodes[node_id].state == "down":
             return "down, skipped"
-        if link is not None and link.state not in (LinkState.LIVE, LinkState.CONNECTING):
-            return _short(link.problem, "") or "unreachable"
 
         def obstacle() -> str:
-            status = nodes.access_status(node_id)
-            return _short(status.blocker.reason, name) if status and status.blocker else ""
+            node, status = snapshot.nodes.get(node_id), nodes.access_status(node_id)
+            is_known = (status and status.blocker) or (link and link.state is not LinkState.CONNECTING)
+            return _short(skip_reason(node, snapshot, status), name) if node and is_known else ""
 
-        if link is not None and link.state is LinkState.CONNECTING and obstacle():
-            return obstacle()  # its login waits for the user
+        if link is not None and (why := obstacle()):
+            return why
         try:
             async with asyncio.timeout(self._limit):
                 done = await nodes.run(node_id, COMMAND, limit=self._limit)

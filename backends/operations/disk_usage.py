@@ -197,7 +197,8 @@ async def query_all(cluster: Cluster) -> tuple[DiskUse, ...]:
     async def query_node(node_id: str, node: Node | None) -> DiskUse:
         # Do not skip a node merely because it has not been contacted yet: engine_at connects to it.
         tried = node is not None and (node.state == "down" or node_id in snapshot.links)
-        why = skip_reason(node, snapshot) if node is not None and tried else ""
+        access = cluster.nodes.access_status(node_id) if cluster.nodes else None
+        why = skip_reason(node, snapshot, access) if node is not None and tried else ""
         if why:
             return DiskUse(node_id, snapshot.node_name(node_id), why)
         try:

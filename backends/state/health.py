@@ -6,11 +6,16 @@ The function ``severity`` determines the colour of each state.
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from msgspec import Struct
 
 from backends.model import Container, LinkState, Network, Node, Snapshot
 from backends.state.addresses import AddressUse
 from backends.state.severity import Severity, severity
+
+if TYPE_CHECKING:
+    from backends.model.access.status import NodeAccessStatus
 
 
 class Health(Struct, frozen=True):
@@ -154,16 +159,21 @@ def quorum(snapshot: Snapshot) -> Quorum:
     return Quorum(count, reachable, count // 2 + 1, leader if held else None, held, problem)
 
 
-def skip_reason(node: Node, snapshot: Snapshot) -> str:
-    """Returns why dnet-tui cannot query a node's Docker engine, such as ``it is down``; empty if it can."""
+def skip_reason(node: Node, snapshot: Snapshot, access: NodeAccessStatus | None = None) -> str:
+    """Returns why dnet-tui cannot query a node's Docker engine, such as ``it is down``; empty if it can.
+
+    Only ``access`` tells why a login waits for the user.
+    """
     if node.id == snapshot.node_id:
         return ""
     if node.state == "down":
         return "it is down"
     link = snapshot.links.get(node.id)
+    if link is not None and link.state is LinkState.LIVE:
+        return ""
+    if access is not None and access.blocker is not None:
+        return access.blocker.reason
     if link is None:
         return "its engine is not connected"
-    if link.state is LinkState.LIVE:
-        return ""
     reason = link.problem.removeprefix(f"{node.name}: ").rstrip(".") or "no response yet"
-    return reason[:1].lower() + reason[1:]
+    return reason if reason[:2].isupper() else reason[:1].lower() + reason[1:]

@@ -68,11 +68,12 @@ class _EvidenceReader:
             task.cancel()
 
     async def _connect(self, node_id: str) -> asyncio.Semaphore | Unanswered:
-        snapshot = self._cluster.snapshot
+        snapshot, nodes = self._cluster.snapshot, self._cluster.nodes
+        access = nodes.access_status(node_id) if nodes else None
         if (
             not self._connects
             and node_id in snapshot.nodes
-            and (reason := skip_reason(snapshot.nodes[node_id], snapshot))
+            and (reason := skip_reason(snapshot.nodes[node_id], snapshot, access))
         ):
             return Unanswered(reason, lacks_access=True)
         try:

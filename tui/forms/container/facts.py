@@ -51,7 +51,7 @@ def _nodes(view: FormView) -> dict[str, str]:
     """Maps each node's ID to the reason why the node is unavailable, such as ``it is down``; ``""`` if available."""
     snapshot = view.ctx.snapshot
     nodes = sorted(snapshot.nodes.values(), key=lambda n: (n.id != snapshot.node_id, n.name))
-    return {node.id: skip_reason(node, snapshot) for node in nodes}
+    return {node.id: skip_reason(node, snapshot, view.ctx.access_status.get(node.id)) for node in nodes}
 
 
 def _image(view: FormView, id: str) -> bool | None:
@@ -123,7 +123,7 @@ def checks(view: FormView) -> Sequence[Diagnostic]:
     eligible = [candidate.text for candidate in node_list(view, "")]
     if node is None:
         return (error(f"node {text} not found", "node", choose_from(listing(eligible, 5))),)
-    why = skip_reason(node, view.ctx.snapshot)
+    why = _nodes(view)[node.id]
     return (error(f"{text} is unavailable: {why}.", "node", choose_from(listing(eligible, 5))),) if why else ()
 
 

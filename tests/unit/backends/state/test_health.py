@@ -14,6 +14,8 @@ from backends.model import (
     Ipam,
     IpamConfig,
     Kind,
+    Link,
+    LinkState,
     ManagerStatus,
     Mode,
     MountSpec,
@@ -31,13 +33,14 @@ from backends.model import (
     Task,
     UpdateStatus,
 )
+from backends.model.access.status import NodeAccessStatus, SshObstacle, SshStep
 from backends.state.addresses import AddressUse
 from backends.state.constraints import parse_constraint, platform_fits, satisfies
 from backends.state.evaluation import services_health
 from backends.state.findings import findings
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import EngineInfoReceived, Listing, Scope
-from backends.state.health import container_health, network_health, node_health, quorum
+from backends.state.health import container_health, network_health, node_health, quorum, skip_reason
 from backends.state.placement import capacity, placement, why_pending
 from backends.state.remedies import remedies
 from backends.state.service_health import service_health
@@ -209,6 +212,25 @@ def test_tasks_on_a_node_that_is_down_do_not_run() -> None:
     nodes = {"n1": Node(id="n1", state="down"), "n2": Node(id="n2", state="ready")}
     h = health_of(replace(WORKER, replicas=2), running(1, "n1"), running(2, "n2"), nodes=nodes)
     assert h.running == 1
+
+
+def test_only_dockers_count_includes_a_replaced_task_on_a_down_node() -> None:
+    # GIVEN a task that was last seen running on a down node, and its replacement
+    nodes = {"n1": Node(id="n1", state="down"), "n2": Node(id="n2", state="ready")}
+    lost = replace(running(1, "n1", desired_state="shutdown"), id="lost")
+    h = health_of(replace(WORKER, replicas=1), lost, running(1, "n2"), nodes=nodes)
+    # THEN the UI does not show 2/1 beside "healthy"
+    assert (h.state, h.ready, h.replicas) == ("healthy", "1/1", "2/1")
+
+
+def test_a_node_whose_login_waits_is_skipped_for_its_obstacle() -> None:
+    # GIVEN a connection that waits for the user
+    worker, access = Node(id="w"), NodeAccessStatus(obstacle=SshObstacle(SshStep.KEY, "no SSH key"))
+    waiting = Snapshot(links={"w": Link(endpoint="ssh://w")})
+    # THEN the obstacle is the reason, until the engine responds
+    assert skip_reason(worker, waiting) == "no response yet"
+    assert skip_reason(worker, waiting, access) == "no SSH key"
+    assert not skip_reason(worker, Snapshot(links={"w": Link(endpoint="ssh://w", state=LinkState.LIVE)}), access)
 
 
 def test_newer_counts_win_except_for_down_nodes() -> None:
