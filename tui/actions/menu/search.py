@@ -57,11 +57,13 @@ def find_actions(entries: Sequence[MenuEntry], text: str) -> list[MenuEntry]:
         return (
             not _has_key(entry, text),
             entry.distance is Distance.OTHER_LIST,
+            entry.action.id == "back",  # the menu is no shortcut for esc
             _words(entry.action.title) != typed and not (entry.action.kinds and [entry.action.verb] == typed),
             entry.distance is Distance.PROGRAM,
             entry.applies is not True,
             entry.distance,
             not _begin(typed, entry.action.title),
+            _words(entry.action.title)[: len(typed)] != typed,
             entry.action.rank,
         )
 

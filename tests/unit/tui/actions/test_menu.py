@@ -7,7 +7,7 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from backends.model import Attachment, Container, Key, Kind, PublishedPort, Snapshot
+from backends.model import Attachment, Container, Key, Kind, MountSpec, PublishedPort, Snapshot
 from tests.unit.tui.actions.support import DB, MANAGER, WEB, FakeUi, by_id, on, swarm
 from tui.actions.keys.keymap import Keymap
 from tui.actions.line.command import parse
@@ -153,3 +153,12 @@ def test_few_are_shown_and_the_closest_first() -> None:
 @pytest.mark.parametrize("query", ["]", "^", "\\", "[a-", ".*", "a b", "--", "&&", "漢", "0" * 27])
 def test_query_is_literal_text(query) -> None:
     assert named(query, "plain", f"x{query}y") == [f"x{query}y"]
+
+
+def test_back_finds_back_up_first() -> None:
+    # GIVEN a service with data WHEN "back" is typed THEN its backup precedes "roll back" and the key esc
+    web = msgspec.structs.replace(
+        swarm().services[WEB.id], mounts=(MountSpec(type="volume", source="data", target="/d"),)
+    )
+    assert best("back", on(WEB, snapshot=replace(swarm(), services=by_id(web)))).action.title == "back up"
+    assert best("esc", on(WEB)).action.id == "back"
