@@ -163,7 +163,11 @@ def _verb(words: Sequence[Word]) -> AnyVerb | FlagError:
     verb = verb_named(noun.text, name)
     if verb is not None:
         return verb
-    if noun.text not in NOUNS and noun.text != OWN_PROGRAM:
+    is_noun = noun.text in NOUNS or noun.text == OWN_PROGRAM
+    if (noun.text == "stack" or not is_noun) and (own := verb_named(OWN_PROGRAM, name if is_noun else noun.text)):
+        message = f"docker: unknown command: docker {noun.text}" + f" {name}" * is_noun
+        return _error_at(words[is_noun], message, f"use {own.name}, or {own.name} --plan for a preview")
+    if not is_noun:
         near = get_close_matches(noun.text, NOUNS, n=1)
         message = f"docker: unknown command: docker {noun.text}"
         return _error_at(noun, message, f"did you mean docker {near[0]}?" if near else f"one of {', '.join(NOUNS)}")

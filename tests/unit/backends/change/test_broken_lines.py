@@ -57,6 +57,14 @@ def test_invalid_line_gives_one_located_error(typed: str, flag: str, mark: str, 
     assert "\n" not in error.message
 
 
+@pytest.mark.parametrize("typed", ["rollback shop", "docker stack rollback shop"])
+def test_a_command_of_dnet_tui_points_to_its_preview(typed: str) -> None:
+    # WHEN one of our own commands is given as docker's THEN the error names it
+    (error,) = parse_line(typed)
+    assert typed[error.start : error.end] == "rollback"
+    assert "dnet-tui rollback --plan" in error.suggestion
+
+
 @pytest.mark.parametrize(("typed", "flag", "mark", "message"), REFUSED, ids=[row[0] for row in REFUSED])
 def test_line_rejected_at_compile_time(typed: str, flag: str, mark: str, message: str) -> None:
     # GIVEN a line that parses
