@@ -172,6 +172,7 @@ class ResourceTable(Scrolled, can_focus=True):
         *,
         within: Predicate | None = None,
         prefer: Predicate | None = None,
+        is_new: bool = False,
     ) -> None:
         """Shows only the rows that match ``predicate``.
 
@@ -185,7 +186,10 @@ class ResourceTable(Scrolled, can_focus=True):
             self._jumped = float("-inf")
         self._look = replace(self._look, filter_text=text if predicate is not None else "")
         model = self._table.model
-        self._apply(lambda: Delta(set(model.folded), moved=model.filter_by(predicate, within, prefer)), by_user=True)
+        self._apply(
+            lambda: Delta(set(model.folded), moved=model.filter_by(predicate, within, prefer, is_new=is_new)),
+            by_user=True,
+        )
 
     def faults_only(self, on: bool) -> None:
         """Sets whether only rows with a problem are shown."""

@@ -499,6 +499,7 @@ class ListPage(Page):
             lambda rows, ctx: compiled.error or available_values(text, self.spec, rows, ctx),
             within=compiled.broader_predicate(before),
             prefer=compiled.by_name if is_new else lambda row, _: row is selected,
+            is_new=is_new,
         )
         return compiled.error
 

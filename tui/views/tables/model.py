@@ -377,12 +377,18 @@ class TableModel(Generic[R]):
     # Filter and order
 
     def filter_by(
-        self, predicate: Predicate | None, within: Predicate | None = None, prefer: Predicate | None = None
+        self,
+        predicate: Predicate | None,
+        within: Predicate | None = None,
+        prefer: Predicate | None = None,
+        *,
+        is_new: bool = False,
     ) -> bool:
         """Shows only rows that match ``predicate``. Returns whether the visible rows changed.
 
         ``within`` is an optimisation. If the new filter only narrows the current one, pass the current filter as
         ``within``. Only the visible rows are then tested. The cursor goes to a row that matches ``prefer``, if any.
+        ``is_new`` says that the user has typed another filter, and so no longer waits for a missing row.
         """
         narrower = predicate is not None and within is not None and within is self.predicate
         self.predicate = predicate
@@ -391,6 +397,8 @@ class TableModel(Generic[R]):
             self.lost = None  # the user is searching for another row
         chosen, rows, ctx = self._displaced.get(self.cursor, self.cursor), self.rows, self.ctx
         changed = self._show_matching(self._ranks, ctx) if narrower and ctx is not None else self._refilter()
+        if is_new and predicate is not None and self.cursor is None:
+            self.cursor, self.pending_cursor, self.lost = next(iter(self.matches), None), None, None
         if predicate is not None and self.cursor is not None:
             self.cursor = chosen if self.chosen and chosen in self._rank_of else self.matches[0]
             if prefer is not None and ctx is not None:

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import random
+
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -48,3 +51,38 @@ def test_positions_cursor_and_marks_stay_valid(steps):
         assert model.marks.keys() <= model.rows.keys()
         leaves = [one for one in model.order if one not in model.groups or one in model.folded]
         assert [member for one in leaves for member in model.members(one)] == model.matches
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_a_new_filter_with_matches_selects_a_row(seed):
+    # GIVEN rows that change, vanish and fold, and a cursor that may wait for a missing row
+    dice, world = random.Random(seed), World(*(Thing(str(at), str(at), group="ab"[at % 2]) for at in range(4)))
+    ctx, model = world.render_context(), TableModel(world.spec(by_stack=_BY_STACK), LOCATION)
+    model.set(ctx)
+    for _ in range(60):
+        id, name = dice.choices("012345", k=2)
+        match dice.choice(["put", "drop", "fold", "go", "filter"]):
+            case "put":
+                model.update(ctx, world.put(Thing(id, name, group=dice.choice("ab"))))
+            case "drop" if key(id) in world.things:
+                model.update(ctx, world.drop(id))
+            case "fold":
+                model.fold(list(model.groups)[:1])
+            case "go":
+                model.move_to(key(id))
+            case "filter":
+                # WHEN the user types another filter THEN one of its matches is selected
+                model.filter_by(lambda thing, _, least=name: thing.name >= least, is_new=True)
+                assert model.cursor in (model.matches or [None])
+
+
+def test_the_same_filter_selects_no_row_in_place_of_one_that_stopped_matching():
+    # GIVEN a selected row that no longer matches
+    world = World(Thing("1", "a"), Thing("2", "a"))
+    ctx, model = world.render_context(), TableModel(world.spec(), LOCATION)
+    model.set(ctx)
+    model.filter_by(lambda thing, _: thing.name == "a", is_new=True)
+    model.update(ctx, world.change("1", name="b"))
+    # WHEN the filter is applied again THEN no key can hit another row
+    model.filter_by(model.predicate)
+    assert model.targets() == ()
