@@ -457,7 +457,9 @@ def _count(form: Form, group: FieldGroup) -> Line:
 
 def command_rows(form: Form, cells: int, max_rows: int) -> list[Line]:
     """Draws the equivalent docker command. A single one is cut in the middle: its end names the image or object."""
-    text = redacted_text(form_secrets(form).text(form.validation.line))
+    text = form.validation.masked_line
+    if form.saved:  # an edit's command lacks the unchanged values, whose secrets may recur in it
+        text = form_secrets(form).text(text)
     if not text or (form.spec.edits and not form.touched):
         return [(("no changes" if form.spec.edits else "nothing yet", "faint"),)]
     rows = command_lines(text, cells)

@@ -88,7 +88,7 @@ class EditMerge:
         return merged(self.now.values, self.rows, choices)
 
     def line(self, choices: Mapping[int, Side]) -> str:
-        """Returns the docker command that applies the user's edits on top of the other person's change.
+        """Returns the masked docker command that applies the user's edits on top of the other person's change.
 
         ``choices`` says whose value to keep for each setting, by index in ``self.rows``. Returns an empty string if the
         command would change nothing.
@@ -97,7 +97,7 @@ class EditMerge:
         if values == dict(self.now.values):
             return ""
         fetched = replace(view.fetched, original=self.now)
-        return validate(replace(view, values=values, fetched=fetched, request=None, findings=(), memo={})).line
+        return validate(replace(view, values=values, fetched=fetched, request=None, findings=(), memo={})).masked_line
 
 
 def merge(form: Form, outcome: Outcome) -> EditMerge | None:

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
+from functools import partial
 
 from backends.change.cli.environment import requires_newer_api
 from backends.change.cli.flag_error import BadCommand, BadValue, FlagError
 from backends.change.cli.pflags import value_error
 from backends.change.diagnostic import Diagnostic, DiagnosticLevel, as_diagnostic
 from backends.change.plan import check
-from backends.change.request import Request, RequestSequence, render
+from backends.change.request import Request, RequestSequence, redacted_line, render
 from backends.util.redaction import HIDDEN
 from tui.forms.fields import Field, InputType, all_fields
 from tui.forms.spec import FormView, Values
@@ -28,12 +29,21 @@ class Validation:
     """The form's state, including its errors and warnings. The ``flag`` of each error or warning names its field."""
     request: Request | None
     """The docker command to run; ``None`` while there are errors, or if the form has no docker command."""
-    line: str
-    """The form's docker command as text to display. It includes invalid values too."""
+    write: Callable[[Callable[[Request], str]], str]
+    """Formats the form's docker command, including invalid values, with the given function."""
     missing: tuple[str, ...]
     """Required fields that are empty."""
     rows: Mapping[tuple[str, int], Diagnostic]
     """Errors in individual items of list fields, keyed by (field name, item index)."""
+
+    @property
+    def line(self) -> str:
+        return self.write(render)
+
+    @property
+    def masked_line(self) -> str:
+        """The command as plans show it. Each value is masked by its own flag, so ``--ca-key`` keeps its path."""
+        return self.write(redacted_line)
 
     @property
     def errors(self) -> tuple[Diagnostic, ...]:
@@ -46,7 +56,7 @@ def validate(view: FormView) -> Validation:
     rows = {(name, number): finding for name, number, finding in _bad_values(view, fields)}
     diagnostics = list(rows.values())
     if spec.command is None:
-        return Validation(replace(view, findings=tuple(diagnostics)), None, "", (), rows)
+        return Validation(replace(view, findings=tuple(diagnostics)), None, lambda _: "", (), rows)
     readable = _without(view, view.values, {finding.flag for finding in diagnostics})
     errors: tuple[FlagError, ...] = ()
     for _ in range(_ROUNDS):
@@ -81,7 +91,7 @@ def validate(view: FormView) -> Validation:
     node = view.ctx.snapshot.nodes.get(spec.engine.node(view))
     if sent is not None and node is not None and node.id != view.ctx.snapshot.node_id:
         sent = replace(sent, node=node.name)
-    validation = Validation(replace(view, findings=findings), sent, _line(sent, whole, fields), missing, rows)
+    validation = Validation(replace(view, findings=findings), sent, partial(_line, sent, whole, fields), missing, rows)
     return replace(validation, request=None) if validation.errors or missing else validation
 
 
@@ -175,14 +185,16 @@ def field_name(flag: str, fields: Mapping[str, Field]) -> str:
     return same if same in fields else ""
 
 
-def _line(request: Request | None, whole: BuildResult, fields: Mapping[str, Field]) -> str:
-    """Returns the docker command to show below a form, with secrets masked.
+def _line(
+    request: Request | None, whole: BuildResult, fields: Mapping[str, Field], write: Callable[[Request], str]
+) -> str:
+    """Returns a form's docker command, without the values of secret flags.
 
     A required argument that is still empty appears as its name, such as ``IMAGE``.
     """
     if request is None:
         return ""
-    text = render(request)
+    text = write(request)
     for name in whole.missing:
         text = text.replace(fields[name].spec.placeholder or name, name)
     for field in fields.values():

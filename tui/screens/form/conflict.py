@@ -116,7 +116,7 @@ class ConflictDialog(Dialog):
             for row in others:
                 side = row.default.value if row.default is not None else ""
                 rows.append(line("  ", _row((*self._cells(row), side), widths, "")))
-        text = redacted_text(self._merge.line(self._choices))
+        text = self._merge.line(self._choices)
         if self._unresolved:
             note = f"{plural(self._unresolved, 'choice')} left"
         elif not text:

@@ -76,3 +76,20 @@ def test_a_loopback_port_is_not_called_public(ports, public):
     text = joined(side_rows(form, 60))
     assert "127.0.0.1:18443" in text
     assert ("by anyone" in text) == public
+
+
+@pytest.mark.parametrize(
+    ("form_id", "values", "shown"),
+    [
+        ("swarm-ca", {"ca-key": ["/etc/ca.key"]}, "--ca-key /etc/ca.key"),
+        ("service-create", {"health-cmd": ["curl -u app:hunter2 db"], "user": ["app:staff"]}, "--user app:staff"),
+        ("service-create", {"IMAGE": ["curl"], "COMMAND": ["--user app:hunter2"]}, "curl --user '***'"),
+    ],
+)
+def test_the_command_masks_each_value_by_its_own_flag(form_id, values, shown):
+    # GIVEN an option that takes a secret only in other programs WHEN the command is drawn THEN only secrets are masked
+    form = make(form_id)
+    form.fill(values)
+    text = joined(command_rows(form, 200, 9))
+    assert shown in text
+    assert "hunter2" not in text
