@@ -23,6 +23,7 @@ from backends.util.redaction import (
     redacted_text,
     redacted_value,
 )
+from backends.util.redaction.ordinary import describes_secret
 
 ScopeValues = Mapping[VariableScope, Mapping[str, str]]
 
@@ -49,6 +50,8 @@ class VariableUse:
 
     The variable's name must then not be shown either.
     """
+    setting: str = ""
+    """The name of the setting whose whole value this is, if it only looks secret: ``AUTH_ENV=${STAGE}``."""
 
     @property
     def position(self) -> FilePosition:
@@ -70,7 +73,7 @@ def _uses(source: YamlSource, path: KeyPath, node: yaml.Node) -> Iterator[Variab
         if any("$" in text_of(item) for item in node.value):
             shown = redacted_arguments(_marked(text_of(item)) for item in node.value)
             for item, text in zip(node.value, shown, strict=True):
-                yield from _interpolated(source, item, text)
+                yield from _interpolated(source, item, text, *text_of(item).partition("=")[::2])
         return
     if not isinstance(node, yaml.ScalarNode) or not path:
         return
@@ -80,7 +83,7 @@ def _uses(source: YamlSource, path: KeyPath, node: yaml.Node) -> Iterator[Variab
         marked = _marked(node.value)
         is_text = key in ("command", "entrypoint", "test", "content")
         shown_text = HIDDEN if is_secret else redacted_text(marked) if is_text else redacted_value(key, marked)
-        yield from _interpolated(source, node, shown_text)
+        yield from _interpolated(source, node, shown_text, key, node.value)
     name = ""
     if is_content and key == "environment":
         name = estimated(node.value, source.scope.estimates)
@@ -103,12 +106,13 @@ def _marked(text: str) -> str:
     return "".join([*parts, text[end:]])
 
 
-def _interpolated(source: YamlSource, node: yaml.Node, shown: str) -> Iterator[VariableUse]:
+def _interpolated(source: YamlSource, node: yaml.Node, shown: str, name: str, value: str) -> Iterator[VariableUse]:
     text, visible = text_of(node), set(re.findall(r"v(\d+)qx", shown))
     for number, use in enumerate(substitutions(text)):
         written, is_secret = text[use.start : use.end], str(number) not in visible
         is_deliberate = written.startswith("${") or is_secret_name(use.name) or text.endswith(f"{use.name}={written}")
-        yield VariableUse(source, node, use, written, is_secret, is_secret and not is_deliberate)
+        setting = name if written == value and _NAME.fullmatch(name) and describes_secret(name) else ""
+        yield VariableUse(source, node, use, written, is_secret, is_secret and not is_deliberate, setting)
 
 
 def secret_names(uses: Sequence[VariableUse], sources: ProjectSources) -> set[str]:
@@ -141,7 +145,12 @@ class SecretMask:
             for inner in nested_substitutions(entry.text)
         }
         hidden = self.names | {name for name in written - {"PWD"} if is_secret_name(name)}
-        self.secrets = SecretValues.of((name, scope[name]) for scope in scopes for name in hidden if name in scope)
+        # A variable that only fills settings is treated like a value that is written there.
+        roles = {(use.setting, use.substitution.name) for use in uses if use.is_secret and use.setting}
+        lenient = {name for _, name in roles if not is_secret_name(name)}
+        lenient -= secret_names([use for use in uses if not use.setting], sources)
+        roles |= {(name, name) for name in hidden - lenient}
+        self.secrets = SecretValues.of((role, scope[name]) for scope in scopes for role, name in roles if name in scope)
         self.text = self.secrets.text
 
     def value(self, name: str, value: str) -> str:

@@ -60,6 +60,12 @@ def is_setting(name: str, value: str) -> bool:
     return bool(describes) and all(map(_READABLE.fullmatch, re.findall(r"[^\W_]+", value)))
 
 
+def describes_secret(name: str) -> bool:
+    """Returns whether the end of a name says that it holds no secret, as in ``AUTH_ENV`` or ``SESSION_DOMAIN``."""
+    lower = name.lower()
+    return not _STRONG_NAME.search(lower) and bool(lower.endswith("_env") or _WEAK_SUFFIX.search(lower))
+
+
 def is_docker_word(text: str) -> bool:
     """Returns whether ``text`` is a word of Docker's messages, or a part of one."""
     return text.lower() in _VOCABULARY

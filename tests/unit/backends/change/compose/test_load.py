@@ -219,6 +219,24 @@ command: [run, --password, "${Z}"]""",
     assert "hunter" not in repr(project)
 
 
+@pytest.mark.parametrize(
+    ("environment", "value", "shown"),
+    [
+        ('{AUTH_ENV: "${STAGE}"}', "production", "production"),
+        ('["AUTH_ENV=${STAGE}"]', "production", "production"),
+        ('{AUTH_ENV: "${STAGE}"}', "x7Kq9zP2", "***"),
+        ('{AUTH_KEY: "${STAGE}"}', "production", "***"),
+        ('{KEY_PROD: "${STAGE}"}', "production", "***"),
+        ('{AUTH_ENV: "${STAGE}", DB_PASSWORD: "${STAGE}"}', "production", "***"),
+    ],
+)
+async def test_a_variable_that_only_fills_a_setting_stays_readable_elsewhere(folder, environment, value, shown):
+    # GIVEN a variable after a name that looks secret WHEN its value recurs THEN only a plain setting is readable
+    text = web(f"environment: {environment}\nhostname: ${{HOST}}")
+    project = await folder.load(text, shell={"STAGE": value, "HOST": f"web-{value}"})
+    assert variables(project)["HOST"][0] == f"web-{shown}"
+
+
 async def test_standard_input_and_given_env_files(folder):
     files = {".env": "A=0\nB=0\n", "a.env": "A=1\nB=1\n", "b.env": "B=2\n"}
     stdin = web("user: $A$B\nvolumes: [./d:/d]").encode()
