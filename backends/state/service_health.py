@@ -153,6 +153,9 @@ def service_health(
     if shown[0] > running and (lost := sum(_is_lost(task, nodes) for task in tasks or ())):
         reason = f"{health.reason}; Docker still counts {plural(lost, 'task')} on a down node"
         health = replace(health, reason=reason, lost=min(lost, shown[0] - running))
+    elif tasks is None and running > desired and health.state == "healthy":
+        # Until the tasks are loaded, a down node is the likely reason for a surplus.
+        health = replace(health, lost=running - desired if any(n.state == "down" for n in nodes.values()) else 0)
     return health
 
 

@@ -221,6 +221,9 @@ def test_only_dockers_count_includes_a_replaced_task_on_a_down_node() -> None:
     h = health_of(replace(WORKER, replicas=1), lost, running(1, "n2"), nodes=nodes)
     # THEN the UI does not show 2/1 beside "healthy"
     assert (h.state, h.ready, h.replicas) == ("healthy", "1/1", "2/1")
+    # and neither before the tasks are loaded
+    h = service_health(replace(WORKER, replicas=1, running=2, desired=1, has_counts=True), None, nodes, NOW)
+    assert (h.state, h.ready, h.replicas) == ("healthy", "1/1", "2/1")
 
 
 def test_a_node_whose_login_waits_is_skipped_for_its_obstacle() -> None:
