@@ -1,6 +1,6 @@
 """``python -m screenshots.make [NAME …]``: saves each screen as SVG and, if DejaVu is installed, as PNG.
 
-The demo cluster is frozen at 14:32:07, so the screenshots are reproducible.
+The demo cluster is frozen at 14:32:07, so ages are reproducible. Metrics and measured durations vary between runs.
 """
 
 from __future__ import annotations
