@@ -104,7 +104,7 @@ def _objection(restart: Restart, snapshot: Snapshot) -> str:
     if not homes or constraints == service.constraints or matching_nodes(homes, constraints):
         return ""
     stores = (data for _, data in stores_at_risk(service, snapshot))
-    if restart.chooses_node and not any(data.has_lasting_history(snapshot.taken) for data in stores):
+    if restart.chooses_node and not any(data.has_history for data in stores):
         return ""  # the rule has asked the nodes, and the snapshot knows no better
     return f"{_where(service, snapshot)}. {move_advice(service)}"
 

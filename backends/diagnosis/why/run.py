@@ -132,7 +132,7 @@ async def _read_data(cluster: Cluster, ids: Collection[str], limit: float) -> No
     services = [one for one in with_data(snapshot) if one.id in ids]
     nodes = nodes_to_classify(services, snapshot)
     for _, data in (pair for one in services for pair in stores_at_risk(one, snapshot)):
-        if data.kind == "volume" and not data.has_lasting_history(snapshot.taken):
+        if data.kind == "volume" and not data.has_history:
             nodes.update(data.unknown)
     if nodes:
         await cluster.read_storage(nodes, limit=2 * limit)

@@ -25,7 +25,7 @@ def data_nodes(service: Service, snapshot: Snapshot) -> set[str]:
 def is_located(service: Service, snapshot: Snapshot) -> bool:
     """False if no history tells which of several nodes has the newest data, counting those that were not read."""
     stores = (data for _, data in stores_at_risk(service, snapshot))
-    return all(data.has_lasting_history(snapshot.taken) or not (data.unknown or data.current[1:]) for data in stores)
+    return all(data.has_history or not (data.unknown or data.current[1:]) for data in stores)
 
 
 def can_leave_data(service: Service, snapshot: Snapshot) -> bool:

@@ -12,7 +12,6 @@ from backends.state.constraints import matching_nodes
 from backends.state.data.mounts import named_mounts
 from backends.state.data.stores import DataStore, has_pin
 from backends.state.placement import matches
-from backends.state.relations import relations
 
 
 def is_spread(service: Service) -> bool:
@@ -57,10 +56,7 @@ def copies_to_move(data: DataStore, nodes: set[str]) -> set[str]:
 
 def possible_homes(data: DataStore, service: Service | None, snapshot: Snapshot) -> set[str]:
     """Returns the IDs of the nodes on which an existing service may have left its data, if no history tells."""
-    if service is None or data.name not in dict(named_mounts(service)):
-        return set()
-    is_crashing = any(task.failed for task in relations(snapshot).tasks_of(service.id)[:2])
-    if data.has_lasting_history(snapshot.taken) if is_crashing else data.has_history:
+    if data.has_history or service is None or data.name not in dict(named_mounts(service)):
         return set()
     # New constraints say nothing about where it ran before.
     constraints = () if "constraints" in service.last_changed and not has_pin(service) else service.constraints

@@ -70,6 +70,8 @@ class DataStore(Value, frozen=True, kw_only=True):
     copies: tuple[DataCopy, ...]
     unknown: tuple[str, ...]
     """IDs of the other nodes that may have a copy."""
+    has_history: bool
+    """False if nothing tells which copy is the newest, as after scaling to 0. It may then be an ``unknown`` one."""
     strays: tuple[Stray, ...] = ()
 
     @property
@@ -80,11 +82,6 @@ class DataStore(Value, frozen=True, kw_only=True):
     def at_risk(self) -> bool:
         """True if it matters on which node a task uses the store."""
         return self.sharing != "shared" and not self.disposable
-
-    @property
-    def has_history(self) -> bool:
-        """False if nothing tells which copy is the newest, as after scaling to 0. It may then be an ``unknown`` one."""
-        return any(copy.uses or copy.marked for copy in self.copies)
 
     @property
     def current(self) -> tuple[str, ...]:
@@ -112,10 +109,6 @@ class DataStore(Value, frozen=True, kw_only=True):
         written = [nodes[names[use.service_id]] for use in uses if use.writes]
         is_apart = any(one.isdisjoint(other) for one in written for other in nodes.values())
         return nodes if is_apart and self.at_risk and self.kind == "volume" else {}
-
-    def has_lasting_history(self, now: float) -> bool:
-        """Like ``has_history``, but ignores a task that has only just started, as one in a crash loop often has."""
-        return any(copy.marked or not all(use.is_brief(now) for use in copy.uses) for copy in self.copies)
 
     def nodes_to_ask(self, snapshot: Snapshot) -> set[str]:
         """Even without a copy, the connected node may know that the storage is shared."""
@@ -169,6 +162,7 @@ def store(snapshot: Snapshot, name: str, planned: Service | None = None) -> Data
         services=users,
         copies=copies,
         unknown=tuple(id for id in unread if id not in nodes),
+        has_history=_has_history(snapshot, users, copies),
         strays=() if disposable or sharing == "shared" else tuple(_strays(snapshot, users, copies, uses)),
     )
 
@@ -256,6 +250,15 @@ def _copies(snapshot: Snapshot, name: str, uses: Sequence[DataUse], users: Seque
         yield DataCopy(
             node_id=id, exists=exists or None, volume=volume, uses=started, first=first, marked=marked.get(id, 0.0)
         )
+
+
+def _has_history(snapshot: Snapshot, users: Sequence[Service], copies: Sequence[DataCopy]) -> bool:
+    """In a restart loop, a task that has only just started may be the next false start."""
+    uses = [use for copy in copies for use in copy.uses]
+    if any(copy.marked for copy in copies) or not all(use.is_brief(snapshot.taken) for use in uses):
+        return True
+    recent = (task for user in users for task in relations(snapshot).tasks_of(user.id)[: 2 * (user.replicas or 1)])
+    return bool(uses) and not any(task.failed or (task.state == "complete" and not task.iteration) for task in recent)
 
 
 def _checked_at(snapshot: Snapshot, node_id: str, name: str) -> float:

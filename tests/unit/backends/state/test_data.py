@@ -220,6 +220,17 @@ def test_a_crash_loop_under_new_constraints_may_have_left_its_data_anywhere() ->
     assert possible_homes(store(snapshot, "data"), snapshot.services["db"], snapshot) == {"a", "b", "c"}
 
 
+@pytest.mark.parametrize(
+    ("before", "age", "expected"),
+    [("shutdown", 1, True), ("failed", 1, False), ("complete", 1, False), ("failed", 60, True)],
+)
+def test_a_new_task_in_a_restart_loop_is_no_history_yet(before: str, age: float, expected: bool) -> None:
+    # GIVEN a running task, after one that ended within a second
+    snapshot = with_first_task(swarm("aa", step=1), state=before)
+    # THEN it shows where the data is, unless it may be the next false start
+    assert store(replace(snapshot, taken=T + 1 + age), "data").has_history == expected
+
+
 def test_the_fix_opens_the_way_back() -> None:
     # GIVEN that the node with the data is drained, and excluded by a constraint
     snapshot = swarm("ab", constraints=("node.hostname != a", "node.hostname!=c"))

@@ -146,7 +146,7 @@ def _node_with_data(case: Case, mount: MountSpec) -> Node | None:
     used = {task.node_id for task in tasks if task.container_id and task.state in ("running", "shutdown")}
     data = store(case.snapshot, store_name(mount, case.service, case.task.slot))
     here = data.copy_on(case.task.node_id)
-    if data.has_lasting_history(case.now):
+    if data.has_history:
         ruled_out = case.snapshot.nodes.keys() - copies_of(data, case.service)
     else:  # a volume that is newer than this one is not where the data came from
         ruled_out = {copy.node_id for copy in data.copies if here and copy.first > here.first}
