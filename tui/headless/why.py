@@ -53,14 +53,17 @@ async def run(connection: ConnectedCluster, args: WhyCommand) -> int:
     limit = args.timeout if args.timeout_given else None
     if key is not None and key.id in snapshot.services and not snapshot.services[key.id].is_job:
         await _examine_exits(cluster, key.id, limit or CONNECT_LIMIT)
-        snapshot = cluster.snapshot
-    diagnosing = diagnosed(cluster, why_entries(snapshot, key, cluster.clock()), limit)
-    entries, result = await asyncio.gather(diagnosing, _with_nodes(cluster, key, kinds, limit))
-    known = {entry.key: entry for entry in entries if not entry.check}
+    if has_data := any(key is None or key.id in (one.id, one.stack) for one in with_data(cluster.snapshot)):
+        # Even a healthy service may have left a copy on any node.
+        await cluster.read_storage(cluster.snapshot.nodes, limit=limit or 3 * CONNECT_LIMIT)
+    snapshot = cluster.snapshot
+    diagnosing = diagnosed(cluster, why_entries(snapshot, key, cluster.clock()), limit, reads_data=not has_data)
     if key is None:
-        entries = worst_first([*known.values(), *(each for each in result if each.check)])
-    elif any(each.check == "data" for each in (*entries, *result)):
-        entries = [each if each.check else known.get(each.key, each) for each in result]
+        entries, _ = await asyncio.gather(diagnosing, _read_containers(cluster, kinds, limit or CONNECT_LIMIT))
+        checks = [each for each in why_entries(cluster.snapshot, None, cluster.clock()) if each.check]
+        entries = worst_first([each for each in entries if not each.check] + checks)
+    else:
+        entries = await diagnosing
     if args.json:
         for entry in entries:
             plain.record(_record(entry))
@@ -90,15 +93,6 @@ async def _examine_exits(cluster: Cluster, id: str, limit: float) -> None:
             cluster.refresh()
             while cluster.snapshot.listed.get(Kind.TASK) == listed:  # noqa: ASYNC110 - no change, so no notification
                 await asyncio.sleep(0.01)
-
-
-async def _with_nodes(cluster: Cluster, key: Key | None, kinds: frozenset[Kind], limit: float | None) -> list[WhyEntry]:
-    """Returns the entries once the nodes have reported their containers and volumes, where those matter."""
-    reads = [_read_containers(cluster, kinds, limit or CONNECT_LIMIT)] if key is None else []
-    if any(key is None or key.id in (one.id, one.stack) for one in with_data(cluster.snapshot)):
-        reads.append(cluster.read_storage(cluster.snapshot.nodes, limit=limit or 3 * CONNECT_LIMIT))
-    await asyncio.gather(*reads)
-    return why_entries(cluster.snapshot, key, cluster.clock())
 
 
 async def _read_containers(cluster: Cluster, kinds: frozenset[Kind], limit: float) -> None:

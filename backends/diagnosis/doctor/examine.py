@@ -16,7 +16,7 @@ from backends.diagnosis.doctor.measure import Measurements, confirmed, measure
 from backends.diagnosis.faults import rules
 from backends.diagnosis.faults.causes import CauseTrait, DoctorCheck, FaultCause
 from backends.diagnosis.faults.fault import NetworkFault, distinct
-from backends.diagnosis.faults.keeping_data import fault_keeping_data, read_unchecked
+from backends.diagnosis.faults.keeping_data import fault_keeping_data, read_data, restarted_by
 from backends.diagnosis.faults.view import SETTLE_TIME, NetworkState, read
 from backends.diagnosis.proxy.model import ProxyRoute
 from backends.diagnosis.proxy.reading import read_listeners, read_static_files
@@ -109,7 +109,7 @@ async def examine(cluster: Cluster) -> DoctorReport:
     cluster.set_findings(tuple(findings))
     port_checks = {(view.name(a), view.name(b), port): result for (a, b, port), result in measured.port_checks.items()}
     accesses = (_outcome(probes.outcome(one), measured) for one in view.reported_access())
-    await read_unchecked(cluster, faults)
+    await read_data(cluster, restarted_by(faults, cluster.snapshot), connects=False)
     return DoctorReport(
         tuple(fault_keeping_data(fault, cluster.snapshot) for fault in faults),
         tuple(_passed_checks(view, measured, {fault.cause for fault in faults}, routes)),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -29,12 +29,19 @@ if TYPE_CHECKING:
     from backends.diagnosis.faults.restarts import Restart
 
 
-async def read_unchecked(cluster: Cluster, faults: Iterable[NetworkFault | None]) -> None:
-    """Adds to the cluster's snapshot whether the services that the fixes restart use shared storage."""
-    snapshot = cluster.snapshot
+async def read_data(cluster: Cluster, services: Collection[Service], *, connects: bool, limit: float = 4.0) -> None:
+    """Asks the nodes whether the services' data is shared and, with ``connects``, where it is, if that is unknown."""
+    nodes = nodes_to_classify(services, cluster.snapshot)
+    for _, data in (pair for one in services for pair in stores_at_risk(one, cluster.snapshot)):
+        if connects and data.kind == "volume" and not data.has_history:
+            nodes.update(data.unknown)
+    if nodes:
+        await cluster.read_storage(nodes, connects=connects, limit=limit)
+
+
+def restarted_by(faults: Iterable[NetworkFault | None], snapshot: Snapshot) -> list[Service]:
     restarts = (_restart(step, snapshot) for fault in faults if fault for step in fault.fix.steps)
-    if nodes := nodes_to_classify((one.service for one in restarts if one), snapshot):
-        await cluster.read_storage(nodes, connects=False)
+    return [one.service for one in restarts if one]
 
 
 def fault_keeping_data(fault: NetworkFault, snapshot: Snapshot) -> NetworkFault:

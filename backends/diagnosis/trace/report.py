@@ -10,7 +10,7 @@ from enum import StrEnum
 from typing import Any
 
 from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
-from backends.diagnosis.faults.keeping_data import fault_keeping_data, read_unchecked
+from backends.diagnosis.faults.keeping_data import fault_keeping_data, read_data, restarted_by
 from backends.diagnosis.fix import NO_FIX
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.probe.probes import NodeAccess
@@ -117,7 +117,8 @@ class TraceReport:
 
     async def keeping_data(self, cluster: Cluster) -> TraceReport:
         """Returns a copy whose fixes leave no data behind."""
-        await read_unchecked(cluster, (*(one.fault for one in self.paths), *self.remarks))
+        faults = (*(one.fault for one in self.paths), *self.remarks)
+        await read_data(cluster, restarted_by(faults, cluster.snapshot), connects=False)
         snapshot = cluster.snapshot
         paths = (replace(one, fault=one.fault and fault_keeping_data(one.fault, snapshot)) for one in self.paths)
         return replace(

@@ -163,14 +163,18 @@ def _node(snapshot: Snapshot, id: str) -> WhyEntry:
 
 
 async def diagnosed(
-    cluster: Cluster, entries: Sequence[WhyEntry], limit: float | None = None, task: Task | None = None
+    cluster: Cluster,
+    entries: Sequence[WhyEntry],
+    limit: float | None = None,
+    task: Task | None = None,
+    *,
+    reads_data: bool = True,
 ) -> list[WhyEntry]:
     """``limit`` replaces the default time limits, and ``task`` the choice of a task."""
     keys = [entry.key for entry in entries if not entry.check and (not entry.is_fine or entry.state == "stopped")]
+    ids = [key.id for key in keys if key.kind is Kind.SERVICE]
     services, nodes = await asyncio.gather(
-        diagnose_services(
-            cluster, [key.id for key in keys if key.kind is Kind.SERVICE], task=task, limit=limit or CONNECT_LIMIT
-        ),
+        diagnose_services(cluster, ids, task=task, limit=limit or CONNECT_LIMIT, reads_data=reads_data),
         asyncio.gather(
             *(diagnose_node(cluster, key.id, limit or CONNECT_LIMIT) for key in keys if key.kind is Kind.NODE)
         ),

@@ -5,9 +5,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 from typing import Any
 
+from backends.diagnosis.faults.keeping_data import read_data
 from backends.diagnosis.why.case import Case, Unanswered, internal_error
 from backends.diagnosis.why.conclude import diagnose, strongest
 from backends.diagnosis.why.diagnosis import Diagnosis
@@ -16,7 +17,6 @@ from backends.model import Kind, Snapshot, Task
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.unprompted import unprompted_engine
 from backends.state.data.problems import with_data
-from backends.state.data.stores import nodes_to_classify, stores_at_risk
 from backends.state.evaluation import services_health
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Listing
@@ -126,18 +126,6 @@ async def _complete_snapshot(cluster: Cluster, kinds: set[Kind]) -> Snapshot:
     return snapshot
 
 
-async def _read_data(cluster: Cluster, ids: Collection[str], limit: float) -> None:
-    """Asks the nodes where the services' data is, and whether it is shared, unless that is known."""
-    snapshot = cluster.snapshot
-    services = [one for one in with_data(snapshot) if one.id in ids]
-    nodes = nodes_to_classify(services, snapshot)
-    for _, data in (pair for one in services for pair in stores_at_risk(one, snapshot)):
-        if data.kind == "volume" and not data.has_history:
-            nodes.update(data.unknown)
-    if nodes:
-        await cluster.read_storage(nodes, limit=2 * limit)
-
-
 async def diagnose_services(
     cluster: Cluster,
     ids: Iterable[str],
@@ -145,11 +133,13 @@ async def diagnose_services(
     limit: float = CONNECT_LIMIT,
     task: Task | None = None,
     connects: bool = True,
+    reads_data: bool = True,
 ) -> list[Diagnosis]:
     """The snapshot must have the nodes and services. ``task`` overrides the choice of a task."""
     ids = list(ids)
-    if connects:
-        await _read_data(cluster, ids, limit)
+    if connects and reads_data:
+        writers = [one for one in with_data(cluster.snapshot) if one.id in ids]
+        await read_data(cluster, writers, connects=True, limit=2 * limit)
     snapshot, now = (
         await _complete_snapshot(cluster, {Kind.NETWORK, Kind.TASK} if connects else {Kind.NETWORK}),
         cluster.clock(),

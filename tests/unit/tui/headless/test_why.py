@@ -1,6 +1,7 @@
 """``dnet-tui why``: names, exit codes, and the sentence that other commands repeat."""
 
 import json
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -48,3 +49,11 @@ def test_check_and_services_repeat_the_sentence(capfd) -> None:
     (why,) = records("why", "observe_loki")
     for rows in (records("services"), records("check", "replicas")[0]["problems"]):
         assert [row["why"] for row in rows if row.get("name") == "observe_loki"] == [why["message"]]
+
+
+def test_storage_is_read_once(monkeypatch, capfd) -> None:
+    # GIVEN nodes that tell nothing about the data of a pending service
+    monkeypatch.setattr("backends.cluster.storage.read_storage", read := AsyncMock())
+    # WHEN the swarm is diagnosed THEN they are not asked again
+    assert cli.main(["--scene", "quiet", "why", "--timeout", "60"]) == 1
+    assert read.await_count == 1

@@ -204,7 +204,7 @@ async def test_a_trace_asks_the_nodes_about_unknown_storage(mount, reads):
     cluster = Mock(snapshot=with_data(mount, RUNNING).snapshot)
     nfs = Volume(name="data", node_id="n0", options={"type": "nfs"})
 
-    async def read_storage(nodes, connects):
+    async def read_storage(nodes, connects, limit):
         assert (nodes, connects) == ({cluster.snapshot.node_id, "n1"}, False)
         cluster.snapshot = dataclasses.replace(
             cluster.snapshot, volumes={nfs.id: nfs}, network_mounts={"n0": ("/srv",)}
