@@ -13,16 +13,15 @@ from backends.model.base import PINNED_LABEL
 from backends.nodes.cluster_api import Cluster
 from backends.state.constraints import matching_nodes
 from backends.state.data.advice import (
-    WITH_PLAN,
     can_leave_data,
     data_nodes,
+    guarded,
     is_located,
     move_advice,
     unmounted_data,
     would_overlap,
 )
 from backends.state.data.stores import nodes_to_classify, stores_at_risk, stores_of
-from backends.util import quoting
 from backends.util.wording import listing
 
 if TYPE_CHECKING:
@@ -136,11 +135,10 @@ def _amended(line: str, restart: Restart, snapshot: Snapshot) -> tuple[str, list
             notes.append(f"{where}: the constraint keeps it there{waits}.")
         else:
             notes.append(f"{where}: --pin-data keeps it there, or the plan says why it cannot.")
-    if restart.is_update and would_overlap(after, snapshot) and not {"update-order", "replicas"} & restart.flags.keys():
-        flags += "--update-order", "stop-first"
+    may_reorder = restart.is_update and not {"update-order", "replicas"} & restart.flags.keys()
+    if stops_first := may_reorder and would_overlap(after, snapshot):
         notes.append("With stop-first, two tasks do not write to its data at once.")
-    *verb, rest = line.split(maxsplit=3)
-    return f"{WITH_PLAN * needs_plan}{quoting.join((*verb, *flags))} {rest}", notes
+    return guarded(line, *flags, needs_plan=needs_plan, stops_first=stops_first), notes
 
 
 def _restart_note(node: str, snapshot: Snapshot) -> str:

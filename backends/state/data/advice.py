@@ -10,7 +10,7 @@ from backends.state.constraints import matching_nodes
 from backends.state.data.current import copies_of
 from backends.state.data.stores import stores_at_risk
 from backends.state.data.unmounts import has_stored_nothing, unmounted_stores
-from backends.util.quoting import command_line
+from backends.util.quoting import command_line, join
 
 #: Runs a docker command through its plan, with the pins that it needs.
 WITH_PLAN = "dnet-tui do --pin-data -- "
@@ -54,18 +54,26 @@ def rolled_back(service: Service) -> Service:
     return replace(service, constraints=(), mounts=mounts)
 
 
+def guarded(line: str, *flags: str, needs_plan: bool, stops_first: bool = False) -> str:
+    """Adds ``flags`` and the safeguards to a ``docker service`` command."""
+    *verb, rest = line.split(maxsplit=3)
+    order = ("--update-order", "stop-first") * stops_first
+    return f"{WITH_PLAN * needs_plan}{join((*verb, *flags, *order))} {rest}"
+
+
 def advised_rollback(service: Service, snapshot: Snapshot) -> str:
     """A rollback that may unmount data goes through a plan too, which then asks for confirmation."""
     after = rolled_back(service)
     needs_plan = can_leave_data(after, snapshot) or bool(unmounted_data(service, after, snapshot))
-    return WITH_PLAN * needs_plan + command_line("docker service rollback", service.name)
+    return guarded(command_line("docker service rollback", service.name), needs_plan=needs_plan)
 
 
 def advised_update(name: str, service: Service | None, snapshot: Snapshot, *flags: str) -> str:
     """Returns a command that replaces the tasks of the service ``name``, on their data and without a second writer."""
-    order = ("--update-order", "stop-first") if service and would_overlap(service, snapshot) else ()
-    needs_plan = service is not None and can_leave_data(service, snapshot)
-    return WITH_PLAN * needs_plan + command_line("docker service update", *order, *flags, name)
+    line = command_line("docker service update", *flags, name)
+    if service is None:
+        return line
+    return guarded(line, needs_plan=can_leave_data(service, snapshot), stops_first=would_overlap(service, snapshot))
 
 
 def move_advice(service: Service) -> str:
