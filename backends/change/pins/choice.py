@@ -24,6 +24,7 @@ from backends.model.spec import as_object
 from backends.state.constraints import matching_nodes, platform_fits
 from backends.state.data.current import possible_homes
 from backends.state.data.mounts import named_mounts
+from backends.state.data.problems import data_problem
 from backends.state.data.stores import DataStore, has_pin, store, stores_of
 from backends.state.placement import placement_after_update, reserved
 from backends.state.relations import relations
@@ -156,7 +157,9 @@ def _home(group: Sequence[Service], stores: Sequence[DataStore], snapshot: Snaps
     homes |= {copy.node_id for data in stores for copy in data.copies if copy.in_use}
     homes &= snapshot.nodes.keys()
     if len(homes) > 1:
-        raise _NoPin(f"the data is on several nodes, {listing(sorted(map(snapshot.node_name, homes)))}")
+        left = (data_problem(snapshot.services[each.id], snapshot) for each in group if each.id in snapshot.services)
+        choose = next((f"; choose a copy with dnet-tui why {one.service.name}" for one in left if one), "")
+        raise _NoPin(f"the data is on several nodes, {listing(sorted(map(snapshot.node_name, homes)))}{choose}")
     node = snapshot.nodes[homes.pop()] if homes else None
     for each in group:
         limit = per_node_limit(each)

@@ -10,6 +10,7 @@ from backends.change.predict.summary import may_stop
 from backends.change.request import render
 from backends.change.run.batch import prepare_all
 from backends.change.service.pinning import constraints_of, pin_of, pinned
+from backends.demo.make.storage import add_volume
 from tests.needs import needs_compose
 
 PIN = "dnet-tui deploy --pin-data"
@@ -122,6 +123,19 @@ async def test_a_stop_does_not_pin_a_service_away_from_the_data_it_left(shop):
     prepared = await shop.plan("docker service scale a=0")
     assert prepared.pinned is None
     assert "the data is on several nodes" in " ".join(prepared.plan.all_warnings)
+
+
+async def test_an_older_volume_blocks_the_pin_until_a_copy_is_chosen(shop):
+    # GIVEN an unused volume on the manager that is older than the service's
+    add_volume(shop.world, shop.world.hosts["manager-1"], "vx", age=9000)
+    await running(shop, "a", "x")
+    # WHEN a pin is requested THEN the refusal says how to choose
+    [error] = await shop.try_plan("docker service update --pin-data a")
+    assert "manager-1 and worker-1; choose a copy with dnet-tui why a." in error.message
+    # WHEN the copy in use is accepted THEN the service is pinned to it
+    await shop.send("docker node update --label-add dnet-tui.data.vx=2999-01-01T00:00:00Z worker-1")
+    await shop.send("docker service update --pin-data a")
+    assert pins(shop, "a") == ["worker-1"]
 
 
 async def test_the_only_visible_copy_of_a_stopped_service_gets_no_pin(shop):
