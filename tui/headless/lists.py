@@ -83,6 +83,16 @@ async def run_stacks(connection: ConnectedCluster, args: ListCommand) -> int:
     return _print(connection, args, loaded)
 
 
+async def run_volumes(connection: ConnectedCluster, args: ListCommand) -> int:
+    from tui.views.details.data import nodes_to_confirm
+
+    cluster, loaded = connection.cluster, await _load(connection.cluster, args)
+    if nodes := nodes_to_confirm(loaded.ctx.snapshot):
+        await cluster.read_storage(nodes, connects=False, limit=args.timeout)
+        loaded.ctx = replace(loaded.ctx, snapshot=cluster.snapshot)
+    return _print(connection, args, loaded)
+
+
 async def run_routes(connection: ConnectedCluster, args: ListCommand) -> int:
     from backends.diagnosis.proxy.reading import read_static_files
     from tui.views.tables.network.routes import routes_table

@@ -80,6 +80,7 @@ class VolumesCommand(WithPast):
     summary = "list all nodes' volumes, and their users"
     all = Switch("include bind mounts, and copies known only from task history, as a state= filter does", "-a")
     watched = "volume container task"
+    runner = "lists:run_volumes"
     everywhere = True
 
 

@@ -65,6 +65,13 @@ def unlisted_copies(snapshot: Snapshot) -> list[Volume]:
     ]
 
 
+def nodes_to_confirm(snapshot: Snapshot) -> set[str]:
+    """Returns the nodes that can tell whether the copies that seem outdated are on shared storage."""
+    outdated = (one for one in (*snapshot.volumes.values(), *unlisted_copies(snapshot)) if is_outdated(one, snapshot))
+    stores = (store_named(snapshot, one.name) for one in outdated)
+    return {id for data in stores if data.sharing == "unknown" for id in data.nodes_to_ask(snapshot)}
+
+
 def copy_state(data: DataStore, copy: DataCopy) -> Line:
     """A question mark means that only the task history tells of the copy."""
     name = data.state_of(copy)
