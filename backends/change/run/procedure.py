@@ -379,7 +379,8 @@ class ProcedureRun(Generic[S]):
     async def _journaled(self, undo: bool) -> ChangeResult:
         started = self.clock.monotonic()
         try:
-            status, message = await self._locked(undo)
+            with offering(self.cluster, self.state.spare_image, self.state.nodes):
+                status, message = await self._locked(undo)
         finally:
             await self.release_locks()
         if self.failures:

@@ -5,9 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable
 
-from backends.model import Node, Task
+from backends.model import Node, Snapshot, Task
 from backends.model.access.relay_service import RelayPlan
+from backends.model.base import HELD_LABEL, STOPPED_CONSTRAINT
 from backends.nodes.relay import entry, specs
+from backends.state.constraints import matching_nodes
 from backends.util.errors import Unreachable
 
 _USE_SSH = "Use SSH for this node."
@@ -86,6 +88,16 @@ def plan(
         return RelayPlan(node.id, problem="has no known image to run the relay task from", hint=hint)
     image = min(images, key=lambda image: image not in prefer, default=spare)
     return RelayPlan(node.id, image, may_pull=not image.startswith("sha256:"), is_spare=not images)
+
+
+def held_images(snapshot: Snapshot) -> dict[str, str]:
+    """Returns the images of the services that a procedure holds, by the IDs of the nodes on which they will start."""
+    return {
+        node.id: each.image
+        for each in snapshot.services.values()
+        if HELD_LABEL in each.labels
+        for node in matching_nodes(snapshot.nodes.values(), [c for c in each.constraints if c != STOPPED_CONSTRAINT])
+    }
 
 
 def _is_pinned(image: str) -> bool:

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Literal, Protocol
 from backends.model import Changes, Kind, LinkState, Node, Task
 from backends.model.access.relay_service import RelayPlan, RelayPolicy, RelayRecord, RelayStatus, Route, ViaSwarm
 from backends.model.api import Engine, LinkListener, LinkProvider, NodeLink
-from backends.model.base import HELD_LABEL
 from backends.nodes.relay.consent import Consent
 from backends.util.errors import BackendError, Disconnected, PermissionRefused, Unreachable
 
@@ -300,8 +299,8 @@ class RelayProvider(LinkProvider):
                 by_node[task.node_id].append(task)
         nodes = self._cluster.snapshot.nodes
         # Stopping a service to copy its data deletes its tasks, which may have been the only ones on their node.
-        held = (each.image for each in self._cluster.snapshot.services.values() if HELD_LABEL in each.labels)
-        spare = dict.fromkeys(ids, min(held, default="")) | self._last_images | self.spare_images
+        held = planning.held_images(self._cluster.snapshot)
+        spare = dict.fromkeys(ids, "") | held | self._last_images | self.spare_images
         return tuple(
             planning.plan(nodes[id], by_node[id], self.policy.image, prefer, spare[id]) for id in ids if id in nodes
         )

@@ -6,10 +6,12 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from backends.model import Node
+from backends.model import Node, Service
 from backends.model.access.relay_service import RelayPolicy, RelayRecord, Route, ViaSwarm
+from backends.model.base import HELD_LABEL, STOPPED_CONSTRAINT
 from backends.nodes.relay.planning import RouteFailed
 from backends.nodes.relay.provider import RelayProvider
+from backends.util.errors import BackendError
 from tui.config.relay_service import journal_recorder
 
 
@@ -41,3 +43,18 @@ async def test_the_spare_image_comes_last_and_is_announced(configured: str) -> N
     # WHEN its image is chosen THEN only the spare one causes a warning
     assert await provider.image_for("n1") == (configured or "db")
     assert ["may pull db" in text for text in warnings] == ([] if configured else [True])
+
+
+async def test_the_image_of_a_held_service_is_used_only_on_its_node() -> None:
+    # GIVEN two nodes without tasks, and a service that is held on the first
+    fields = {"state": "ready", "availability": "active", "os": "linux", "architecture": "x86_64"}
+    nodes = {id: Node(id=id, hostname=id, **fields) for id in ("n1", "n2")}
+    db = Service(
+        id="s", name="db", image="db", labels={HELD_LABEL: "x"}, constraints=("node.id==n1", STOPPED_CONSTRAINT)
+    )
+    cluster = Mock(snapshot=Mock(nodes=nodes, services={"s": db}), engine=Mock(list=AsyncMock(return_value=[])))
+    provider = RelayProvider(cluster, Mock(), Mock(), RelayPolicy(mode=ViaSwarm.ALWAYS))
+    # WHEN their images are chosen THEN the second node gets none
+    assert await provider.image_for("n1") == "db"
+    with pytest.raises(BackendError, match="no known image"):
+        await provider.image_for("n2")
