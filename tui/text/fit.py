@@ -210,6 +210,7 @@ def _slice(spans: Iterable[Span], start: int, end: int) -> Line:
 
 
 #: The space between a number and its unit, where a row must not end.
+_TIME = re.compile(r"\d{4}-\d\d-\d\dT")
 _UNIT = re.compile(r"(?<=\d) (?:%|(?:m?s|min|[hd]|[kKMGT]?i?B)\b)")
 
 
@@ -231,6 +232,8 @@ def _breaks(text: str, first: int, cells: int) -> list[tuple[int, int]]:
             space = piece.rfind(" ")
             if space > 1 and piece[:space].strip():  # a leading symbol gets no row of its own
                 end = start + space
+            elif (joint := piece.rfind("=")) > 0 and _TIME.match(text, start + joint + 1):
+                end = start + joint + 1
             elif (joint := max(map(piece.rfind, "," if "," in piece else "/_"))) > len(piece) // 3:
                 end = start + joint + 1
             elif ":" in piece[1:] and width(text[start + piece.rfind(":") + 1 :].partition(" ")[0]) <= cells:

@@ -115,3 +115,11 @@ def test_simple_text_needs_no_sanitizing_and_has_one_cell_per_character() -> Non
     for text in (simple, "a".join(simple)):
         assert (clean(text), width(text)) == (text, len(text))
     assert not any(map(is_simple, ("●\x1b", "●\n", "\x7f", "●\u202e", "e\u0301", "漢")))
+
+
+@pytest.mark.parametrize("name", ["db", "customer-portal-production_postgres-data", "/srv/customer-portal/data"])
+def test_a_timestamp_stays_whole(name: str) -> None:
+    # WHEN a label is wrapped to any width that can hold its time THEN that is on one row
+    time = "2027-01-02T03:04:05Z"
+    for cells in range(len(time) + 1, 90):
+        assert any(time in row for row in wrap(f"--label-add dnet-tui.data.{name}={time} worker-1", cells)), cells
