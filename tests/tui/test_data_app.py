@@ -8,6 +8,7 @@ from pathlib import Path
 
 from backends.change.transfer.archive.files import writing
 from backends.change.transfer.archive.manifest import Manifest
+from backends.state.findings import data_findings
 from tests.tui.stage import screen_text
 from tests.tui.test_changing_app import stage
 from tui.actions.line.paths import backups
@@ -24,7 +25,25 @@ async def test_a_copy_from_task_history_is_listed_but_cannot_be_removed() -> Non
         # WHEN its service is moved THEN the copy on screen is the source
         await s.line("move")
         await s.see("Move shop_redis from worker-1")
-        await s.see("no: drained")
+        await s.see("✗ drained")
+
+
+async def create(s, name: str, constraint: str) -> None:
+    """Creates a service that writes to the volume ``ledger``."""
+    container = {"Image": "nginx", "Mounts": [{"Type": "volume", "Source": "ledger", "Target": "/d"}]}
+    template = {"ContainerSpec": container, "Placement": {"Constraints": [constraint]}}
+    spec = {"Name": name, "TaskTemplate": template, "Mode": {"Replicated": {"Replicas": 1}}}
+    await s.app.workspace.cluster.engine.call("POST", "/services/create", body=spec)
+    await s.until(lambda: any(one.name == name for one in s.app.workspace.ctx.snapshot.services.values()), name)
+
+
+async def test_the_move_picker_names_the_unmet_constraint() -> None:
+    async with stage() as s:
+        await create(s, "ledger", "node.role == worker")
+        await s.line("services ledger")
+        await s.see("─ ledger")
+        await s.line("move")
+        await s.see("✗ needs node.role==worker")
 
 
 async def test_why_opens_for_a_running_service_that_left_its_data() -> None:
@@ -59,6 +78,25 @@ async def test_the_new_copy_can_be_accepted() -> None:
         await s.pilot.press("y")
         # THEN the problem ends
         await s.see("● healthy  service shop_redis")
+
+
+async def test_separate_copies_can_be_accepted() -> None:
+    async with stage() as s:
+        # GIVEN two services that write to one volume on different nodes
+        await create(s, "ledger", "node.hostname==worker-1")
+        await create(s, "report", "node.hostname==worker-2")
+        await s.line("tasks")
+        await s.until(lambda: any(f.name == "ledger" for f in data_findings(s.app.workspace.ctx.snapshot)), "the split")
+        await s.line("why ledger")
+        await s.see("a accept the copies in use")
+        # WHEN they are accepted, with one command per node
+        await s.pilot.press("a")
+        for step in (1, 2):
+            await s.see(f"Accept the copies in use for ledger (step {step} of 2)?")
+            await s.pilot.pause(0.6)  # a confirmation ignores keys at first
+            await s.pilot.press("y")
+        # THEN the problem ends
+        await s.see("● healthy  service ledger")
 
 
 async def test_only_the_selected_problem_names_keys() -> None:
@@ -125,11 +163,7 @@ def test_backups_are_offered_newest_first(tmp_path: Path) -> None:
 async def test_a_command_with_a_condition_is_previewed_with_it() -> None:
     async with stage() as s:
         # GIVEN a new service with a volume, whose label no node has
-        container = {"Image": "nginx", "Mounts": [{"Type": "volume", "Source": "ledger", "Target": "/d"}]}
-        template = {"ContainerSpec": container, "Placement": {"Constraints": ["node.labels.db==yes"]}}
-        spec = {"Name": "ledger", "TaskTemplate": template, "Mode": {"Replicated": {"Replicas": 1}}}
-        await s.app.workspace.cluster.engine.call("POST", "/services/create", body=spec)
-        await s.until(lambda: any(one.name == "ledger" for one in s.app.workspace.ctx.snapshot.services.values()), "it")
+        await create(s, "ledger", "node.labels.db==yes")
         # WHEN it is explained THEN labelling a node is only advice
         await s.line("why ledger")
         await s.see("f preview the advised command")

@@ -14,6 +14,7 @@ from backends.change.service.pinning import names_node
 from backends.change.transfer.archive.files import reading
 from backends.model import Key, Node, Snapshot
 from backends.model.base import STOPPED_CONSTRAINT
+from backends.state.constraints import parse_constraint
 from backends.state.data.stores import DataStore
 from backends.state.placement import placement
 from backends.state.relations import node_of, relations
@@ -87,7 +88,9 @@ class MovePrompt(NamePicker):
         id = verdict.node.id
         copies = (copy_state(data, copy) for data in self._stores if (copy := data.copy_on(id)))
         none = "not checked" if any(id in data.unknown for data in self._stores) else "no copy"
-        fits = line("yes") if verdict.fits else line((f"no: {verdict.reasons[0]}", "warn"))
+        unmet = (test for test in verdict.tests if test.passed is False)
+        reasons = (f"needs {test.name}" if parse_constraint(test.name) else test.text for test in unmet)
+        fits = line("yes") if verdict.fits else line((f"{sym('fail')} {next(reasons)}", "warn"))
         return (line(name), next(copies, muted(none)), muted("is there now") if id in self._here else fits)
 
     def _move(self, node: str) -> None:
