@@ -48,6 +48,7 @@ from backends.util.wording import duration, listing, size
 
 #: Seconds that Swarm usually needs to stop and start a task, without the program's own start-up.
 _RESTART = 5.0
+_COPIES = {"old": "an old copy", "current": "the current copy", "left behind": "the left-behind copy"}
 
 
 async def draft(request: Move, inspector: Inspector, cluster: Cluster, env: CommandEnvironment) -> Compiled:
@@ -134,7 +135,9 @@ async def _measured(
             stores.append(MovedStore(name, source_id))
         elif not (there.entries and all(is_shared("", end.file_system) for end in (here, there))):
             if there.entries and not request.options.flag("replace"):
-                message = f"{node.name} already has {name}, with {size(there.bytes)}"
+                data = store(snapshot, name)
+                which = _COPIES.get(data.state_of(copy) if (copy := data.copy_on(node.id)) else "", "another copy")
+                message = f"{node.name} already has {which} of {name}, with {size(there.bytes)}"
                 raise refuse(message, "replace", f"--replace deletes it for the copy from {source.node}")
             free = None if there.free is None or request.options.flag("skip-checks") else max(0, there.free - taken)
             if problem := obstacle(here, replace(there, free=free)):

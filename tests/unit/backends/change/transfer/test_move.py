@@ -164,7 +164,8 @@ async def test_the_users_of_a_volume_move_together_and_back(swarm):
     assert f"last used on {TARGET}" in " ".join(stale.plan.all_warnings)
     # WHEN they move back THEN the old copy is replaced only on request
     swarm.host(TARGET).data["tables"] = newer = {"other": b"new rows"}
-    assert (await swarm.try_prepare(f"dnet-tui move db {SOURCE}"))[0].flag == "replace"
+    (refusal,) = await swarm.try_prepare(f"dnet-tui move db {SOURCE}")
+    assert (refusal.flag, "already has an old copy of tables" in refusal.message) == ("replace", True)
     undo = swarm.changer.journal.tail()[-1].undo
     assert (await swarm.prepare(undo)).plan.risk_level is RiskLevel.LOSES
     assert (await swarm.move(undo)).ok
