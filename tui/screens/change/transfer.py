@@ -31,6 +31,7 @@ class TransferDialog(Dialog):
         self._compose = compose_line(procedure.pin) if isinstance(procedure, MoveState) else ""
         self.verb = "maintenance" if isinstance(procedure, SurgeState) else "transfer"
         """The ``:`` command that opens it again."""
+        self._cancel = "Cancel and undo" if prepared.plan.undo.possible else "Cancel"
         self._change: shutdown.RunningChange | None = None
         self.result: ChangeResult | None = None
 
@@ -72,7 +73,7 @@ class TransferDialog(Dialog):
     def buttons(self) -> Sequence[Button]:
         if self.result is not None:
             return (Button("Close", "cancel"),)
-        return (Button("Continue in the background", "cancel"), Button("Cancel and undo", "undo", "^x"))
+        return (Button("Continue in the background", "cancel"), Button(self._cancel, "undo", "^x"))
 
     def keys(self) -> Sequence[tuple[str, str]]:
         return (("c", "copy the Compose line" if self._compose else "copy"), SCROLL) if self.result else ()
@@ -93,7 +94,7 @@ class TransferDialog(Dialog):
         elif self.result is None:
             self._is_cancelled = True
             self._pass_on_cancel()
-            self._status = state("updating", "cancelling; if it is too late to undo, it finishes instead")
+            self._status = state("updating", "cancelling; if it is too late for that, it finishes instead")
 
     def _pass_on_cancel(self) -> None:
         """The transfer is known only once it has reported a step."""

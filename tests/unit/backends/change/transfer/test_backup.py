@@ -17,6 +17,7 @@ from backends.state.findings import findings, held_services
 from tests.unit.backends.change.transfer import test_move
 from tests.unit.backends.change.transfer.test_move import DATA, SOURCE, TARGET, Killed, after, killed_after
 from tests.unit.backends.diagnosis.why.cases import case_of
+from tui.screens.change.transfer import TransferDialog
 
 swarm = test_move.swarm
 NEWER = {"other": b"new rows"}
@@ -182,6 +183,12 @@ async def test_a_restore_warns_of_0_replicas_and_needs_room_for_all_parts(swarm,
     assert "db had 0 replicas" in " ".join(prepared.plan.cautions)
     swarm.host(SOURCE).free_bytes = sum(p.measurement.needed for p in prepared.compiled.request.manifest.parts) - 1
     assert "are free" in await refusal(swarm, f"restore {file}")
+
+
+async def test_the_progress_of_a_restore_offers_no_undo_that_its_plan_denies(swarm, file):
+    await run(swarm, f"backup --live db {file}")
+    prepared = await swarm.prepare(f"dnet-tui restore {file}")
+    assert (prepared.plan.undo.possible, TransferDialog(None, prepared).buttons()[-1].label) == (False, "Cancel")
 
 
 async def test_a_kill_as_the_commit_begins_does_not_count_as_restored(swarm, file):
