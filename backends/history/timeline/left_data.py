@@ -36,7 +36,7 @@ def data_incidents(past: Past) -> Iterator[Incident]:
         if service.id in current:
             yield _incident(past, began or current[service.id], None)
         elif began:
-            yield _incident(past, began, _accepted(past, began) or began.since)
+            yield _ended(past, began)
 
 
 def _arrivals(past: Past, service: Service) -> list[Task]:
@@ -75,6 +75,16 @@ def _snapshot_at(past: Past, service: Service, arrival: Task) -> Snapshot:
 def _accepted(past: Past, problem: DataProblem) -> float:
     at = marked_at(past.nodes.get(problem.strays[0].use.node_id), problem.stores[0].name)
     return at if at > (problem.since or 0.0) else 0.0
+
+
+def _ended(past: Past, problem: DataProblem) -> Incident:
+    """Nothing records when the other copy was deleted or labelled. Without that, it ends with the last evidence."""
+    use = problem.strays[0].use
+    tasks = [task for task in past.tasks_of[use.service_id] if (task.slot, task.node_id) == (use.slot, use.node_id)]
+    last = max(tasks, key=lambda task: task.created or 0.0)
+    if end := _accepted(past, problem) or (past.ended(last) if last.is_over else 0.0):
+        return _incident(past, problem, end)
+    return structs.replace(_incident(past, problem, last.created or problem.since), effects=("its end is unknown",))
 
 
 def _incident(past: Past, problem: DataProblem, end: float | None) -> Incident:

@@ -76,6 +76,10 @@ def labelled(snapshot: Snapshot, ids: str) -> Snapshot:
     return replace(snapshot, volumes=snapshot.volumes | {one.id: one for one in shared})
 
 
+def without_volume(snapshot: Snapshot, node_id: str) -> Snapshot:
+    return replace(snapshot, volumes={id: one for id, one in snapshot.volumes.items() if one.node_id != node_id})
+
+
 def failing(snapshot: Snapshot) -> Snapshot:
     tasks = {id: changed(task, **GAVE_UP, since=task.created + 1) for id, task in snapshot.tasks.items()}
     waiting = Task(id="new", service_id="db", slot=1, state="pending", desired_state="running", created=NOW)
@@ -254,6 +258,21 @@ def test_a_recording_shows_when_data_was_left(snapshot: Snapshot, periods: list[
     recorded = Recorded(spans=[(T, NOW)], tasks=[*snapshot.tasks.values()])
     timeline = fold_timeline(Sources(since=T, until=NOW, now=NOW, snapshot=snapshot, live=False, recorded=recorded))
     assert [(one.start, one.end) for one in timeline.incidents if one.kind == "data-left-behind"] == periods
+
+
+@pytest.mark.parametrize(
+    ("snapshot", "end", "effects"),
+    [
+        (without_volume(swarm("abbb", volumes="ab"), "a"), T + 300, ("its end is unknown",)),
+        (swarm("abb.", replicas=0), T + 300, ()),
+    ],
+    ids=["old copy deleted", "stopped"],
+)
+def test_a_data_incident_lasts_until_its_last_evidence(snapshot: Snapshot, end: float, effects: tuple[str]) -> None:
+    recorded = Recorded(spans=[(T, NOW)], tasks=[*snapshot.tasks.values()])
+    timeline = fold_timeline(Sources(since=T, until=NOW, now=NOW, snapshot=snapshot, live=False, recorded=recorded))
+    (incident,) = (one for one in timeline.incidents if one.kind == "data-left-behind")
+    assert (incident.start, incident.end, incident.effects) == (T + 100, end, effects)
 
 
 def test_mount_tables_show_network_storage_also_behind_links() -> None:
