@@ -12,10 +12,12 @@ import pytest
 
 from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.faults.fault import NetworkFault
+from backends.diagnosis.faults.fix_plan import ShellFix, plan_fix
 from backends.diagnosis.fix import FixEffect
 from backends.diagnosis.trace.report import TraceHop
 from backends.diagnosis.why.causes import ServiceCause
-from tests.evidence import store
+from backends.diagnosis.why.conclude import diagnose
+from tests.evidence import cases, store
 from tests.evidence.replay import Player
 from tests.walk.packet_faults import W
 from tests.walk.test_why_walk import FAULTS
@@ -54,6 +56,20 @@ def test_replay_names_the_cause_place_and_fix_of_the_lab(family: str, name: str)
     for diagnosis in store.diagnoses(family, name):
         player = Player(diagnosis)
         assert player.outcome() == diagnosis.outcome, f"requests without a recorded response: {player.unrecorded}"
+
+
+def test_the_ui_runs_a_docker_exec_fix_as_the_lab_did() -> None:
+    # GIVEN the fixes with docker exec, which the lab ran in a shell on their node
+    recorded = [one for test in store.load("test_why_walk").values() for one in store.decoded(test)]
+    with_exec = [one for one in recorded if "docker exec" in one.outcome["fix"]]
+    assert with_exec
+    for one in with_exec:
+        # WHEN one is planned
+        case = cases.case_of(one, Player(one).snapshot, [])
+        planned = plan_fix(diagnose(case).explanation.fix, case.snapshot)
+        # THEN it is the same command in the same place
+        assert isinstance(planned, ShellFix), planned
+        assert (planned.command, planned.node) == (one.outcome["fix"], one.outcome["fix_on"])
 
 
 def test_every_lab_test_has_a_recording() -> None:
