@@ -30,8 +30,8 @@ from backends.model.node_reports import Hello
 from backends.util.errors import BackendError, BadResponse, Disconnected, TimedOut, Unreachable
 
 _Response = TypeVar("_Response")
-#: Seconds that the program may take to start.
-_START_TIMEOUT = 12.0
+#: Seconds that the program may take to start. An overloaded node needs many, and is the one to examine.
+_START_TIMEOUT = 30.0
 
 #: Command that the node's shell runs; everything else arrives on standard input.
 SHELL_LINE = 'read -r line; eval "$line"'
