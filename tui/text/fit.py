@@ -232,8 +232,8 @@ def _breaks(text: str, first: int, cells: int) -> list[tuple[int, int]]:
             space = piece.rfind(" ")
             if space > 1 and piece[:space].strip():  # a leading symbol gets no row of its own
                 end = start + space
-            elif (joint := piece.rfind("=")) > 0 and _TIME.match(text, start + joint + 1):
-                end = start + joint + 1
+            elif "=" in piece and _TIME.match(text, value := start + piece.rfind("=") + 1):
+                end = value
             elif (joint := max(map(piece.rfind, "," if "," in piece else "/_"))) > len(piece) // 3:
                 end = start + joint + 1
             elif ":" in piece[1:] and width(text[start + piece.rfind(":") + 1 :].partition(" ")[0]) <= cells:
