@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -13,28 +13,34 @@ from backends.model.base import PINNED_LABEL
 from backends.nodes.cluster_api import Cluster
 from backends.state.constraints import matching_nodes
 from backends.state.data.advice import (
-    WITH_PLAN,
     can_leave_data,
     data_nodes,
+    guarded,
     is_located,
     move_advice,
     unmounted_data,
     would_overlap,
 )
 from backends.state.data.stores import nodes_to_classify, stores_at_risk, stores_of
-from backends.util import quoting
 from backends.util.wording import listing
 
 if TYPE_CHECKING:
     from backends.diagnosis.faults.restarts import Restart
 
 
-async def read_unchecked(cluster: Cluster, faults: Iterable[NetworkFault | None]) -> None:
-    """Adds to the cluster's snapshot whether the services that the fixes restart use shared storage."""
-    snapshot = cluster.snapshot
+async def read_data(cluster: Cluster, services: Collection[Service], *, connects: bool, limit: float = 4.0) -> None:
+    """Asks the nodes whether the services' data is shared and, with ``connects``, where it is, if that is unknown."""
+    nodes = nodes_to_classify(services, cluster.snapshot)
+    for _, data in (pair for one in services for pair in stores_at_risk(one, cluster.snapshot)):
+        if connects and data.kind == "volume" and not data.has_history:
+            nodes.update(data.unknown)
+    if nodes:
+        await cluster.read_storage(nodes, connects=connects, limit=limit)
+
+
+def restarted_by(faults: Iterable[NetworkFault | None], snapshot: Snapshot) -> list[Service]:
     restarts = (_restart(step, snapshot) for fault in faults if fault for step in fault.fix.steps)
-    if nodes := nodes_to_classify((one.service for one in restarts if one), snapshot):
-        await cluster.read_storage(nodes, connects=False)
+    return [one.service for one in restarts if one]
 
 
 def fault_keeping_data(fault: NetworkFault, snapshot: Snapshot) -> NetworkFault:
@@ -104,7 +110,7 @@ def _objection(restart: Restart, snapshot: Snapshot) -> str:
     if not homes or constraints == service.constraints or matching_nodes(homes, constraints):
         return ""
     stores = (data for _, data in stores_at_risk(service, snapshot))
-    if restart.chooses_node and not any(data.has_lasting_history(snapshot.taken) for data in stores):
+    if restart.chooses_node and not any(data.has_history for data in stores):
         return ""  # the rule has asked the nodes, and the snapshot knows no better
     return f"{_where(service, snapshot)}. {move_advice(service)}"
 
@@ -129,11 +135,10 @@ def _amended(line: str, restart: Restart, snapshot: Snapshot) -> tuple[str, list
             notes.append(f"{where}: the constraint keeps it there{waits}.")
         else:
             notes.append(f"{where}: --pin-data keeps it there, or the plan says why it cannot.")
-    if restart.is_update and would_overlap(after, snapshot) and not {"update-order", "replicas"} & restart.flags.keys():
-        flags += "--update-order", "stop-first"
+    may_reorder = restart.is_update and not {"update-order", "replicas"} & restart.flags.keys()
+    if stops_first := may_reorder and would_overlap(after, snapshot):
         notes.append("With stop-first, two tasks do not write to its data at once.")
-    *verb, rest = line.split(maxsplit=3)
-    return f"{WITH_PLAN * needs_plan}{quoting.join((*verb, *flags))} {rest}", notes
+    return guarded(line, *flags, needs_plan=needs_plan, stops_first=stops_first), notes
 
 
 def _restart_note(node: str, snapshot: Snapshot) -> str:
