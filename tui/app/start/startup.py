@@ -32,7 +32,7 @@ from tui.views.tables.registry import table_of
 IMPORT_STEPS = (
     *("asyncio", "tui.app.bootstrap", "backends.cluster.swarm", "backends.engine.client"),
     *("rich.console", "textual", "textual.widget", "textual.screen", "textual.command", "textual.app"),
-    *("tui.actions.registry", "tui.app.main", "tui.app.app", "tui.screens.pages.overview"),
+    *("tui.actions.registry", "tui.app.main", "tui.app.app", "tui.screens.pages.list"),
 )
 #: Seconds to wait for the responses before the imports start.
 _GRACE = 0.05

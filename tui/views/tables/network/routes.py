@@ -7,13 +7,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 from msgspec import Struct
 
-from backends.diagnosis.proxy.model import ProxyRoute, RouteEffect
-from backends.diagnosis.proxy.routes import intended, routes_of
-from backends.diagnosis.proxy.settings import StaticFiles, proxies
 from backends.model import Changes, Key, Kind, Snapshot
 from backends.state.relations import relations
 from backends.util.quoting import command_line
@@ -26,6 +24,10 @@ from tui.views.locations import Location
 from tui.views.render import Detail, RenderContext
 from tui.views.tables.cells import name_column, text_column
 from tui.views.tables.spec import Column, Record, TableSpec
+
+if TYPE_CHECKING:  # every table is imported at start-up, for its sort keys
+    from backends.diagnosis.proxy.model import ProxyRoute
+    from backends.diagnosis.proxy.settings import StaticFiles
 
 _DEPENDS = frozenset({Kind.SERVICE, Kind.TASK, Kind.NETWORK, Kind.CONTAINER})
 #: The states of a route, worst first.
@@ -54,6 +56,9 @@ class RouteRow(Struct, frozen=True):
 
 
 def _rows(snapshot: Snapshot, files: StaticFiles) -> Iterator[RouteRow]:
+    from backends.diagnosis.proxy.routes import intended, routes_of
+    from backends.diagnosis.proxy.settings import proxies
+
     for route in intended(routes_of(snapshot, proxies(snapshot, files), {})):
         for host, path in route.places:
             yield RouteRow(route, host, path, _url(snapshot, route, host, path), *_state(route))
@@ -77,6 +82,8 @@ def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> tuple
 
 
 def _state(route: ProxyRoute) -> tuple[str, str]:
+    from backends.diagnosis.proxy.model import RouteEffect
+
     if not route.proxy.workload.running:
         return "failing", "proxy not running"
     for problem in route.problems[:1]:
