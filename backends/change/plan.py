@@ -29,12 +29,12 @@ from backends.change.service.check import checked_service
 from backends.change.service.logins import with_matching_logins
 from backends.change.service.missing_placement import with_placements
 from backends.change.service.requests import ServiceUpdate
-from backends.change.stack.holding import holder, refuse_if_held
+from backends.change.stack.holding import refuse_if_held
 from backends.change.stack.requests import StackDeploy
 from backends.change.steps import ApiCall, Compiled, Lookup, Recorder
 from backends.change.verb import CheckContext, PreflightCheck
 from backends.change.verbs import verb_of
-from backends.model import Snapshot
+from backends.model import Service, Snapshot
 from backends.model.api import Json
 from backends.model.base import CONFINED_LABEL, HELD_LABEL
 from backends.model.ip_routes import SubnetRoute
@@ -224,41 +224,32 @@ async def plan(
         return await plan_of(calls, inspector, env, undo)
 
     try:
-        _respect_holds(compiled)
-        _respect_waiting(compiled)
+        _respect_restrictions(compiled)
         return await _with_pin_choice(compiled, checked, inspector, alongside)
     except BadCommand as refused:
         return refused.errors
 
 
-def _respect_holds(compiled: Compiled) -> None:
-    """Refuses to start or release a service whose data a move, backup or restore has not finished with.
-
-    The way out, which ``why`` offers, is an update that removes the hold's label by name.
-    """
-    if isinstance(compiled.request, ServiceUpdate) and HELD_LABEL in compiled.request.options.values("label-rm"):
-        return
-    held = [as_object(t.before) for t in compiled.targets if t.kind == "service" and holder(as_object(t.before))]
-    written = written_services(compiled) if held else {}
-    for spec in held:
-        if (new := written.get(spec["Name"])) and not (new.is_stopped and HELD_LABEL in new.labels):
-            refuse_if_held(checked_service(spec).service)
-
-
-def _respect_waiting(compiled: Compiled) -> None:
-    """Refuses to overwrite the constraint with which a service waits for the drained node that has its data."""
-    if isinstance(compiled.request, ServiceUpdate) and CONFINED_LABEL in compiled.request.options.values("label-rm"):
-        return
-    specs = (as_object(target.before) for target in compiled.targets if target.kind == "service")
-    for service in (checked_service(spec).service for spec in specs if CONFINED_LABEL in (spec.get("Labels") or ())):
-        if (
-            service.mounts
-            and (new := written_services(compiled).get(service.name))
-            and CONFINED_LABEL not in new.labels
-        ):
-            release = command_line("docker service update --label-rm", CONFINED_LABEL, service.name)
-            message = f"{service.name} waits for a drained node, and could start elsewhere without its data"
+def _respect_restrictions(compiled: Compiled) -> None:
+    """Refuses to start or release a held service, and to release one that waits for the node with its data."""
+    for old, new in _rewritten(compiled, HELD_LABEL):
+        if not (new.is_stopped and HELD_LABEL in new.labels):
+            refuse_if_held(old)
+    for old, new in _rewritten(compiled, CONFINED_LABEL):
+        if old.mounts and CONFINED_LABEL not in new.labels:
+            release = command_line("docker service update --label-rm", CONFINED_LABEL, old.name)
+            message = f"{old.name} waits for a drained node, and could start elsewhere without its data"
             raise refuse(message, "", f"run dnet-tui activate NODE first, or give that up with {release}")
+
+
+def _rewritten(compiled: Compiled, label: str) -> list[tuple[Service, Service]]:
+    """Returns the services with ``label``, before and after a command. Removing the label by name is the way out."""
+    if isinstance(compiled.request, ServiceUpdate) and label in compiled.request.options.values("label-rm"):
+        return []
+    specs = (as_object(target.before) for target in compiled.targets if target.kind == "service")
+    marked = [checked_service(spec).service for spec in specs if label in (spec.get("Labels") or ())]
+    written = written_services(compiled) if marked else {}
+    return [(old, written[old.name]) for old in marked if old.name in written]
 
 
 async def _with_pin_choice(

@@ -31,26 +31,31 @@ def refuse_if_held(service: Service) -> None:
 
 def held(spec: Spec, title: str, homes: Collection[str], node_ids: Iterable[str]) -> Spec:
     """Returns a copy of ``spec`` that may run only on the nodes in ``homes``, or anywhere if there are none."""
-    result = released(spec)
-    added = confining(result, homes, node_ids)
-    ensure_dict(result, "Labels").update({HELD_LABEL: title, HELD_CONSTRAINTS_LABEL: ",".join(added)})
-    return with_constraints(result, [*constraints_of(result), *added])
-
-
-def confining(spec: Spec, homes: Collection[str], node_ids: Iterable[str]) -> list[str]:
-    """Returns the constraints that ``spec`` lacks in order to run only on ``homes``."""
-    if len(set(homes)) > 1:
-        wanted = [f"node.id!={id}" for id in sorted(node_ids) if id not in homes]
-    else:
-        wanted = [f"node.id=={id}" for id in set(homes)]
-    return [text for text in wanted if text not in constraints_of(spec)]
+    result, added = restricted(released(spec), homes, node_ids)
+    ensure_dict(result, "Labels").update({HELD_LABEL: title, HELD_CONSTRAINTS_LABEL: added})
+    return result
 
 
 def released(spec: Spec) -> Spec:
     """The inverse of ``held``."""
-    added = str(nested(spec, "Labels", HELD_CONSTRAINTS_LABEL) or "").split(",")
-    result = with_constraints(spec, [text for text in constraints_of(spec) if text not in added])
-    for label in (HELD_LABEL, HELD_CONSTRAINTS_LABEL):
+    added = str(nested(spec, "Labels", HELD_CONSTRAINTS_LABEL) or "")
+    return unrestricted(spec, added, HELD_LABEL, HELD_CONSTRAINTS_LABEL)
+
+
+def restricted(spec: Spec, homes: Collection[str], node_ids: Iterable[str]) -> tuple[Spec, str]:
+    """Returns a copy of ``spec`` that runs only on ``homes``, and the added constraints as a label stores them."""
+    if len(set(homes)) > 1:
+        wanted = [f"node.id!={id}" for id in sorted(node_ids) if id not in homes]
+    else:
+        wanted = [f"node.id=={id}" for id in set(homes)]
+    added = [text for text in wanted if text not in constraints_of(spec)]
+    return with_constraints(spec, [*constraints_of(spec), *added]), ",".join(added)
+
+
+def unrestricted(spec: Spec, added: str, *labels: str) -> Spec:
+    """The inverse of ``restricted``. It also removes ``labels``."""
+    result = with_constraints(spec, [text for text in constraints_of(spec) if text not in added.split(",")])
+    for label in labels:
         (result.get("Labels") or {}).pop(label, None)
     return result
 

@@ -5,8 +5,7 @@ from __future__ import annotations
 import copy
 from collections.abc import Collection, Iterable
 
-from backends.change.service.pinning import constraints_of
-from backends.change.stack.holding import confining, with_constraints
+from backends.change.stack.holding import restricted, unrestricted
 from backends.model.base import CONFINED_LABEL, SURGE_LABEL
 from backends.model.spec import Spec, assign, ensure_dict, nested, replicas
 
@@ -40,13 +39,11 @@ def confined(spec: Spec, homes: Collection[str], node_ids: Iterable[str], per_no
 
     Swarm replaces no task for this that already runs on one of them.
     """
-    spec = unconfined(spec)
-    added = confining(spec, homes, node_ids)
-    result = with_constraints(spec, [*constraints_of(spec), *added])
+    result, added = restricted(unconfined(spec), homes, node_ids)
     placement = result["TaskTemplate"]["Placement"]
     own = placement.get("MaxReplicas") or 0
     assign(placement, "MaxReplicas", per_node or own)
-    ensure_dict(result, "Labels")[CONFINED_LABEL] = f"{own}:{per_node or own}:{','.join(added)}"
+    ensure_dict(result, "Labels")[CONFINED_LABEL] = f"{own}:{per_node or own}:{added}"
     return result
 
 
@@ -55,8 +52,7 @@ def unconfined(spec: Spec) -> Spec:
     if (label := nested(spec, "Labels", CONFINED_LABEL)) is None:
         return spec
     own, temporary, added = [*str(label).split(":", 2), "", ""][:3]
-    result = with_constraints(spec, [text for text in constraints_of(spec) if text not in added.split(",")])
-    del result["Labels"][CONFINED_LABEL]
+    result = unrestricted(spec, added, CONFINED_LABEL)
     placement = result["TaskTemplate"]["Placement"]
     if own.isdecimal() and temporary == str(placement.get("MaxReplicas") or 0):
         assign(placement, "MaxReplicas", int(own))
