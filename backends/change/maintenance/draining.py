@@ -78,10 +78,8 @@ async def draft(request: NodeDrain, inspector: Inspector, cluster: Cluster, env:
     calls += await planning.emptying_steps(request, node, plans, inspector)
     calls = await planning.with_lost_rollbacks(calls, (p.service for p in plans if p.changes_spec), inspector)
     state = replace(
-        needed,
+        needed.allowing(plans),
         choices={id: method for id, method in planning.methods_of(choices).items() if method != Method.MOVE},
-        may_stop=tuple(plan.service.id for plan in plans if plan.is_down),
-        may_lose=tuple(plan.service.id for plan in plans if plan.loses_data or plan.loses_replicas),
         failing=planning.failing_services(snapshot),
         moves=moves,
         rows=tuple(rows.values()),

@@ -79,8 +79,9 @@ class Handling:
         return is_up and not self.elsewhere and self.method is not Method.SURGE
 
     @property
-    def loses_data(self) -> bool:
-        return self.has_data and self.method is Method.DRAIN
+    def loses(self) -> bool:
+        """True if the service loses data or replicas."""
+        return (self.has_data and self.method is Method.DRAIN) or self.loses_replicas
 
     @property
     def loses_replicas(self) -> bool:

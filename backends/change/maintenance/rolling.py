@@ -135,8 +135,11 @@ class _Maintenance:
     async def _swarm(self) -> Snapshot:
         return await self._until(lambda: steps.read_swarm(self._cluster), _RESPONSE_TIMEOUT)
 
+    async def _nodes(self) -> Snapshot:
+        return await steps.read_swarm(self._cluster, kinds=(Kind.NODE,))
+
     async def _swarm_node(self) -> Node:
-        return steps.node_in(await steps.read_swarm(self._cluster, kinds=(Kind.NODE,)), self._node.id)
+        return steps.node_in(await self._nodes(), self._node.id)
 
     async def _connect(self) -> Host:
         (access,) = await self._cluster.inside.check_access([self._node.id])
@@ -167,9 +170,8 @@ class _Maintenance:
         while self._run.operation.running.paused:
             await self._run.clock.sleep(steps.POLL)
         await self._until(self._run.confirm_locks, _RESPONSE_TIMEOUT)
-        snapshot = await self._until(self._with_quorum, _RESPONSE_TIMEOUT)
-        require_none_out(snapshot, self._run.id)
-        await self._require_healthy(snapshot)
+        require_none_out(await self._until(self._with_quorum, _RESPONSE_TIMEOUT), self._run.id)
+        snapshot = await self._healthy_swarm()
         await self._until(self._connect, _RESPONSE_TIMEOUT)
         # Someone may have changed the availability since the plan.
         queue, at = [*self._state.queue], self._state.at
@@ -177,7 +179,7 @@ class _Maintenance:
         self._enter(NodeStep.DRAINING, queue=tuple(queue), boot_id="", rebooted_at=0.0)
 
     async def _with_quorum(self) -> Snapshot:
-        snapshot = await steps.read_swarm(self._cluster)
+        snapshot = await self._nodes()
         nodes, counts = [node for id, node in snapshot.nodes.items() if id in self._state.ready], votes(snapshot)
         if down := [node.name for node in nodes if node.state != "ready"]:
             raise _NotYet(f"Down since this began: {listing(down)}.")
@@ -202,16 +204,19 @@ class _Maintenance:
     def _is_as_planned(nodes: list[Node]) -> bool:
         return all(node.manager is None or node.manager.reachability == "reachable" for node in nodes)
 
-    async def _require_healthy(self, snapshot: Snapshot) -> None:
+    async def _healthy_swarm(self) -> Snapshot:
+        """Waits for the services that were healthy at the start."""
+        snapshot = await self._swarm()
         health = services_health(snapshot, snapshot.taken)
         troubled = [id for id in self._state.healthy if id in health and health[id].severity not in ("ok", "off")]
         await steps.require_healthy(self._run, troubled, snapshot)
+        return await self._swarm() if troubled else snapshot
 
     async def _drain(self) -> None:
         # The node before this one has just got its first tasks, on networks that could not be tested until now.
         earlier = self._state.queue[: self._state.at][-1:]
         await steps.empty(
-            self._run, self._node.id, (lambda: self._require_overlays(*earlier, is_out=False)) if earlier else None
+            self._run, self._node.id, (lambda: self._require_overlays(earlier[0], is_out=False)) if earlier else None
         )
         if not self._state.restarts:
             return self._enter(NodeStep.ACTIVATING)
@@ -355,10 +360,10 @@ class _Maintenance:
     async def _check(self) -> None:
         run, node = self._run, self._node
         await steps.set_availability(run, node.id, node.availability)
-        await self._require_healthy(await self._swarm())
+        snapshot = await self._healthy_swarm()
         with contextlib.suppress(BackendError):  # to ping it, also after a recovery
             await reach(self._cluster, (each.id for each in self._state.queue[: self._state.at][-1:]))
-        passed = await self._require_overlays(node, is_out=True)
+        passed = await self._require_overlays(node, replace(snapshot, links=self._cluster.snapshot.links), is_out=True)
         await steps.set_availability(run, node.id, node.availability, is_out=False)
         state = self._state
         no_reboot = ["no reboot required"] * (state.reboot is Reboot.IF_REQUIRED)
@@ -370,11 +375,13 @@ class _Maintenance:
         run.progress(node.result)
         self._enter(NodeStep.WAITING, at=state.at + 1)
 
-    async def _require_overlays(self, node: QueuedNode, *, is_out: bool) -> list[str]:
+    async def _require_overlays(self, node: QueuedNode, fresh: Snapshot | None = None, *, is_out: bool) -> list[str]:
         """Returns the networks that pass, or pauses the node. ``is_out`` is true for the current node."""
 
         async def attempt() -> list[str]:
-            check = await check_overlays(self._cluster, await steps.read_swarm(self._cluster), node.id)
+            nonlocal fresh
+            snapshot, fresh = fresh or await steps.read_swarm(self._cluster), None
+            check = await check_overlays(self._cluster, snapshot, node.id)
             if faults := check.new_faults(self._state.known_faults):
                 raise _NotYet(" ".join(faults[:2]), hint="See dnet-tui doctor.")
             return check.passed
@@ -401,7 +408,7 @@ class _Maintenance:
         done = await self._let_step_end()
         left = state.left[bool(done) :]
         text = " ".join(filter(None, (done, f"Not maintained: {listing(left, 8)}." * bool(left))))
-        await self._swarm()
+        await self._until(self._nodes, _RESPONSE_TIMEOUT)
         await steps.bring_back(run, state.node.id, state.node.availability)
         if (node := (await self._swarm()).nodes.get(state.node.id)) is not None and node.state != "ready":
             activate = command_line("dnet-tui activate", node.name)

@@ -105,7 +105,6 @@ async def draft(request: Maintain, inspector: Inspector, cluster: Cluster, env: 
     everything = [plan for own in plans.values() for plan in own]
     linked = replace(snapshot, links=cluster.snapshot.links)
     checks = await asyncio.gather(*(check_overlays(cluster, linked, node.id) for node in nodes))
-    may_lose = tuple(plan.service.id for plan in everything if plan.loses_data or plan.loses_replicas)
     failing, restarts = planning.failing_services(snapshot), bool(command) or reboot is not Reboot.NEVER
     state = MaintainState(
         queue=tuple(
@@ -126,14 +125,13 @@ async def draft(request: Maintain, inspector: Inspector, cluster: Cluster, env: 
         reboot=reboot,
         uses_helpers=any(hosts[node.id][0].method is PrivilegeMethod.HELPER for node in nodes),
         choices=choices,
-        may_stop=tuple(plan.service.id for plan in everything if plan.is_down or _may_gather(plan, choices, plans)),
-        may_lose=may_lose,
+        may_stop=tuple(plan.service.id for plan in everything if _may_gather(plan, choices, plans)),
         failing=failing,
-        healthy=tuple(snapshot.services.keys() - {*failing, *may_lose}),
         ready=tuple(node.id for node in snapshot.nodes.values() if node.state == "ready"),
         known_faults=tuple({fault.key for check in checks for fault in check.faults}),
         rows=tuple(_rows(everything, choices, plans)),
-    )
+    ).allowing(everything)
+    state = replace(state, healthy=tuple(snapshot.services.keys() - {*failing, *state.may_lose}))
     calls = [call for node in nodes for call in await _steps(request, state, node, plans[node.id], inspector)]
     surgeable = (plan for plan in everything if nodes[1:] and _may_surge(plan, choices))
     written = [plan.service for plan in (*surgeable, *(plan for plan in everything if plan.changes_spec))]

@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Any
+from typing import Any, Self
 
 from msgspec.structs import replace as changed
 
@@ -56,6 +56,11 @@ class EmptyingState(SurgeState):
     """IDs of those that were not healthy at the start, and so are not waited for."""
     expected: dict[str, int] = field(default_factory=dict)
     """``Handling.expected`` by service ID, once the node may have been drained."""
+
+    def allowing(self, plans: Collection[Handling]) -> Self:
+        """Adds the downtime and the losses of ``plans`` to those that the user confirms."""
+        may_stop = (*self.may_stop, *(plan.service.id for plan in plans if plan.is_down))
+        return replace(self, may_stop=may_stop, may_lose=tuple(plan.service.id for plan in plans if plan.loses))
 
 
 async def read_swarm(cluster: Cluster, *, with_data: bool = False, kinds: Iterable[Kind] = _KINDS) -> Snapshot:
@@ -183,9 +188,11 @@ async def empty(
     run: ProcedureRun[Any], node_id: str, before_drain: Callable[[], Awaitable[object]] | None = None
 ) -> None:
     """Drains a node. Raises ``BackendError`` before it stops anything that the plan has not shown."""
-    snapshot = await read_swarm(run.cluster)
+    snapshot = await read_swarm(run.cluster, kinds=(Kind.NODE, Kind.SERVICE))
     async with contextlib.AsyncExitStack() as stack:
-        if node_in(snapshot, node_id).availability != "drain":
+        if node_in(snapshot, node_id).availability == "drain":
+            snapshot = await read_swarm(run.cluster)
+        else:
             await set_availability(run, node_id, "pause")
             await scale_back(run, run.state.written)
             await _await_jobs(run, node_id, snapshot)
@@ -225,11 +232,9 @@ async def _await_jobs(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) 
 
 def _require_planned(plans: Iterable[Handling], state: EmptyingState) -> None:
     for plan in plans:
-        loses = plan.loses_data or plan.loses_replicas
-        if (plan.is_down and plan.service.id not in state.may_stop) or (
-            loses and plan.service.id not in state.may_lose
-        ):
-            what = "lose data or replicas" if loses else "be down"
+        id = plan.service.id
+        if (plan.is_down and id not in state.may_stop) or (plan.loses and id not in state.may_lose):
+            what = "lose data or replicas" if plan.loses else "be down"
             raise BackendError(f"{plan.service.name} would {what}, which the plan did not show.", hint="Plan it again.")
 
 

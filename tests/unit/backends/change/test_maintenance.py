@@ -12,7 +12,7 @@ import pytest
 from backends.change.effects import RiskLevel
 from backends.change.line import parse_line
 from backends.change.maintenance import rolling, steps
-from backends.change.maintenance.rolling_state import MaintenanceProgress
+from backends.change.maintenance.rolling_state import MaintenanceProgress, NodeStep
 from backends.change.plan import ConfirmationLevel
 from backends.change.run import shutdown
 from backends.change.run.bound import Prepared
@@ -349,6 +349,19 @@ async def test_a_maintenance_reboots_only_where_required_and_is_journaled(swarm)
     assert any(isinstance(text, MaintenanceProgress) and text.is_output for text in swarm.messages)
     assert swarm.changer.journal.tail()[-1].outcome == ChangeStatus.DONE
     await swarm.assert_as_before()
+
+
+async def test_a_maintenance_lists_all_tasks_only_where_it_needs_them(swarm, monkeypatch):
+    listings = Counter()
+
+    async def read_swarm(cluster, read=steps.read_swarm, **options):
+        listings[swarm.messages[-1].state.step] += Kind.TASK in options.get("kinds", _KINDS)
+        return await read(cluster, **options)
+
+    # WHEN a node is maintained THEN its command and reboot list no tasks, and its drain lists them once
+    monkeypatch.setattr(steps, "read_swarm", read_swarm)
+    assert (await swarm.run(MAINTAIN)).ok
+    assert [listings[step] for step in (NodeStep.DRAINING, NodeStep.RUNNING, NodeStep.REBOOTING)] == [1, 0, 0]
 
 
 async def test_broken_overlays_stop_the_maintenance(swarm, monkeypatch):
