@@ -127,7 +127,8 @@ def uses_slot(service: Service) -> bool:
 def handlings(node: Node, snapshot: Snapshot, choices: Mapping[str, str]) -> list[Handling]:
     """Returns one for each service on ``node``. ``choices`` has methods by service ID; impossible ones are ignored."""
     after, result = emptied({node.id}, snapshot), []
-    for moved in sorted(drain([node], snapshot).moved, key=lambda moved: moved.service.name):
+    drained = drain([node], snapshot)
+    for moved in sorted((*drained.moved, *drained.jobs), key=lambda moved: moved.service.name):
         service, count = moved.service, len(moved.tasks)
         tasks = [task for task in relations(snapshot).tasks_of(service.id) if task.is_active and task.node_id]
         nodes, filled = with_new_tasks(service, count * (not service.mode.is_global), after)

@@ -129,7 +129,8 @@ def remove(request: NodeRemove, snapshot: Snapshot, compiled: Compiled | None = 
     names = _display_names(request.names, snapshot)
     lines = [f"Removes {names} from the swarm; it needs a join token to rejoin."]
     lines += [f"{node.name} is {node.state}." for node in nodes]
-    effects = drain([node for node in nodes if node.state == "ready"], snapshot, compiled.effects if compiled else ())
+    ready = [node for node in nodes if node.state == "ready"]
+    effects = drain(ready, snapshot, compiled.effects if compiled else (), leave=True)
     managers = [node for node in nodes if is_manager(node)]
     change = demoting(managers, snapshot) if managers else None
     if effects.moved:

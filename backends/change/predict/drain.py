@@ -10,7 +10,7 @@ from operator import attrgetter
 import msgspec
 
 from backends.change.effects import Action, PredictedEffect
-from backends.change.predict.tasks import displaced, moves_away
+from backends.change.predict.tasks import displaced, moves_away, outlasts_drain
 from backends.model import Kind, Node, Service, Snapshot, Task
 from backends.state.data.advice import WITH_PLAN
 from backends.state.data.stores import local_data
@@ -133,6 +133,8 @@ class Drain:
     """Names of the drained nodes that dnet-tui reaches through the relay service instead of SSH. The drain stops that
     service's task too, so dnet-tui loses access to these nodes.
     """
+    jobs: tuple[DisplacedTasks, ...] = ()
+    """The tasks that keep running, and so are not in ``moved``."""
 
     @property
     def message(self) -> str:
@@ -141,7 +143,7 @@ class Drain:
         moving = [moved for moved in self.moved if not moved.stop_only]
         count, ending = (sum(len(m.tasks) for m in part) for part in (moving, [m for m in self.moved if m.stop_only]))
         if not self.moved:
-            return f"No tasks run on {names}; none will be scheduled there."
+            return f"No tasks {'move off' if self.jobs else 'run on'} {names}; none will be scheduled there."
         all_global = all(m.service.mode.is_global for m in self.moved if m.stop_only)
         whose = "of global services" if all_global else "of services that are global or never restart"
         stop_note = (
@@ -155,13 +157,12 @@ class Drain:
         pronoun, stops = "it" if count == 1 else "them", f"The swarm stops {plural(count, 'task')} on {names}"
         if not starting:
             return f"{stops}; no other node can run {pronoun}.{stop_note}"
-        return (
-            f"{stops} and starts {pronoun if starting == count else f'{starting} of them'} on other nodes.{stop_note}"
-        )
+        some = pronoun if starting == count else f"{starting} of them"
+        return f"{stops} and tries to start {some} on other nodes.{stop_note}"
 
     @property
     def forecast(self) -> str:
-        """Replaces ``message`` where no plan is shown beside it, and so does not promise that tasks start."""
+        """Replaces ``message`` where no plan is shown beside it, and so does not count the tasks that can move."""
         count = plural(sum(len(moved.tasks) for moved in self.moved), "task") if self.tasks_listed else "the tasks"
         text = f"The swarm stops {count} on {listing([node.name for node in self.nodes])}, and moves those that it can."
         if left := [name for moved in self.moved for name in moved.data]:
@@ -188,6 +189,8 @@ class Drain:
                 yield moved.attempts_warning
             yield from moved.pending()
             yield from moved.doubts()
+        if jobs := sorted({job.service.name for job in self.jobs}):
+            yield f"A drain does not stop jobs: dnet-tui waits for {listing(jobs)} to finish."
         if self.memory > self.free:
             yield f"Not enough memory on other nodes: {_gib(self.memory)} needed, {_gib(self.free)} free."
         if self.full_networks:
@@ -222,8 +225,10 @@ def _gib(size: int) -> str:
     return f"{size / _GIB:.1f} GiB" if size else "none"
 
 
-def drain(nodes: Sequence[Node], snapshot: Snapshot, effects: Sequence[PredictedEffect] = ()) -> Drain:
-    """Predicts which tasks move, stop or stay pending if the given nodes are drained.
+def drain(
+    nodes: Sequence[Node], snapshot: Snapshot, effects: Sequence[PredictedEffect] = (), *, leave: bool = False
+) -> Drain:
+    """Predicts which tasks move, stop or stay pending if the given nodes are drained, or ``leave`` the swarm.
 
     The command's ``effects`` tell which nodes would reject a task.
     """
@@ -242,6 +247,8 @@ def drain(nodes: Sequence[Node], snapshot: Snapshot, effects: Sequence[Predicted
     standalone = [c.name for id in ids for c in index.containers_on(id) if not c.service_id and c.state == "running"]
     # Tasks that no other node can run come first, then those that leave data behind.
     moved.sort(key=lambda m: (not m.stranded, not m.leaves_data, bool(m.stop_only), m.service.name))
+    jobs = tuple(m for m in moved if not leave and any(outlasts_drain(m.service, node) for node in nodes))
+    moved = [m for m in moved if m not in jobs]
     moving = [m for m in moved if not m.stop_only]
     memory = sum(m.service.resources.reserve_memory * len(m.tasks) for m in moving)
     destinations = {name for m in moving for name in m.destinations}
@@ -249,7 +256,7 @@ def drain(nodes: Sequence[Node], snapshot: Snapshot, effects: Sequence[Predicted
     tasks_listed = Kind.TASK in snapshot.listed
     relay_node_ids = {relay.node_id for relay in snapshot.relays.values()}
     linked, full = tuple(node.name for node in nodes if node.id in relay_node_ids), _full_networks(moving, index)
-    return Drain(tuple(nodes), tuple(moved), tuple(sorted(standalone)), tasks_listed, memory, free, full, linked)
+    return Drain(tuple(nodes), tuple(moved), tuple(sorted(standalone)), tasks_listed, memory, free, full, linked, jobs)
 
 
 def _full_networks(moving: Sequence[DisplacedTasks], index: Relations) -> tuple[str, ...]:

@@ -57,7 +57,7 @@ def node_removed(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
 
 
 def _vacated(node: Node, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    return tasks.node_changed(changed(node, availability="drain"), snapshot)
+    return tasks.node_changed(changed(node, availability="drain", state="down"), snapshot)
 
 
 def left(task_containers: list[Spec], snapshot: Snapshot) -> Iterator[PredictedEffect]:

@@ -364,6 +364,11 @@ def moves_away(service: Service) -> bool:
     return not service.mode.is_global and will_restart(service)
 
 
+def outlasts_drain(service: Service, node: Node) -> bool:
+    """Swarm leaves a job's tasks running on a drained node, for as long as that is up."""
+    return service.is_job and node.state == "ready"
+
+
 def possibly_outdated(node: Node, snapshot: Snapshot) -> list[Service]:
     """Returns the global services whose task on ``node`` may have an outdated spec.
 
@@ -391,7 +396,11 @@ def node_changed(
     for service in snapshot.services.values():
         fits, slots = matches(service, node), _slots(service, snapshot)
         node_slots = [slot for slot in slots if (task := slot.holder) is not None and task.node_id == node.id]
-        if node.availability == "drain" or (node.availability == "active" and not fits):
+        if node.availability == "drain" and outlasts_drain(service, node):
+            if service.mode.is_global:  # it is stopped when another task of the job ends
+                left = displaced(service, node.id, snapshot)
+                yield from _as_uncertain(_effect(Action.STOP, task, service, snapshot, delayed=True) for task in left)
+        elif node.availability == "drain" or (node.availability == "active" and not fits):
             effects: list[PredictedEffect] = []
             for task in displaced(service, node.id, snapshot):
                 if moves_away(service):

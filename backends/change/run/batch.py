@@ -255,6 +255,7 @@ def _drains(drains: Sequence[Drain]) -> Drain:
         min(each.free for each in drains),
         tuple(dict.fromkeys(name for each in drains for name in each.full_networks)),
         tuple(name for each in drains for name in each.linked),
+        tuple(job for each in drains for job in each.jobs),
     )
 
 

@@ -28,7 +28,7 @@ from backends.util.wording import listing, plural
 def leave(request: SwarmLeave, snapshot: Snapshot, compiled: Compiled | None = None) -> PlanSummary:
     node = snapshot.nodes.get(snapshot.node_id)
     lines = ["Tasks on this node stop; its overlay networks are removed."]
-    effects = drain([node], snapshot) if node is not None else None
+    effects = drain([node], snapshot, leave=True) if node is not None else None
     moved = effects if effects is not None and effects.moved else None
     if moved is not None:
         lines.append(moved.message if compiled else moved.forecast)

@@ -130,7 +130,7 @@ def test_drain_lists_moved_and_stopped_tasks() -> None:
     # THEN the plan has the moved tasks, the data left behind and the downtime
     assert change_plan.title == "Drain w1"
     assert change_plan.lines == (
-        "The swarm stops 2 tasks on w1 and starts them on other nodes. "
+        "The swarm stops 2 tasks on w1 and tries to start them on other nodes. "
         "1 task of global services stops without a replacement.",
     )
     assert change_plan.cautions == ("The data in dbdata stays on w1: db starts without it.",)
@@ -165,7 +165,6 @@ def test_draining_the_last_eligible_node_leaves_tasks_pending() -> None:
     ("fields", "desired", "moves"),
     [
         ({}, "ready", True),
-        ({"mode": Mode.REPLICATED_JOB}, "complete", True),
         ({"restart": RestartPolicy(condition="none")}, "running", False),
     ],
 )
@@ -177,7 +176,25 @@ def test_drain_summary_matches_the_prediction(fields: dict[str, object], desired
     summary = drain([drained], snapshot)
     assert effect.action is (Action.MOVE if moves else Action.STOP)
     assert [(len(moved.tasks), moved.stop_only) for moved in summary.moved] == [(1, not moves)]
-    assert ("starts it on other nodes" if moves else "never restart stops without a replacement") in summary.message
+    assert ("start it on other nodes" if moves else "never restart stops without a replacement") in summary.message
+
+
+@pytest.mark.parametrize(("mode", "ends"), [(Mode.REPLICATED_JOB, Action.MOVE), (Mode.GLOBAL_JOB, Action.STOP)])
+def test_a_job_outlasts_a_drain_but_not_the_removal_of_its_node(mode: Mode, ends: Action) -> None:
+    # GIVEN a running job
+    job = msgspec.structs.replace(world().services["s-web"], mode=mode)
+    snapshot = replace(
+        world(), services=by_id(job), tasks=by_id(task("t1", "s-web", 1, "w1", desired_state="complete"))
+    )
+    # WHEN its node is drained THEN its task is not said to move or stop
+    drained = planned("node update --availability drain w1", snapshot)
+    assert not any(effect.certain for effect in drained.effects if effect.kind == "task")
+    assert drained.lines == ("No tasks move off w1; none will be scheduled there.",)
+    assert "A drain does not stop jobs: dnet-tui waits for web to finish." in drained.cautions
+    # WHEN the node is removed THEN it is
+    removed = planned("node rm --force w1", snapshot)
+    assert [effect.action for effect in removed.effects if effect.id == "t1" and effect.certain] == [ends]
+    assert [moved.service.name for moved in removed.drain.moved] == ["web"]
 
 
 def test_drain_checks_memory_reservations() -> None:
