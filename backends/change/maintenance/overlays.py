@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from backends.model import LinkState, Network, Snapshot
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.probe import responses
+from backends.nodes.probe.pings import ping_from_balancer
 from backends.state.relations import relations
 from backends.util.errors import BackendError
 
@@ -75,21 +76,20 @@ async def _targets(cluster: Cluster, snapshot: Snapshot, node_id: str, network: 
 async def _test(cluster: Cluster, snapshot: Snapshot, node_id: str, network: Network, check: OverlayCheck) -> None:
     if not (targets := await _targets(cluster, snapshot, node_id, network)):
         return
-    name, at, request = snapshot.node_name(node_id), network.balancer_namespace, cluster.inside.request
-    balancer = await request(node_id, responses.Balancer, "balancer", timeout=_REQUEST_TIMEOUT, at=at)
+    name, at, probes = snapshot.node_name(node_id), network.balancer_namespace, cluster.inside
+    balancer = await probes.request(node_id, responses.Balancer, "balancer", timeout=_REQUEST_TIMEOUT, at=at)
     full = min((link.mtu for link in balancer.interfaces if link.mtu), default=_SMALL) if balancer else _SMALL
-    values = {"at": at, "to": [host for own in targets.values() for host in own], "limit": _PING_TIMEOUT}
-    done = await request(
-        node_id, responses.PingResults, "ping", timeout=_REQUEST_TIMEOUT, sizes=[_SMALL, full], **values
+    hosts, sizes = (host for own in targets.values() for host in own), (_SMALL, full)
+    pings = await ping_from_balancer(
+        probes, node_id, network, hosts, sizes, limit=_PING_TIMEOUT, timeout=_REQUEST_TIMEOUT
     )
-    if done is None:
+    if pings is None:
         text = f"The network {network.name} could not be tested on {name}."
         check.faults.append(OverlayFault(text, f"untested on {node_id}"))
         return
-    answers = {(ping.host, ping.size) for ping in done.pinged if ping.result == "ok"}
+    answers = {(ping.host, ping.size) for ping in pings if ping.result == "ok"}
     silent, narrow = (
-        [id for id, own in targets.items() if answers.isdisjoint((host, size) for host in own)]
-        for size in (_SMALL, full)
+        [id for id, own in targets.items() if answers.isdisjoint((host, size) for host in own)] for size in sizes
     )
     for id in silent or narrow:
         pair, what = " ".join(sorted((node_id, id))), "traffic" if silent else "full-size packets"

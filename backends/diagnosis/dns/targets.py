@@ -14,7 +14,7 @@ from backends.diagnosis.dns.expected import ExpectedAddresses, expected_addresse
 from backends.diagnosis.faults.view import NetworkState
 from backends.diagnosis.trace.evidence import SMALL
 from backends.nodes.cluster_api import Cluster
-from backends.nodes.probe import responses
+from backends.nodes.probe.pings import ping_from_balancer
 
 #: States of a backend on a node.
 OK, CHANGING, UNLISTED, UNKNOWN = "ok", "changing", "not in IPVS", "not checked"
@@ -80,11 +80,8 @@ async def ping_backends(cluster: Cluster, sets: Sequence[BackendSet]) -> dict[tu
 
     async def ping_from(node_id: str, addresses: ExpectedAddresses) -> dict[tuple[str, str], str]:
         to = [*addresses.tasks, *addresses.changing]
-        at = addresses.network.balancer_namespace
-        response = await cluster.inside.request(
-            node_id, responses.PingResults, "ping", at=at, to=to, sizes=[SMALL], limit=1.0
-        )
-        return {(node_id, ping.host): ping.result for ping in (response.pinged if response is not None else ())}
+        pings = await ping_from_balancer(cluster.inside, node_id, addresses.network, to, [SMALL], limit=1.0)
+        return {(node_id, ping.host): ping.result for ping in pings or ()}
 
     per_network = {one.addresses.network.id: one for one in sets}.values()
     results = await asyncio.gather(

@@ -15,6 +15,7 @@ from backends.diagnosis.faults.view import NetworkState, Probes
 from backends.model import Network, Service
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.probe import responses
+from backends.nodes.probe.pings import ping_from_balancer
 from backends.nodes.swarm_ports import (
     ESP,
     PACKET_TIMEOUT,
@@ -161,14 +162,11 @@ async def _overlays(
     async def ping_from(node: str, network: Network, to: dict[str, str]) -> Iterator[tuple[str, responses.PingResult]]:
         full = balancer_address(view, node, network)[1]
         smaller = [full - step for step in _STEPS] if any(frozenset((node, id)) in pairs for id in to.values()) else []
-        values = {
-            "at": network.balancer_namespace,
-            "to": list(to),
-            "sizes": [SMALL, full, *smaller],
-            "limit": PACKET_TIMEOUT,
-        }
-        done = await inside.request(node, responses.PingResults, "ping", timeout=_REQUEST_TIMEOUT, **values)
-        return ((to[ping.host], ping) for ping in (done.pinged if done is not None else ()))
+        sizes = (SMALL, full, *smaller)
+        pings = await ping_from_balancer(
+            inside, node, network, to, sizes, limit=PACKET_TIMEOUT, timeout=_REQUEST_TIMEOUT
+        )
+        return ((to[ping.host], ping) for ping in pings or ())
 
     work = {
         (node, id): ping_from(node, view.snapshot.networks[id], to) for (node, id), to in _ping_targets(view).items()
