@@ -57,7 +57,7 @@ class Outline:
 
 def outline(plan: Plan, snapshot: Snapshot, *, full: bool = False) -> Outline:
     """With ``full``, the result keeps the text that repeats its rows."""
-    severe = {*plan.losses, *summary.warnings([e for e in plan.effects if e.risk_level is RiskLevel.LOSES])}
+    severe = set(plan.losses)
     losses = [*([plan.refusal.message] if plan.refusal else ()), *map(format_diagnostic, plan.errors)]
     losses += [text for text in (*plan.all_warnings, *plan.main) if text in severe]
     warnings = [f"Instead, {step}" for step in plan.refusal.alternatives] if plan.refusal else []

@@ -350,7 +350,8 @@ def preview(
     has_table = description.drain is not None or bool(description.rows)
     cautions = (*summary.warnings(effects, moves=not has_table, from_file=from_file), *description.cautions)
     cautions += tuple(text for pair in pairs for text in unregistered_aliases(*pair, snapshot))
-    full_description = replace(description, facts=tuple(facts), cautions=cautions, asides=asides)
+    losses = (*summary.losses(effects), *description.losses)
+    full_description = replace(description, facts=tuple(facts), cautions=cautions, asides=asides, losses=losses)
     return Plan.of(
         full_description,
         request=request,

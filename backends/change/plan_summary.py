@@ -158,7 +158,7 @@ class PlanSummary:
     asides: tuple[str, ...] = ()
     """The sentences, cautions and facts that a confirmation shows only on request, mostly as its table repeats them."""
     losses: tuple[str, ...] = ()
-    """The sentences and cautions about a loss that no predicted effect describes."""
+    """The sentences and cautions that describe a loss. ``preview`` adds those of the predicted effects."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

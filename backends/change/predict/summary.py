@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
-from backends.change.effects import Action, PredictedEffect
+from backends.change.effects import Action, PredictedEffect, RiskLevel
 from backends.change.predict.data_warnings import data_warnings
 from backends.util.wording import listing, plural
 
@@ -145,6 +145,11 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True, from_fil
             "does not mount, the data in that anonymous volume is lost."
         )
     yield from _pending([e for e in effects if e.action is Action.EVICT and (moves or not e.certain)])
+
+
+def losses(effects: Iterable[PredictedEffect]) -> tuple[str, ...]:
+    """Returns those of the ``warnings`` that describe a loss."""
+    return tuple(warnings([effect for effect in effects if effect.risk_level is RiskLevel.LOSES]))
 
 
 def unschedulable(effects: Sequence[PredictedEffect]) -> set[str]:

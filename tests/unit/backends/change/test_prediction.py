@@ -19,6 +19,9 @@ from backends.change.predict.capacity import with_capacity
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.summary import lost_volumes, warnings
 from backends.change.prediction import predicted
+from backends.change.run.batch import merge_plans
+from backends.change.run.bound import Prepared
+from backends.change.run.journal import new_entry
 from backends.change.service.changes import path_label
 from backends.change.service.plan import after_update
 from backends.change.steps import ApiCall, Compiled
@@ -57,6 +60,18 @@ def _removal_of_db(image_volumes, *mounts, image="mysql:8"):
 
     compiled = Compiled(request_of("service rm db"), (ApiCall("DELETE", "/services/db"),))
     return asyncio.run(predicted(compiled, Inspector(snapshot, Manager(image_volumes), engine_of))).effects, queried
+
+
+def test_a_loss_stays_a_loss_beside_a_like_one_in_a_batch() -> None:
+    # GIVEN two commands that each delete an anonymous volume
+    parts = []
+    for path in ("/a", "/b"):
+        step = ApiCall("DELETE", "/services/db", effects=_removal_of_db([path])[0])
+        plan = preview(request := request_of("service rm db"), world(), Compiled(request, (step,)))
+        parts.append(Prepared(plan, world(), new_entry(request, "", 0.0)))
+    # WHEN they are confirmed together THEN neither becomes a mere warning
+    shown = outline(merge_plans(parts).plan, world())
+    assert [text.count("anonymous volume (/") for text in shown.losses] == [1, 1]
 
 
 def test_rejected_task_has_volumes_too() -> None:
