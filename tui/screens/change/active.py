@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
@@ -33,6 +33,7 @@ class SentChange:
     fields: frozenset[tuple[str, ...]] = frozenset()
     superseded: bool = False
     """Whether the user has since changed one of ``fields`` again, and so needs no warning that it was overwritten."""
+    is_paused: Callable[[], bool] = bool
 
 
 @dataclass(slots=True)
@@ -44,6 +45,9 @@ class ActiveChanges:
     """The progress prompts of the commands whose preview is still being computed. Each prompt's ``note()`` returns its
     docker command.
     """
+
+    def has_paused(self) -> bool:
+        return any(change.is_paused() for change in self.sent)
 
     def messages(self, joining: Sequence[str]) -> tuple[list[str], list[str]]:
         """Returns two lists of warnings to show before quitting. The first covers docker commands that were already

@@ -523,7 +523,7 @@ class ChangeFlow:
             try:
                 if batch.whole.compiled.procedure is not None:
                     waiting.cancel()
-                    if (await self._transfer(batch, on_followed)).ok and change.then:
+                    if (await self._transfer(batch, sent, on_followed)).ok and change.then:
                         ui.change(change.then, targets=(), typed=change.then)
                     return
                 if isinstance(batch, AtomicBatch):
@@ -564,10 +564,11 @@ class ChangeFlow:
             finally:
                 waiting.cancel()
 
-    async def _transfer(self, batch: Batch, on_waiting: AcceptedCallback) -> ChangeResult:
+    async def _transfer(self, batch: Batch, sent: SentChange, on_waiting: AcceptedCallback) -> ChangeResult:
         is_rolling = isinstance(batch.whole.compiled.procedure, MaintainState)
         dialog = (MaintenanceDialog if is_rolling else TransferDialog)(self._ui, batch.whole)
         self._transfers.append(dialog)
+        sent.is_paused = dialog.is_paused
         self._ui.open_dialog(dialog)
         try:
             end = await execute(batch, dialog.show_step, on_waiting)

@@ -89,10 +89,6 @@ class MaintenanceDialog(TransferDialog):
                 self._message = "" if text.text in (text.state.step, text.state.node.result, "paused") else text.text
         super().show_step(self._step if isinstance(text, MaintenanceProgress) and text.is_output else text)
 
-    @property
-    def _is_paused(self) -> bool:
-        return self._change is not None and self._change.paused
-
     def _node_rows(self, cells: int, room: int) -> list[Line]:
         queue, at, step = self._state.queue, self._state.at, self._state.step
         rows, has_ended = [], self.result is not None
@@ -113,7 +109,7 @@ class MaintenanceDialog(TransferDialog):
         else:
             is_waiting = self._state.step is NodeStep.WAITING
             pause = "paused" if is_waiting else f"pauses after {self._state.node.name}"
-            status = state("paused", pause) if self._is_paused and not self._is_cancelled else self._status
+            status = state("paused", pause) if self.is_paused() else self._status
             top = [status, *(wrapped(self._message, cells, "muted", limit=2) + [()] * 2)[:2]]
         rows = [*top, *self._node_rows(cells, max(3, (self.room - len(top)) // 3))]
         if not self._state.command:
@@ -128,7 +124,7 @@ class MaintenanceDialog(TransferDialog):
     def buttons(self) -> Sequence[Button]:
         if self.result is not None:
             return super().buttons()
-        pause = Button("Resume" if self._is_paused else "Pause after this node", "pause", "p")
+        pause = Button("Resume" if self.is_paused() else "Pause after this node", "pause", "p")
         return (Button("Hide", "cancel"), pause, Button("Cancel", "undo", "^x"))
 
     def keys(self) -> Sequence[tuple[str, str]]:
@@ -146,7 +142,7 @@ class MaintenanceDialog(TransferDialog):
     def on_button(self, act: str) -> None:
         if act != "pause":
             super().on_button(act)
-            if act == "cancel" and self._is_paused and self.result is None:
+            if act == "cancel" and self.is_paused() and self.result is None:
                 self._ui.show_message("The maintenance is paused; :maintenance resumes or cancels it.")
         elif self._change is not None:
             self._change.paused = not self._change.paused

@@ -56,6 +56,9 @@ class TransferDialog(Dialog):
         else:
             self._ui.show_message(f"{self._title}: {word}; :{self.verb} shows the result.", bad=not result.ok)
 
+    def is_paused(self) -> bool:
+        return self._change is not None and self._change.paused and not self._is_cancelled
+
     def title(self) -> str:
         return self._title
 
