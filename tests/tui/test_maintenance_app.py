@@ -65,8 +65,10 @@ async def test_a_maintenance_can_be_paused_hidden_and_cancelled(monkeypatch):
         paused.set()
         await s.see("‖ paused")
         await s.pilot.press("escape")
+        await s.see("paused  :maintenance")
         await s.line("maintenance")
         await s.see("p resume")
         # WHEN it is cancelled THEN the result names what is left
         await s.pilot.press("ctrl+x")
         await s.see("worker-2  not started")
+        await s.gone("paused  :maintenance")

@@ -282,6 +282,7 @@ class Workspace:
             history=self.cluster.history,
             ssh_prompts=nodes.waiting if nodes is not None else (),
             joining=self.joining(),
+            is_maintenance_paused=self.active_changes.has_paused,
             pending_confirmations=tuple(one.question.title() for one in self.prompts.deferred),
             traffic=self.traffic,
             last_logs=self.subscriptions.last_logs,

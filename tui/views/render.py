@@ -51,6 +51,7 @@ class RenderContext:
     """Returns the recent resource usage samples of a node or container, given its node ID or short container ID."""
     joining: tuple[str, ...] = ()
     """Hosts that are still joining the swarm."""
+    is_maintenance_paused: Callable[[], bool] = bool
     pending_confirmations: tuple[str, ...] = ()
     """Titles of the confirmation dialogs that are queued until the user opens them."""
     traffic: Callable[[bool], Traffic | None] = lambda _: None

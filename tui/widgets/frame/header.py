@@ -189,6 +189,8 @@ def _pending_items(ctx: RenderContext, wide: bool, *, short: bool = False) -> li
     if ctx.joining:
         label = f"join of {ctx.joining[0]} pending" if wide and len(ctx.joining) == 1 else "join pending"
         out.append(BarItem(line((f" {sym('look')} {label}", "warn bold"), ("  :join", "strong bold"), "  ")))
+    if ctx.is_maintenance_paused():
+        out.append(BarItem(line((f" {sym('look')} paused", "warn bold"), ("  :maintenance", "strong bold"), "  ")))
     counts = {"confirmation": len(ctx.pending_confirmations), "login": logins_waiting(ctx)}
     linked = linked_nodes(ctx)
     if any(counts.values()):
