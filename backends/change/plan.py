@@ -106,7 +106,7 @@ class Plan(PlanSummary):
 
     @property
     def redacted_command(self) -> str:
-        return redacted_line(self.request)
+        return " ".join((redacted_line(self.request), *self.script_flags))
 
     @property
     def confirmation_text(self) -> str:
@@ -355,7 +355,7 @@ def preview(
     return Plan.of(
         full_description,
         request=request,
-        command=render(request),
+        command=" ".join((render(request), *description.script_flags)),
         findings=tuple(dict.fromkeys(findings)),
         warnings=compiled.warnings if compiled is not None else (),
         compiled=compiled,

@@ -159,6 +159,8 @@ class PlanSummary:
     """The sentences, cautions and facts that a confirmation shows only on request, mostly as its table repeats them."""
     losses: tuple[str, ...] = ()
     """The sentences and cautions that describe a loss. ``preview`` adds those of the predicted effects."""
+    script_flags: tuple[str, ...] = ()
+    """What a shell's command line needs for the same plan, in place of a question that the UI asks."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

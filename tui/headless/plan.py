@@ -27,7 +27,7 @@ from backends.change.run.journal import Journal
 from backends.change.steps import CALL_FIELDS, ApiCall
 from backends.change.usage import help_target, usage_lines
 from backends.change.verbs import verb_of
-from backends.model import Kind
+from backends.model import Kind, Snapshot
 from backends.model.api import Interest
 from backends.state.fold.inputs import LOCAL_KINDS
 from backends.util import folders
@@ -72,7 +72,7 @@ async def run(connection: ConnectedCluster, args: PlannedCommand) -> int:
             plain.print_message(text)
         plain.write(json.dumps(plan.requests, indent=2) + "\n")
     else:
-        _show(plan)
+        _show(plan, prepared[1].snapshot)
     return 0
 
 
@@ -210,21 +210,20 @@ def _point_at(line: str, start: int, end: int) -> None:
         plain.note("  " + " " * start + "^" * max(1, end - start))
 
 
-def _show(plan: Plan) -> None:
+def _show(plan: Plan, snapshot: Snapshot) -> None:
     for row in plan_rows(plan):
         plain.write(clean(row) + "\n")
     writes = [step for step in plan.steps if not step.reads]
     for step in writes:
-        plain.write(clean(f"  sends      {step.method} {step.path}{_purpose(step)}") + "\n")
+        plain.write(clean(f"  sends      {step.method} {step.path}{_purpose(step, snapshot)}") + "\n")
     if not writes:
         plain.write("  sends      nothing\n")
 
 
-def _purpose(step: ApiCall) -> str:
-    """Returns a remark for an API request that only stores or removes a revision in a stack's deploy history.
-
-    An example is ``(removes the old config NAME)``. The result is empty for all other requests.
-    """
+def _purpose(step: ApiCall, snapshot: Snapshot) -> str:
+    """Returns a remark that names the node or service behind an ID, or the revision that is stored or removed."""
+    if target := snapshot.nodes.get(step.parsed.name) or snapshot.services.get(step.parsed.name):
+        return f"  ({target.name})"
     for effect in step.effects:
         if effect.housekeeping and step.method == "DELETE":
             return f"  (removes the old {effect.kind} {effect.name})"

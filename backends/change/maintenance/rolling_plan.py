@@ -246,7 +246,8 @@ def summary(request: Maintain, snapshot: Snapshot, compiled: Compiled | None) ->
     if fragile and counts.managers > 1:
         message = f"The swarm loses its quorum while {fragile[0]} restarts: {counts}."
         refusal = PlanRefusal(message, ("bring back or promote a manager first",))
-    return PlanSummary(title, main, action="Maintain", rows=state.rows, facts=tuple(facts), refusal=refusal)
+    flags = ("--allow-helper",) * state.uses_helpers
+    return PlanSummary(title, main, refusal, action="Maintain", rows=state.rows, facts=tuple(facts), script_flags=flags)
 
 
 def remaining(state: MaintainState, undo: bool) -> Remaining | str:

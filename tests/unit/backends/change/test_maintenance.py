@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import itertools
 from collections import Counter
+from dataclasses import replace
 
 import pytest
 
@@ -31,10 +32,12 @@ from backends.engine.client import SdkEngine
 from backends.model import Kind
 from backends.model.api import Interest
 from backends.model.base import MAINTENANCE_LABEL
+from backends.nodes.probe.probes import PrivilegeMethod
 from backends.state.balance import crowded_services
 from backends.state.waiting import wait_until
 from tests.contract.test_changer_contract import FastClock
 from tests.unit.backends.change.transfer.test_move import Killed, after, sampled
+from tui.headless import plan as printed_plan
 
 HOME, OTHER = "worker-1", "worker-2"
 DRAIN = f"dnet-tui drain --local-data wait {HOME}"
@@ -323,6 +326,23 @@ async def test_the_plan_shows_an_outage_that_only_a_later_node_would_cause(swarm
     line = f"dnet-tui maintain --local-data wait --service web=drain {HOME} {OTHER}"
     assert (await rows(swarm, line))["web"] == ("moves", "down if its tasks gather on one node")
     assert (await swarm.run(line)).ok
+
+
+async def test_a_printed_plan_names_its_targets_and_the_consent_that_it_needs(swarm, monkeypatch, capfd):
+    # GIVEN a node on which only a helper container gives root
+    async def check_access(node_ids, check=swarm.cluster.inside.check_access):
+        return [replace(access, method=PrivilegeMethod.HELPER) for access in await check(node_ids)]
+
+    root_shell = swarm.cluster.inside.root_shell
+    monkeypatch.setattr(swarm.cluster.inside, "root_shell", lambda id, _: root_shell(id, PrivilegeMethod.ROOT))
+    monkeypatch.setattr(swarm.cluster.inside, "check_access", check_access)
+    prepared = await swarm.plan(MAINTAIN)
+    # THEN the command to copy allows that, but the journal's, which the UI repeats, does not
+    assert prepared.plan.command == prepared.plan.redacted_command == f"{prepared.entry.line} --allow-helper"
+    # THEN each request names its node or service
+    printed_plan._show(prepared.plan, prepared.snapshot)
+    sends = [text.split()[-1] for text in capfd.readouterr().out.splitlines() if text.startswith("  sends")]
+    assert {*sends} == {f"({HOME})", "(web)", "(db)"}
 
 
 async def test_only_one_of_two_plans_runs(swarm):
