@@ -25,10 +25,10 @@ def spelled_out(line: str, keymap: Keymap) -> str:
 
 
 def without_script_flags(line: str) -> tuple[str, bool]:
-    """Removes ``--plan`` and ``--yes`` from a ``dnet-tui …`` command typed at the ``:`` prompt.
+    """Removes ``--plan``, ``--yes`` and ``--allow-helper`` from a ``dnet-tui …`` command typed at the ``:`` prompt.
 
-    Returns the new line, and whether ``--plan`` was given. ``--yes`` is ignored, because the UI always shows a preview
-    before a change. The flags are replaced by spaces, so that error positions still match what the user typed.
+    Returns the new line, and whether ``--plan`` was given. The others are ignored, because the UI asks its own
+    questions. The flags are replaced by spaces, so that error positions still match what the user typed.
     """
     if not OWN_LINE.match(line):
         return line, False
@@ -36,7 +36,7 @@ def without_script_flags(line: str) -> tuple[str, bool]:
 
     words, is_dry = line_words(line), False
     for word in words if isinstance(words, tuple) else ():
-        if word.text in ("--plan", "--yes", "-y"):
+        if word.text in ("--plan", "--yes", "-y", "--allow-helper"):
             is_dry |= word.text == "--plan"
             line = line[: word.start] + " " * (word.end - word.start) + line[word.end :]
     return line.rstrip(), is_dry

@@ -23,6 +23,7 @@ from tui.forms.line_form import form_location_of, has_form
         ("plan deploy shop", "change.plan", "dnet-tui deploy shop"),
         ("deploy --help", "change.plan", "dnet-tui deploy --help"),
         ("$ dnet-tui rollback --yes shop 3", "change.line", "dnet-tui rollback shop 3"),
+        ("dnet-tui maintain --all --allow-helper", "change.line", "dnet-tui maintain --all"),
         ("plan dnet-tui update-images shop web", "change.plan", "dnet-tui update-images shop web"),
         ("dnet-tui stop shop && dnet-tui start shop", "change.line", "dnet-tui stop shop dnet-tui start shop"),
     ],
