@@ -244,11 +244,12 @@ JSON = {"One object, unless interrupted. With `--plan`, see `plan`": _FIELDS}
 
 
 def _show_result(result: ChangeResult, args: ChangeCommand, revision: int | None) -> None:
+    success = ". ".join(filter(None, (result.message, result.hint)))
     if args.json:
         plain.record(
             {
                 "outcome": result.status.value,
-                "text": result.message,
+                "text": success if result.ok else result.message,
                 "seconds": round(result.seconds, 1),
                 "ids": list[Json](result.outcome.ids),
                 "revision": revision,
@@ -259,7 +260,7 @@ def _show_result(result: ChangeResult, args: ChangeCommand, revision: int | None
             }
         )
     elif result.ok:
-        plain.write(clean(result.message) + "\n")
+        plain.write(clean(success) + "\n")
     else:
         first, *rest = result.lines if sys.stderr.isatty() else [result.text]
         plain.print_message(first)

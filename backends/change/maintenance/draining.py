@@ -142,8 +142,8 @@ async def forward(run: ProcedureRun[DrainState]) -> str:
     text = f"{state.name} is drained"
     if waiting := [service.name for service in steps.waiting_for(snapshot.nodes[state.node], snapshot)]:
         text += f". Waiting for it: {listing(waiting, 8)}"
-    is_confined = any(CONFINED_LABEL in service.labels for service in snapshot.services.values())
-    text += f". To return it, run {command_line('dnet-tui activate', state.name)}" * (is_confined or bool(waiting))
+    if waiting or any(CONFINED_LABEL in service.labels for service in snapshot.services.values()):
+        run.hint = f"To return {state.name}, run {command_line('dnet-tui activate', state.name)}"
     return ". ".join((text, *done))
 
 

@@ -182,6 +182,8 @@ class ProcedureRun(Generic[S]):
     """Sentences on services that stay unhealthy. They fail the procedure, but leave nothing to recover."""
     causes: dict[str, KnownCause] = field(default_factory=dict)
     """Why services failed, by name."""
+    hint: str = ""
+    """The command to run next, as a sentence. The UI may name a key instead."""
     suspended: str = ""
     """If set, however the procedure ends, it is left to ``recover`` with this message."""
     parent: ProcedureRun[Any] | None = None
@@ -391,7 +393,7 @@ class ProcedureRun(Generic[S]):
         entry = replace(self._entry, objects=tuple(sorted(self._updated)))
         with contextlib.suppress(OSError):
             self.journal.append(with_outcome(entry, outcome).ended(status, message, seconds))
-        return ChangeResult(status, message, outcome, seconds, causes=self.causes)
+        return ChangeResult(status, message, outcome, seconds, self.hint, causes=self.causes)
 
     async def _locked(self, undo: bool) -> tuple[ChangeStatus, str]:
         try:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Sequence
+from itertools import zip_longest
 
 from backends.change.maintenance.rolling_state import MaintainState, MaintenanceProgress, NodeStep
 from backends.change.run.bound import Prepared
@@ -15,8 +16,9 @@ from tui.screens.change.transfer import TransferDialog
 from tui.screens.change.waiting import WaitingUi
 from tui.screens.dialog import Button
 from tui.screens.name_picker import NamePicker
-from tui.text.fit import cut_line, wrapped
+from tui.text.fit import cut_line, line_width, width, wrapped
 from tui.text.line_edit import LineEdit
+from tui.text.names import shorten_names
 from tui.text.span import BLANK, Line, line, muted
 from tui.text.symbols import state
 from tui.views.details.objects import name_of
@@ -91,17 +93,24 @@ class MaintenanceDialog(TransferDialog):
 
     def _node_rows(self, cells: int, room: int) -> list[Line]:
         queue, at, step = self._state.queue, self._state.at, self._state.step
-        rows, has_ended = [], self.result is not None
+        entries, has_ended = list[tuple[str, Line, str]](), self.result is not None
         for number, node in enumerate(queue):
             if node.result:
-                rows.append((line(node.name), state("ready", "done"), muted(node.result)))
+                entries.append((node.name, state("ready", "done"), node.result))
             elif number == at and step is not NodeStep.WAITING:
                 cell = state("failed", "stopped") if has_ended else state("updating", step)
-                rows.append((line(node.name), cell, muted(f"while {step}" * has_ended)))
+                entries.append((node.name, cell, f"while {step}" * has_ended))
             else:
-                rows.append((line(node.name), muted("not started" if has_ended else "waiting"), ()))
-        first = max(0, min(at - room // 2, len(rows) - room))
-        return grid(("NODE", "STEP", ""), rows[first : first + room], cells, "lll", "mrr")
+                entries.append((node.name, muted("not started" if has_ended else "waiting"), ""))
+        names = shorten_names((node.name for node in queue), cells // 3)
+        taken = max(map(width, ("NODE", *names.values()))) + max(line_width(cell) for _, cell, _ in entries) + 4
+        items = [
+            [*zip_longest([line(names[name])], [cell], wrapped(note, cells - taken, "muted"), fillvalue=())]
+            for name, cell, note in entries
+        ]
+        rows = [row for item in items for row in item]
+        first = max(0, min(sum(map(len, items[:at])) - room // 2, len(rows) - room))
+        return grid(("NODE", "STEP", ""), rows[first : first + room], cells)
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         if self.result is not None:
@@ -111,7 +120,12 @@ class MaintenanceDialog(TransferDialog):
             pause = "paused" if is_waiting else f"pauses after {self._state.node.name}"
             status = state("paused", pause) if self.is_paused() else self._status
             top = [status, *(wrapped(self._message, cells, "muted", limit=2) + [()] * 2)[:2]]
-        rows = [*top, *self._node_rows(cells, max(3, (self.room - len(top)) // 3))]
+        rows = [
+            *top,
+            *self._node_rows(
+                cells, max(3, (self.room - len(top)) // 3 if self._state.command else self.room - len(top) - 1)
+            ),
+        ]
         if not self._state.command:
             return rows
         room = max(1, self.room - len(rows) - 2)

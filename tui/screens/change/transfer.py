@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
+from backends.change.maintenance.draining import DrainState
 from backends.change.maintenance.steps import SurgeState
 from backends.change.run import shutdown
 from backends.change.run.bound import Prepared
@@ -27,7 +29,7 @@ class TransferDialog(Dialog):
     def __init__(self, ui: WaitingUi, prepared: Prepared) -> None:
         self._ui, self._title, self._step = ui, prepared.plan.title, "starting"
         self._status = state("updating", "running")
-        procedure = prepared.compiled.procedure
+        self._procedure = procedure = prepared.compiled.procedure
         self._compose = compose_line(procedure.pin) if isinstance(procedure, MoveState) else ""
         self.verb = "maintenance" if isinstance(procedure, SurgeState) else "transfer"
         """The ``:`` command that opens it again."""
@@ -46,6 +48,8 @@ class TransferDialog(Dialog):
             self._ui.hint(f"see :{self.verb}; {text.figures if isinstance(text, TransferProgress) else text}")
 
     def show_result(self, result: ChangeResult) -> None:
+        if isinstance(self._procedure, DrainState) and result.hint and (key := self._ui.keymap.key("node.part")):
+            result = replace(result, hint=f"To return the node, press {key} on it in Nodes")
         self.result, self.at = result, 0
         word, self.border_color = ("done", "ok") if result.ok else ("not completed", "err")
         self._status = state("ready" if result.ok else "failed", word)

@@ -156,7 +156,7 @@ async def test_a_drain_keeps_a_task_running_and_data_waits_for_the_node(swarm):
     assert result.ok, result.text
     assert (min(counts), max(counts)) == (1, 2)
     assert (await swarm.nodes("web"), await swarm.nodes("db")) == ({OTHER: 1}, {})
-    assert "Waiting for it: db" in result.message
+    assert result.text.endswith(f"Waiting for it: db. To return {HOME}, run dnet-tui activate {HOME}.")
     # THEN docker's own activation says what it leaves behind
     plain = await swarm.plan(f"docker node update --availability active {HOME}")
     assert "dnet-tui activate" in " ".join(plain.plan.all_warnings)
