@@ -148,6 +148,14 @@ def credentials(auth: str) -> dict[str, str]:
     return {"username": user, "password": password.strip("\0")}
 
 
+class _ObjectWithRepeats(dict[str, object]):
+    """A JSON object that remembers its repeated keys."""
+
+    def __init__(self, pairs: list[tuple[str, object]]) -> None:
+        super().__init__(pairs)
+        self.pairs = pairs
+
+
 def parse_first_json(data: bytes) -> object:
     """Parses the JSON value at the start of ``data``, and ignores any text after it.
 
@@ -159,7 +167,9 @@ def parse_first_json(data: bytes) -> object:
     if start == len(text):
         return None
     try:
-        parsed, _ = json.JSONDecoder(parse_constant=_no_constant).raw_decode(text, start)
+        parsed, _ = json.JSONDecoder(parse_constant=_no_constant, object_pairs_hook=_ObjectWithRepeats).raw_decode(
+            text, start
+        )
     except json.JSONDecodeError as error:
         reason = "it begins with a byte-order mark" if text.startswith("\ufeff") else error.msg.lower()
         raise ValueError(f"{reason} (line {error.lineno})") from error
@@ -171,13 +181,19 @@ def parse_first_json(data: bytes) -> object:
 def fields(parsed: object) -> dict[str, object]:
     """Returns a JSON object's fields with the keys converted to lower case. Null values are dropped.
 
+    As in Go, the objects under a repeated key are merged.
     Raises ``ValueError`` if ``parsed`` is neither an object nor ``None``.
     """
     if parsed is None:
         return {}
     if not isinstance(parsed, dict):
         raise ValueError("it is not a JSON object")
-    return {name.lower(): inner for name, inner in parsed.items() if inner is not None}
+    merged: dict[str, object] = {}
+    for name, inner in parsed.pairs if isinstance(parsed, _ObjectWithRepeats) else parsed.items():
+        earlier = merged.get(name.lower())
+        if inner is not None:
+            merged[name.lower()] = earlier | inner if isinstance(earlier, dict) and isinstance(inner, dict) else inner
+    return merged
 
 
 def _no_constant(name: str) -> object:

@@ -7,9 +7,12 @@ error. Continuing without them would make the engine report, misleadingly, that 
 from __future__ import annotations
 
 import base64
+import contextlib
 import json
 import os
+import shutil
 import subprocess
+import sys
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -43,6 +46,8 @@ def registry_auth(image: str, *, may_prompt: bool = True) -> str:
         config = docker_config.load(os.environ, Path(folders.home()))
         helper = config.helpers.get(server, config.store)
         credentials = _from_helper(helper, server) if helper and may_prompt else _from_file(config, server)
+        if may_prompt and not (config.auths or config.store or config.helpers):
+            credentials = _from_default_store(server)
     if not credentials and problem is not None:
         raise problem
     if not credentials:
@@ -86,6 +91,14 @@ def _from_file(config: docker_config.DockerConfig, server: str) -> Mapping[str, 
 
 def _host(key: str) -> str:
     return key.partition("://")[2].partition("/")[0] if "://" in key else key.partition("/")[0]
+
+
+def _from_default_store(server: str) -> Mapping[str, str]:
+    """Asks the helper that docker uses if none is configured. It may be missing, or lack a desktop session."""
+    name = "osxkeychain" if sys.platform == "darwin" else "pass" if shutil.which("pass") else "secretservice"
+    with contextlib.suppress(BadCommand):
+        return _from_helper(name, server)
+    return {}
 
 
 def _from_helper(name: str, server: str) -> Mapping[str, str]:

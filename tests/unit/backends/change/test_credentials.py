@@ -19,6 +19,8 @@ from backends.change.request import Request
 from backends.change.steps import Compiled
 from tests.unit.backends.change.support import StandIn
 
+_KEPT = 'echo \'{"Username":"kept","Secret":"p"}\''
+
 
 def _auth(user: str, password: str) -> dict[str, str]:
     return {"auth": base64.b64encode(f"{user}:{password}".encode()).decode()}
@@ -120,6 +122,35 @@ async def test_unreadable_credentials_are_an_error(
     assert not isinstance(refused, Compiled)
     assert re.search(original, refused[0].message)
     assert refused[0].flag == "with-registry-auth"
+
+
+@pytest.mark.parametrize(
+    ("config", "helper", "user"),
+    [
+        ({}, _KEPT, "kept"),
+        ({}, "echo no keyring >&2; exit 1", None),
+        ({"auths": {"other.example": _auth("other", "p")}}, _KEPT, None),
+    ],
+)
+def test_the_default_store_is_used_if_nothing_is_configured(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, config: object, helper: str, user: str | None
+) -> None:
+    # GIVEN the program pass, and its helper
+    _configure(tmp_path, monkeypatch, config, helper)
+    for name in ("pass", "docker-credential-pass"):
+        (tmp_path / name).symlink_to("docker-credential-kept")
+    # THEN it is asked, unless it may not prompt
+    assert _decode(registry_auth("reg.example/web")).get("username") == user
+    assert registry_auth("reg.example/web", may_prompt=False) == ANONYMOUS
+
+
+def test_repeated_auths_are_merged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    # GIVEN a file to which a script has added a second section
+    first, second = (json.dumps({name: _auth(user, "p") for name in ("both.test", f"{user}.test")}) for user in "ab")
+    _configure(tmp_path, monkeypatch, {})
+    (tmp_path / "config.json").write_text(f'{{"auths": {first}, "auths": {second}}}')
+    # THEN both count, and the later one takes precedence
+    assert [_decode(registry_auth(f"{name}.test/web"))["username"] for name in ("a", "b", "both")] == ["a", "b", "b"]
 
 
 def test_corrupt_entry_does_not_affect_other_entries(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
