@@ -91,6 +91,13 @@ class Request:
         """
         return self.flags[flag].type.parse(self.options.text(flag)) if flag in self.options else default
 
+    def lacks(self, flag: str) -> bool:
+        """Returns whether the command accepts ``flag``, but does not have it."""
+        return flag in self.flags and flag not in self.options
+
+    def with_flag(self, flag: str) -> Self:
+        return replace(self, options=self.options.with_values(self.flags, flag, ("true",)))
+
     def list_values(self, flag: str) -> list[str]:
         """Returns all values of a flag that takes comma-separated lists, such as ``--alias a,b``."""
         return [item for text in self.options.values(flag) for item in self.flags[flag].type.parse(text)]

@@ -3,6 +3,7 @@
 import asyncio
 import copy
 
+from backends.change.diagnostic import error
 from backends.demo.make.storage import add_config
 from backends.model import LOCK_LABEL, STOPPED_LABEL
 from backends.util.errors import BackendError
@@ -89,6 +90,27 @@ async def test_revisions_are_compared_and_one_is_restored():
         await s.pilot.press("y")
         await s.until(lambda: image_of(s, "shop_worker").startswith("shop/worker:1.9@"), "the rollback")
         await s.see("changed by hand: api")
+
+
+async def test_a_rollback_can_be_planned_again_with_the_login(monkeypatch):
+    from backends.change.deploy import rollback
+
+    async def check_images(compiled, *_, **__):
+        is_denied = compiled.request.revision == "1" and compiled.request.lacks("with-registry-auth")
+        return compiled, [("shop_api", error("it denies access", "with-registry-auth"))] * is_denied
+
+    monkeypatch.setattr(rollback, "check_images", check_images)
+    async with stage("stacks") as s:
+        # WHEN the key is pressed in the plan, or a refusal is answered, THEN the new plan has the flag
+        for revision, offer, key in ((5, "L send my login", "L"), (1, "Send your registry login?", "y")):
+            await s.line(f"dnet-tui rollback shop {revision}")
+            await s.see(offer)
+            await s.pilot.press(key)
+            await s.gone(offer)
+            await s.see(f"Roll back shop to revision {revision}?")
+            await s.pilot.press("d")
+            await s.see(f"dnet-tui rollback --with-registry-auth shop {revision}")
+            await s.pilot.press("escape")
 
 
 async def test_marked_images_are_updated():

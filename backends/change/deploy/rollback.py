@@ -127,8 +127,7 @@ async def preflight(compiled: Compiled, inspector: Inspector) -> Compiled:
     """
     checked, problems = await check_images(compiled, inspector, restores=True, looks_up=True)
     if errors := [(name, each) for name, each in problems if each.severity is DiagnosticLevel.ERROR]:
-        (name, first), request = errors[0], compiled.request
-        forced = replace(request, options=request.options.with_values(request.flags, "skip-checks", ["true"]))
+        (name, first), forced = errors[0], compiled.request.with_flag("skip-checks")
         others = f" (and {listing([other for other, _ in errors[1:]])})" if errors[1:] else ""
         fix = f"{first.suggestion}. To roll back anyway, run {render(forced)}"
         raise refuse(f"The rollback is refused for {name}{others}: {first.message}", first.flag, fix)

@@ -64,10 +64,11 @@ from tui.views.details.objects import is_connected, unreached_nodes
 if TYPE_CHECKING:
     from tui.terminal.emulation.shell import Shell
 
-#: The title and button of the question that offers a flag, if only that flag's absence stops a move or restore.
+#: The title and button of the question that offers a flag, if only that flag's absence stops a command.
 _OFFERED_FLAGS = {
     "replace": ("Replace the existing copy?", "plan to replace it"),
     "allow-paths": ("Use the paths that the backup names?", "plan with these paths"),
+    "with-registry-auth": ("Send your registry login?", "plan with the login"),
 }
 
 
@@ -327,7 +328,7 @@ class ChangeFlow:
         if errors[0].flag == "take-over" and (offer := offered_deploy(errors)):
             self._start(replace(change, request=offer, confirm=True))  # the plan itself is the offer
             return
-        if errors[0].flag in _OFFERED_FLAGS and errors[0].flag not in change.request.options:
+        if errors[0].flag in _OFFERED_FLAGS and change.request.lacks(errors[0].flag):
             self._ui.start_task(self._offer_flag(errors[0], change), "change")
             return
         is_deploy = isinstance(change.request, StackDeploy)
@@ -346,8 +347,7 @@ class ChangeFlow:
         (title, button), request = _OFFERED_FLAGS[error.flag], change.request
         self._ui.hint("")
         if await YesNo.ask(self._ui, title, (f"{error.message.rstrip('.')}.",), button):
-            options = request.options.with_values(request.flags, error.flag, ("true",))
-            self._start(replace(change, request=replace(request, options=options)))
+            self._start(replace(change, request=request.with_flag(error.flag)))
         else:
             self._cancelled("cancelled, nothing was sent", change)
 

@@ -6,6 +6,7 @@ import json
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
+from backends.change.deploy.requests import StackRollback
 from backends.change.outline import Row, outline, with_choices
 from backends.change.pins.writes import pin_hint, pin_text
 from backends.change.plan import ConfirmationLevel, Plan
@@ -21,6 +22,8 @@ from tui.text.span import BLANK, Line
 from tui.views.details.plan import detail_rows, file_summary, outline_rows, request_rows
 from tui.views.details.sheet import hanging_rows
 from tui.views.render import RenderContext
+
+_AUTH = "with-registry-auth"
 
 
 class PlanDialog(ConfirmDialog):
@@ -48,6 +51,7 @@ class PlanDialog(ConfirmDialog):
         self.pins = prepared.recommends_pins and self.offers_pins
         """Whether the dialog shows, and so confirms, ``prepared.pinned``."""
         self._safer = verb_of(plan.request).safer_alternative(plan.request)
+        self._offers_login = isinstance(plan.request, StackRollback) and plan.request.lacks(_AUTH)
         self._title = title or plan.title
         self.width = 140 if plan.services else self.width  # a stack's label keys are long
         self.confirm_label = "remove" if choices else plan.confirm_label
@@ -108,7 +112,8 @@ class PlanDialog(ConfirmDialog):
         choose = (("↓↑", "move"), ("space", "toggle")) if self._is_choosing else ()
         pause = (("p", f"{self._safer[0]} instead"),) if self._safer is not None and not self.typing else ()
         pin = (("space", "do not pin" if self.pins else "pin"),) if self._plain.pinned and self.offers_pins else ()
-        return (*pin, *choose, *pause, *_copy_keys(self._plan, "^y" if self.typing else "c"))
+        login = (("L", "send my login"),) if self._offers_login and not self.typing else ()
+        return (*pin, *choose, *pause, *login, *_copy_keys(self._plan, "^y" if self.typing else "c"))
 
     def press(self, key: str, character: str | None) -> bool:
         plan = self._plan
@@ -129,6 +134,9 @@ class PlanDialog(ConfirmDialog):
         elif key == "p" and self._safer is not None:
             self.on_button("cancel")
             self._ui.change(render(self._safer[1]), targets=self._prepared.keys)
+        elif key == "L" and self._offers_login:
+            self.on_button("cancel")
+            self._ui.change(render(plan.request.with_flag(_AUTH)), targets=())
         else:
             return False
         return True
@@ -149,6 +157,7 @@ class DryRunDialog(PlanDialog):
         """``go`` starts the change anew, with its usual confirmation."""
         super().__init__(ui, prepared, False, lambda yes: go() if yes else None)
         self.fields, self._safer, self.border_color, self.status = 0, None, "accent", "nothing was changed"
+        self._offers_login = False
 
     def title(self) -> str:
         return f"Dry run: {self._title}"
