@@ -125,7 +125,7 @@ def _port(entry: ModelSection) -> Spec:
     # Port ranges were expanded during loading. All ports of a range get identical notes, which are deduplicated later.
     written = entry.text("published") or entry.text()
     ports = re.search(r"(\d+-\d+)(?::\d+(-\d+)?(/\w+)?)?$", written)
-    label = f"port {ports[1] if ports else published or port.get('target')}"
+    label = f"{'port' if published else 'a random port for'} {ports[1] if ports else published or port.get('target')}"
     if address not in ("", "0.0.0.0", "::"):
         where = "its node" if port.get("mode") == "host" else "all nodes"
         entry.note("host_ip", f"is OPEN on all addresses of {where}, not only {address}", serious=True, label=label)

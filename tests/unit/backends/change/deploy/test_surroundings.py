@@ -46,6 +46,12 @@ async def test_a_loopback_port_needs_a_yes_until_it_is_open(shop, command):
 
 
 @needs_compose
+async def test_the_warning_about_a_random_port_does_not_give_it_the_number_of_its_target(shop):
+    write(shop, {"ports": ["127.0.0.2::80"]})
+    assert "web: a random port for 80 is OPEN" in " ".join((await shop.plan()).plan.all_warnings)
+
+
+@needs_compose
 async def test_a_loopback_port_in_the_long_syntax(shop):
     shop.write({"my.db": {"ports": [{"host_ip": "::1", "published": "7001", "target": 1, "mode": "host"}]}})
     assert opened((await shop.plan()).plan) == ["7001/tcp"]
