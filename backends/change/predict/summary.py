@@ -137,7 +137,7 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True, from_fil
     yield from data_warnings(effects, order)
     if unchecked := [e for e in effects if (e.action, e.kind) == (Action.CREATE, "volume") and e.note]:
         names = listing(sorted({effect.name for effect in unchecked}), 2)
-        yield f"Volumes not checked: {unchecked[0].note}. Tasks may start without any data there in {names}."
+        yield f"Volumes not checked: {unchecked[0].note}. If data exists there in {names}, tasks may start without it."
     if unknown := [effect for effect in effects if (effect.action, effect.kind) == (Action.UNKNOWN, "volume")]:
         nodes = listing(sorted({effect.node for effect in unknown}))
         yield (

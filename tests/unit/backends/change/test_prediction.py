@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace as changed
 
-from backends.change.effects import Action, RiskLevel
+from backends.change.effects import Action, PredictedEffect, RiskLevel
 from backends.change.network.mesh import replace_ingress
 from backends.change.outline import outline
 from backends.change.plan import ConfirmationLevel, preview
@@ -72,6 +72,11 @@ def test_a_loss_stays_a_loss_beside_a_like_one_in_a_batch() -> None:
     # WHEN they are confirmed together THEN neither becomes a mere warning
     shown = outline(merge_plans(parts).plan, world())
     assert [text.count("anonymous volume (/") for text in shown.losses] == [1, 1]
+
+
+def test_a_new_volume_is_not_said_to_have_data() -> None:
+    (text,) = warnings([PredictedEffect(Action.CREATE, "volume", "fresh", note="w1 cannot be queried")])
+    assert text.endswith("If data exists there in fresh, tasks may start without it.")
 
 
 def test_rejected_task_has_volumes_too() -> None:
