@@ -14,6 +14,7 @@ from backends.nodes.probe import responses
 from backends.nodes.probe.pings import ping_from_balancer
 from backends.state.relations import relations
 from backends.util.errors import BackendError
+from backends.util.wording import listing
 
 #: The key of the fault that only full-size packets are lost. It belongs to the path, not to one network.
 _LARGE = "large packets"
@@ -37,6 +38,13 @@ class OverlayCheck:
     passed: list[str] = field(default_factory=list)
     """Names of the networks. Those without an endpoint on another node cannot be tested."""
     faults: list[OverlayFault] = field(default_factory=list)
+
+    @property
+    def summary(self) -> str:
+        """For a check without new faults."""
+        if self.passed:
+            return f"traffic passes on {listing(self.passed, 3)}"
+        return "known overlay faults remain" if self.faults else "overlay traffic is untested (no peer to ping)"
 
     def new_faults(self, known: Collection[str]) -> list[str]:
         return [fault.text for fault in self.faults if {fault.key, *fault.also}.isdisjoint(known)]

@@ -363,28 +363,27 @@ class _Maintenance:
         snapshot = await self._healthy_swarm()
         with contextlib.suppress(BackendError):  # to ping it, also after a recovery
             await reach(self._cluster, (each.id for each in self._state.queue[: self._state.at][-1:]))
-        passed = await self._require_overlays(node, replace(snapshot, links=self._cluster.snapshot.links), is_out=True)
+        checked = await self._require_overlays(node, replace(snapshot, links=self._cluster.snapshot.links), is_out=True)
         await steps.set_availability(run, node.id, node.availability, is_out=False)
         state = self._state
         no_reboot = ["no reboot required"] * (state.reboot is Reboot.IF_REQUIRED)
         done = ["rebooted"] if state.rebooted_at else no_reboot
-        checked = f"traffic passes on {listing(passed, 3)}" if passed else "overlay traffic is untested"
         node = replace(node, result=", ".join((*["command ran"] * bool(state.command), *done, checked)))
         queue = (*state.queue[: state.at], node, *state.queue[state.at + 1 :])
         run.save(queue=queue)
         run.progress(node.result)
         self._enter(NodeStep.WAITING, at=state.at + 1)
 
-    async def _require_overlays(self, node: QueuedNode, fresh: Snapshot | None = None, *, is_out: bool) -> list[str]:
-        """Returns the networks that pass, or pauses the node. ``is_out`` is true for the current node."""
+    async def _require_overlays(self, node: QueuedNode, fresh: Snapshot | None = None, *, is_out: bool) -> str:
+        """Says what has passed, or pauses the node. ``is_out`` is true for the current node."""
 
-        async def attempt() -> list[str]:
+        async def attempt() -> str:
             nonlocal fresh
             snapshot, fresh = fresh or await steps.read_swarm(self._cluster), None
             check = await check_overlays(self._cluster, snapshot, node.id)
             if faults := check.new_faults(self._state.known_faults):
                 raise _NotYet(" ".join(faults[:2]), hint="See dnet-tui doctor.")
-            return check.passed
+            return check.summary
 
         try:
             return await self._until(attempt, _OVERLAY_TIMEOUT)

@@ -13,6 +13,7 @@ import pytest
 from backends.change.effects import RiskLevel
 from backends.change.line import parse_line
 from backends.change.maintenance import rolling, steps
+from backends.change.maintenance.overlays import OverlayCheck, OverlayFault
 from backends.change.maintenance.rolling_state import MaintenanceProgress, NodeStep
 from backends.change.plan import ConfirmationLevel
 from backends.change.run import shutdown
@@ -458,3 +459,8 @@ def test_a_count_that_someone_else_has_set_is_kept():
     assert own_spec(changed) == spec
     changed["Mode"]["Replicated"]["Replicas"] = 7
     assert own_spec(changed) == {**spec, "Mode": {"Replicated": {"Replicas": 7}}}
+
+
+def test_a_check_without_a_working_network_says_why():
+    assert "no peer" in OverlayCheck().summary
+    assert OverlayCheck(faults=[OverlayFault("It carries no traffic.", "n1")]).summary == "known overlay faults remain"
