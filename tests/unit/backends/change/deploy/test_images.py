@@ -12,6 +12,7 @@ import pytest
 from backends.change.cli.credentials import ANONYMOUS
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.line import parse_line
+from backends.demo.clock import Schedule
 from backends.model.spec import image_of
 from backends.operations.newer_images import compare
 from backends.util.errors import ApiError, NotFound, TimedOut
@@ -158,7 +159,9 @@ async def test_an_image_without_a_digest_is_compared_on_the_node(scene):
 
 
 @needs_compose
-async def test_a_rollback_sends_the_login_of_the_restored_registry(scene):
+async def test_a_rollback_sends_the_login_of_the_restored_registry(scene, monkeypatch):
+    # GIVEN tasks that never get to run
+    monkeypatch.setattr(Schedule, "after", lambda *_: None)
     for image in (A, B):
         scene.write(image)
         await scene.send(f"{DEPLOY} --with-registry-auth")
