@@ -78,10 +78,8 @@ async def draft(request: NodeDrain, inspector: Inspector, cluster: Cluster, env:
     calls += await planning.emptying_steps(request, node, plans, inspector)
     calls = await planning.with_lost_rollbacks(calls, (p.service for p in plans if p.changes_spec), inspector)
     state = replace(
-        needed,
+        needed.allowing(plans),
         choices={id: method for id, method in planning.methods_of(choices).items() if method != Method.MOVE},
-        may_stop=tuple(plan.service.id for plan in plans if plan.is_down),
-        may_lose=tuple(plan.service.id for plan in plans if plan.loses_data or plan.loses_replicas),
         failing=planning.failing_services(snapshot),
         moves=moves,
         rows=tuple(rows.values()),
@@ -144,8 +142,8 @@ async def forward(run: ProcedureRun[DrainState]) -> str:
     text = f"{state.name} is drained"
     if waiting := [service.name for service in steps.waiting_for(snapshot.nodes[state.node], snapshot)]:
         text += f". Waiting for it: {listing(waiting, 8)}"
-    is_confined = any(CONFINED_LABEL in service.labels for service in snapshot.services.values())
-    text += f". To return it, run {command_line('dnet-tui activate', state.name)}" * (is_confined or bool(waiting))
+    if waiting or any(CONFINED_LABEL in service.labels for service in snapshot.services.values()):
+        run.hint = f"To return {state.name}, run {command_line('dnet-tui activate', state.name)}"
     return ". ".join((text, *done))
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Sequence
+from itertools import zip_longest
 
 from backends.change.maintenance.rolling_state import MaintainState, MaintenanceProgress, NodeStep
 from backends.change.run.bound import Prepared
@@ -15,8 +16,9 @@ from tui.screens.change.transfer import TransferDialog
 from tui.screens.change.waiting import WaitingUi
 from tui.screens.dialog import Button
 from tui.screens.name_picker import NamePicker
-from tui.text.fit import cut_line, wrapped
+from tui.text.fit import cut_line, line_width, width, wrapped
 from tui.text.line_edit import LineEdit
+from tui.text.names import shorten_names
 from tui.text.span import BLANK, Line, line, muted
 from tui.text.symbols import state
 from tui.views.details.objects import name_of
@@ -89,23 +91,26 @@ class MaintenanceDialog(TransferDialog):
                 self._message = "" if text.text in (text.state.step, text.state.node.result, "paused") else text.text
         super().show_step(self._step if isinstance(text, MaintenanceProgress) and text.is_output else text)
 
-    @property
-    def _is_paused(self) -> bool:
-        return self._change is not None and self._change.paused
-
     def _node_rows(self, cells: int, room: int) -> list[Line]:
         queue, at, step = self._state.queue, self._state.at, self._state.step
-        rows, has_ended = [], self.result is not None
+        entries, has_ended = list[tuple[str, Line, str]](), self.result is not None
         for number, node in enumerate(queue):
             if node.result:
-                rows.append((line(node.name), state("ready", "done"), muted(node.result)))
+                entries.append((node.name, state("ready", "done"), node.result))
             elif number == at and step is not NodeStep.WAITING:
                 cell = state("failed", "stopped") if has_ended else state("updating", step)
-                rows.append((line(node.name), cell, muted(f"while {step}" * has_ended)))
+                entries.append((node.name, cell, f"while {step}" * has_ended))
             else:
-                rows.append((line(node.name), muted("not started" if has_ended else "waiting"), ()))
-        first = max(0, min(at - room // 2, len(rows) - room))
-        return grid(("NODE", "STEP", ""), rows[first : first + room], cells, "lll", "mrr")
+                entries.append((node.name, muted("not started" if has_ended else "waiting"), ""))
+        names = shorten_names((node.name for node in queue), cells // 3)
+        taken = max(map(width, ("NODE", *names.values()))) + max(line_width(cell) for _, cell, _ in entries) + 4
+        items = [
+            [*zip_longest([line(names[name])], [cell], wrapped(note, cells - taken, "muted"), fillvalue=())]
+            for name, cell, note in entries
+        ]
+        rows = [row for item in items for row in item]
+        first = max(0, min(sum(map(len, items[:at])) - room // 2, len(rows) - room))
+        return grid(("NODE", "STEP", ""), rows[first : first + room], cells)
 
     def body(self, ctx: RenderContext, cells: int) -> Sequence[Line]:
         if self.result is not None:
@@ -113,9 +118,14 @@ class MaintenanceDialog(TransferDialog):
         else:
             is_waiting = self._state.step is NodeStep.WAITING
             pause = "paused" if is_waiting else f"pauses after {self._state.node.name}"
-            status = state("paused", pause) if self._is_paused and not self._is_cancelled else self._status
+            status = state("paused", pause) if self.is_paused() else self._status
             top = [status, *(wrapped(self._message, cells, "muted", limit=2) + [()] * 2)[:2]]
-        rows = [*top, *self._node_rows(cells, max(3, (self.room - len(top)) // 3))]
+        rows = [
+            *top,
+            *self._node_rows(
+                cells, max(3, (self.room - len(top)) // 3 if self._state.command else self.room - len(top) - 1)
+            ),
+        ]
         if not self._state.command:
             return rows
         room = max(1, self.room - len(rows) - 2)
@@ -128,7 +138,7 @@ class MaintenanceDialog(TransferDialog):
     def buttons(self) -> Sequence[Button]:
         if self.result is not None:
             return super().buttons()
-        pause = Button("Resume" if self._is_paused else "Pause after this node", "pause", "p")
+        pause = Button("Resume" if self.is_paused() else "Pause after this node", "pause", "p")
         return (Button("Hide", "cancel"), pause, Button("Cancel", "undo", "^x"))
 
     def keys(self) -> Sequence[tuple[str, str]]:
@@ -146,7 +156,7 @@ class MaintenanceDialog(TransferDialog):
     def on_button(self, act: str) -> None:
         if act != "pause":
             super().on_button(act)
-            if act == "cancel" and self._is_paused and self.result is None:
+            if act == "cancel" and self.is_paused() and self.result is None:
                 self._ui.show_message("The maintenance is paused; :maintenance resumes or cancels it.")
         elif self._change is not None:
             self._change.paused = not self._change.paused

@@ -6,13 +6,15 @@ import asyncio
 import contextlib
 import itertools
 from collections import Counter
+from dataclasses import replace
 
 import pytest
 
 from backends.change.effects import RiskLevel
 from backends.change.line import parse_line
 from backends.change.maintenance import rolling, steps
-from backends.change.maintenance.rolling_state import MaintenanceProgress
+from backends.change.maintenance.overlays import OverlayCheck, OverlayFault
+from backends.change.maintenance.rolling_state import MaintenanceProgress, NodeStep
 from backends.change.plan import ConfirmationLevel
 from backends.change.run import shutdown
 from backends.change.run.bound import Prepared
@@ -31,10 +33,12 @@ from backends.engine.client import SdkEngine
 from backends.model import Kind
 from backends.model.api import Interest
 from backends.model.base import MAINTENANCE_LABEL
+from backends.nodes.probe.probes import PrivilegeMethod
 from backends.state.balance import crowded_services
 from backends.state.waiting import wait_until
 from tests.contract.test_changer_contract import FastClock
 from tests.unit.backends.change.transfer.test_move import Killed, after, sampled
+from tui.headless import plan as printed_plan
 
 HOME, OTHER = "worker-1", "worker-2"
 DRAIN = f"dnet-tui drain --local-data wait {HOME}"
@@ -153,7 +157,7 @@ async def test_a_drain_keeps_a_task_running_and_data_waits_for_the_node(swarm):
     assert result.ok, result.text
     assert (min(counts), max(counts)) == (1, 2)
     assert (await swarm.nodes("web"), await swarm.nodes("db")) == ({OTHER: 1}, {})
-    assert "Waiting for it: db" in result.message
+    assert result.text.endswith(f"Waiting for it: db. To return {HOME}, run dnet-tui activate {HOME}.")
     # THEN docker's own activation says what it leaves behind
     plain = await swarm.plan(f"docker node update --availability active {HOME}")
     assert "dnet-tui activate" in " ".join(plain.plan.all_warnings)
@@ -325,6 +329,23 @@ async def test_the_plan_shows_an_outage_that_only_a_later_node_would_cause(swarm
     assert (await swarm.run(line)).ok
 
 
+async def test_a_printed_plan_names_its_targets_and_the_consent_that_it_needs(swarm, monkeypatch, capfd):
+    # GIVEN a node on which only a helper container gives root
+    async def check_access(node_ids, check=swarm.cluster.inside.check_access):
+        return [replace(access, method=PrivilegeMethod.HELPER) for access in await check(node_ids)]
+
+    root_shell = swarm.cluster.inside.root_shell
+    monkeypatch.setattr(swarm.cluster.inside, "root_shell", lambda id, _: root_shell(id, PrivilegeMethod.ROOT))
+    monkeypatch.setattr(swarm.cluster.inside, "check_access", check_access)
+    prepared = await swarm.plan(MAINTAIN)
+    # THEN the command to copy allows that, but the journal's, which the UI repeats, does not
+    assert prepared.plan.command == prepared.plan.redacted_command == f"{prepared.entry.line} --allow-helper"
+    # THEN each request names its node or service
+    printed_plan._show(prepared.plan, prepared.snapshot)
+    sends = [text.split()[-1] for text in capfd.readouterr().out.splitlines() if text.startswith("  sends")]
+    assert {*sends} == {f"({HOME})", "(web)", "(db)"}
+
+
 async def test_only_one_of_two_plans_runs(swarm):
     plans = [await swarm.plan(line) for line in (MAINTAIN, f"dnet-tui maintain --local-data wait {OTHER}")]
     runs = (swarm.changer.apply(plan, lambda _: None, on_accepted=swarm._watch) for plan in plans)
@@ -349,6 +370,19 @@ async def test_a_maintenance_reboots_only_where_required_and_is_journaled(swarm)
     assert any(isinstance(text, MaintenanceProgress) and text.is_output for text in swarm.messages)
     assert swarm.changer.journal.tail()[-1].outcome == ChangeStatus.DONE
     await swarm.assert_as_before()
+
+
+async def test_a_maintenance_lists_all_tasks_only_where_it_needs_them(swarm, monkeypatch):
+    listings = Counter()
+
+    async def read_swarm(cluster, read=steps.read_swarm, **options):
+        listings[swarm.messages[-1].state.step] += Kind.TASK in options.get("kinds", _KINDS)
+        return await read(cluster, **options)
+
+    # WHEN a node is maintained THEN its command and reboot list no tasks, and its drain lists them once
+    monkeypatch.setattr(steps, "read_swarm", read_swarm)
+    assert (await swarm.run(MAINTAIN)).ok
+    assert [listings[step] for step in (NodeStep.DRAINING, NodeStep.RUNNING, NodeStep.REBOOTING)] == [1, 0, 0]
 
 
 async def test_broken_overlays_stop_the_maintenance(swarm, monkeypatch):
@@ -425,3 +459,8 @@ def test_a_count_that_someone_else_has_set_is_kept():
     assert own_spec(changed) == spec
     changed["Mode"]["Replicated"]["Replicas"] = 7
     assert own_spec(changed) == {**spec, "Mode": {"Replicated": {"Replicas": 7}}}
+
+
+def test_a_check_without_a_working_network_says_why():
+    assert "no peer" in OverlayCheck().summary
+    assert OverlayCheck(faults=[OverlayFault("It carries no traffic.", "n1")]).summary == "known overlay faults remain"
