@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 from collections.abc import Callable, Collection
 
@@ -36,8 +37,12 @@ class CauseReader:
                         await self._cluster.explain(ids, connects=False)
                     except Exception:  # a faulty rule must not end a recording
                         logging.getLogger(__name__).exception("diagnosis failed")
-                elif not self._last and not any(h.until for h in services_health(self._cluster.snapshot, now).values()):
-                    await changed.wait()  # no service can become stuck by time alone
+                else:
+                    # A service can become stuck by time alone.
+                    deadlines = (h.until for h in services_health(self._cluster.snapshot, now).values() if h.until)
+                    with contextlib.suppress(TimeoutError):
+                        async with asyncio.timeout(min((now + _MAX_AGE / 4, *deadlines)) - now - PAUSE):
+                            await changed.wait()
         finally:
             unsubscribe()
 

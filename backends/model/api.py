@@ -531,6 +531,10 @@ class Interest:
     """
     all_load: bool = False
     """Whether to sample the resource usage of every container regardless of cost; used by scripts."""
+    limits_only: bool = False
+    """Whether only the use of limits matters, and no rates. A node's first sample is then enough, unless it has a
+    container that can be throttled.
+    """
     traffic: bool = False
     """Whether the containers' network connections are on screen."""
     processes: str = ""
@@ -546,6 +550,7 @@ class Interest:
             nodes=self.nodes | other.nodes,
             alarm_load=self.alarm_load or other.alarm_load,
             all_load=self.all_load or other.all_load,
+            limits_only=self.limits_only and other.limits_only,
             traffic=self.traffic or other.traffic,
             processes=self.processes or other.processes,
         )

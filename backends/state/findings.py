@@ -75,19 +75,27 @@ def findings(snapshot: Snapshot, now: float) -> tuple[Finding, ...]:
     s = snapshot
     # Containers change with every event, so the findings that do not depend on them are cached separately.
     locks = s.own_configs if Kind.CONFIG in s.listed else None
-    overlays, tick = _SWARM_NETWORKS.of(s, ""), int(now // 5)
+    overlays = _SWARM_NETWORKS.of(s, "")
+
+    def of_services() -> tuple[Finding, ...]:
+        # There may be thousands, and time alone changes few.
+        late = tuple(id for id, h in health.items() if h.state == "starting" and _is_slow(h, now))
+        timed = (late, *(id for id, at in s.killed.items() if now - at < RECENT))
+        inputs = (health, s.services, s.nodes, overlays, s.tasks, s.diagnoses)
+        return _SERVICES.get(s, inputs, lambda: tuple(_service_findings(s, health, now)), hash((timed, now // 60)))
+
     slow = _SLOW.get(
         s,
         (health, s.services, s.engine, s.nodes, overlays, s.swarm, s.tasks, s.killed, s.diagnoses, locks),
         lambda: (
             *_swarm_findings(snapshot, now),
-            *_service_findings(snapshot, health, now),
+            *of_services(),
             *_hold_findings(snapshot, now),
             *_oom_findings(snapshot, health, now),
             *_node_findings(snapshot),
             *_network_findings(snapshot, overlays),
         ),
-        tick,
+        tick=int(now // 5),
     )
     ports = relations(snapshot).ports
     troubled = _TROUBLE.of(s, "trouble")
@@ -232,11 +240,15 @@ def _swarm_findings(s: Snapshot, now: float) -> Iterator[Finding]:
         yield Finding("certificate", key, "swarm", "warn" if left > 0 else "err", "degraded", message)
 
 
+def _is_slow(health: ServiceHealth, now: float) -> bool:
+    return health.since is not None and now - health.since > _SLOW_START
+
+
 def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: float) -> Iterator[Finding]:
     if s.diagnoses:  # the first paint has none
         from backends.state.known_causes import service_cause
     for id, h in health.items():
-        is_slow = h.state == "starting" and h.since is not None and now - h.since > _SLOW_START
+        is_slow = h.state == "starting" and _is_slow(h, now)
         if not is_slow and h.state not in ("failing", "stuck", "pending", "degraded", "updating"):
             continue
         service = s.services[id]
@@ -395,6 +407,7 @@ def _container_problem(container: Container) -> tuple[str, ...]:
 
 _TROUBLE: Grouping[Container] = Grouping("containers", _container_problem, lambda c: (c.name, c.id))
 _SWARM_NETWORKS: Grouping[Network] = Grouping("networks", lambda n: ("",) if n.is_swarm else (), lambda n: n.id)
+_SERVICES: Memo[tuple[Finding, ...]] = Memo()
 _SLOW: Memo[tuple[Finding, ...]] = Memo(stable=True)
 _LOAD: Memo[tuple[Finding, ...]] = Memo(stable=True)
 _SHOWN: Memo[Mapping[str, ServiceHealth]] = Memo()

@@ -8,7 +8,20 @@ import os
 import subprocess
 import sys
 
-from tests.bench import beside, clusters, folder, keys, measure, metrics, nodes, profile, recording, scale, soak, timeline
+from tests.bench import (
+    beside,
+    clusters,
+    folder,
+    keys,
+    measure,
+    metrics,
+    nodes,
+    profile,
+    recording,
+    scale,
+    soak,
+    timeline,
+)
 from tests.bench.flood import flood
 
 

@@ -121,9 +121,7 @@ class TerminalProgram:
         return now
 
     def cpu_seconds(self) -> float:
-        """CPU time of all its threads so far, those that have ended included."""
-        # The clock of another process (Linux: CPUCLOCK_SCHED in ``posix-timers.h``), which glibc makes the same way.
-        return time.clock_gettime((~self.pid << 3) | 2)
+        return cpu_seconds(self.pid)
 
     def rss(self, field: str = "VmRSS") -> int:
         """Resident memory in bytes; ``VmHWM`` is its peak."""
@@ -158,6 +156,12 @@ class TerminalProgram:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+
+def cpu_seconds(pid: int) -> float:
+    """CPU time of all of a process's threads so far, those that have ended included."""
+    # The clock of another process (Linux: CPUCLOCK_SCHED in ``posix-timers.h``), which glibc makes the same way.
+    return time.clock_gettime((~pid << 3) | 2)
 
 
 _CSI = re.compile(r"\x1b\[([0-?]*)[ -/]*([@-~])")

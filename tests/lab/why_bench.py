@@ -1,26 +1,33 @@
-"""``python -m tests.lab.why_bench``: times ``services`` and ``why`` while much is broken. It needs root."""
+"""``python -m tests.lab.why_bench``: times commands, and the idle UI, while much is broken. It needs root."""
 
 from __future__ import annotations
 
 import compileall
 import os
+import subprocess
+import sys
+import time
 
+from backends.cluster import causes
+from tests.bench.terminal import TerminalProgram, cpu_seconds, screen
 from tests.lab import lab as labs
 from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.lab import Lab
+from tests.lab.node import LabNode
 from tests.lab.spec import REPOSITORY, LabSpec, NodeSpec
 from tests.lab.timeline_bench import measure
 
 _IMAGE = "lab/box:1"
+_IDLE = 60.0
 
 
-def _create(lab: Lab, name: str, constraint: str, script: str) -> None:
+def _create(lab: Lab, name: str, constraint: str, script: str, replicas: int = 1) -> None:
     template = {
         "ContainerSpec": {"Image": _IMAGE, "Command": ["sh", "-c", script]},
         "Placement": {"Constraints": [constraint]},
     }
     spec = {"Name": name, "Labels": {"com.docker.stack.namespace": "bench"}, "TaskTemplate": template}
-    lab.manager.api("POST", "/services/create", spec)
+    lab.manager.api("POST", "/services/create", spec | {"Mode": {"Replicated": {"Replicas": replicas}}})
 
 
 def _wait_for_error(lab: Lab, name: str, error: str) -> None:
@@ -42,13 +49,37 @@ def _crash_loop(lab: Lab) -> None:
 
 def _pending(lab: Lab, existing: int, total: int) -> None:
     for number in range(existing, total):
-        _create(lab, f"pending{number}", f"node.labels.rack=={number}", "sleep 1d")
+        _create(lab, f"pending{number}", f"node.labels.rack=={number}", "sleep 1d", replicas=5)
     _wait_for_error(lab, f"pending{total - 1}", "no suitable node")
-    print(f"{total} pending services")
+    print(f"{total} pending services with 5 tasks each")
     measure(lab, "docker service ls")
     measure(lab, "dnet-tui services")
     measure(lab, "dnet-tui why pending0", exit_code=1)
     measure(lab, "dnet-tui why", exit_code=1)
+    idle(lab)
+
+
+def idle(lab: Lab) -> None:
+    """Prints what an open Overview costs, once it has diagnosed every service, and what the manager's dockerd pays."""
+
+    def percent(*pids: int) -> list[str]:
+        before = [*map(cpu_seconds, pids)]
+        time.sleep(_IDLE)
+        return [f"{(cpu_seconds(pid) - old) / _IDLE * 100:.1f} %" for pid, old in zip(pids, before, strict=True)]
+
+    dockerd = process_in(lab.manager, "dockerd")
+    (alone,) = percent(dockerd)
+    with TerminalProgram(lab.manager.enter([sys.executable, "-m", "tui.app.cli"], cwd=REPOSITORY)) as app:
+        time.sleep(10 + len(lab.manager.docker("service", "ls", "-q").split()) / causes.BATCH * causes.PAUSE * 1.2)
+        own, engine = percent(process_in(lab.manager, "tui.app.cli"), dockerd)
+        assert "Problems" in screen(app.since(0))
+    print(f"idle Overview: {own} of a core; dockerd {engine}, or {alone} without it")
+
+
+def process_in(node: LabNode, word: str) -> int:
+    """Returns the machine's own ID of the oldest process on a node that has ``word`` in its command line."""
+    pgrep = ("pgrep", "--oldest", "--ns", str(node.pid), "--nslist", "pid", "--full", f"(^|[ /]){word}( |$)")
+    return int(subprocess.check_output(pgrep))
 
 
 def main() -> None:
@@ -56,6 +87,10 @@ def main() -> None:
         compileall.compile_dir(REPOSITORY / package, quiet=1)
     nodes = (NodeSpec("manager1", "manager", "current"), NodeSpec("worker1", engine="current"))
     with labs.borrowed(LabSpec(f"why-{os.getpid()}", nodes, sample=False)) as lab:
+        print("A healthy swarm")
+        for command in ("nodes", "check"):
+            measure(lab, f"dnet-tui {command}")
+        idle(lab)
         _crash_loop(lab)
         _pending(lab, 0, 100)
         _pending(lab, 100, 1000)

@@ -96,7 +96,7 @@ async def run(connection: ConnectedCluster, args: CheckCommand) -> int:
     deadline, node_timeout = time.monotonic() + args.timeout, max(2.0, args.timeout - _RESERVE)
     # Collect metrics from the start, so that a hanging node does not use up the others' time.
     needs_metrics = not _MEASURED.isdisjoint(names)
-    cluster.watch(Interest(kinds=kinds, load=needs_metrics, all_load=True))
+    cluster.watch(Interest(kinds=kinds, load=needs_metrics, all_load=True, limits_only=True))
     # Query the managers first, so that a hanging node cannot delay their data.
     initial = (await settle(cluster, RequiredData(kinds), args.timeout)).snapshot
     # Only tasks show why replicas are missing, whether one is crash-looping, and how many addresses are in use. For
@@ -107,7 +107,7 @@ async def run(connection: ConnectedCluster, args: CheckCommand) -> int:
     kinds |= {Kind.CONFIG} if "replicas" in names and held_services(initial) else set()
     if has_data or _OF_SERVICES.intersection(names) or ("networks" in names and len(initial.services) <= MAX_SERVICES):
         kinds |= {Kind.TASK}
-    cluster.watch(Interest(kinds=kinds, services=services, load=needs_metrics, all_load=True))
+    cluster.watch(Interest(kinds=kinds, services=services, load=needs_metrics, all_load=True, limits_only=True))
     need = RequiredData(kinds, services=services)
     result = await settle(cluster, need, max(0.0, deadline - time.monotonic()))
     if Kind.CONTAINER in kinds or has_data:

@@ -15,7 +15,7 @@ from backends.change.maintenance.overlays import check_overlays
 from backends.change.maintenance.planning import require_none_out
 from backends.change.maintenance.rolling_state import MaintainState, MaintenanceProgress, NodeStep, QueuedNode, Reboot
 from backends.change.predict.quorum import is_manager, votes
-from backends.change.run.procedure import Halted, ProcedureRun, offering, reach
+from backends.change.run.procedure import Halted, ProcedureRun, reach
 from backends.change.run.watch import NodeWatch
 from backends.model import Kind, Node, Snapshot
 from backends.model.base import MAINTENANCE_LABEL
@@ -74,8 +74,7 @@ class _Maintenance:
         self._run.progress = lambda text: self._progress(MaintenanceProgress(self._state, text))
         inside.helpers = self._state.uses_helpers or allowed
         try:
-            with offering(self._cluster, self._state.spare_image, self._state.nodes):
-                yield self
+            yield self
         finally:
             self._run.progress, inside.helpers = self._progress, allowed
 

@@ -200,7 +200,7 @@ class Collectors:
     def _sync_later(self) -> None:
         if self._sync_timer is None:
             delay = min(_MAX_WAIT, _WAIT_PER_NODE * len(self._store.snapshot.nodes))
-            self._sync_timer = self._loop.call_later(delay, self._sync_nodes)
+            self._sync_timer = self._loop.call_later(0.0 if self._on_screen.all_load else delay, self._sync_nodes)
 
     def _sync_nodes(self) -> None:
         """Starts collecting metrics from every node that dnet-tui can reach.
@@ -384,7 +384,7 @@ class Collectors:
         at = time.time()
 
         def compute() -> NodeLoad | None:
-            load = meter.update(report, at)
+            load = meter.update(report, at, limits_only=self._on_screen.limits_only)
             if load is not None:
                 own = Load(load.cpu / (load.cores or 1), load.memory_used)
                 self.history.add(node_id, {**load.containers, node_id: own}, at)
@@ -395,7 +395,8 @@ class Collectors:
     def _put(self, node_id: str, load: Callable[[], NodeLoad | None]) -> None:
         self._new.append((node_id, load))
         last_load = self._store.snapshot.load.get(node_id)
-        self._schedule_publish(_BATCH_DELAY if last_load is not None and last_load.at else _FIRST_DELAY)
+        first_delay = 0.0 if self._on_screen.limits_only else _FIRST_DELAY
+        self._schedule_publish(_BATCH_DELAY if last_load is not None and last_load.at else first_delay)
 
     def _on_name_resolved(self) -> None:
         """Schedules a traffic update on the event loop after a reverse DNS lookup has finished.

@@ -29,10 +29,11 @@ class Meter:
         Containers are polled in turn, so those missing from a report keep their previous metrics.
         """
 
-    def update(self, report: LoadReport, now: float) -> NodeLoad | None:
+    def update(self, report: LoadReport, now: float, *, limits_only: bool = False) -> NodeLoad | None:
         """Returns the resource usage of the node and its containers since the previous report.
 
         Returns ``None`` for the first report, because a rate needs two samples. ``now`` is in seconds since the epoch.
+        With ``limits_only``, that report gives rates of 0 instead, if no container can be throttled.
         """
         seconds, first = report.at - self._at, not self._at
         if not first and seconds <= 0:
@@ -46,8 +47,9 @@ class Meter:
         for id in () if in_turns else last.keys() - report.changed.keys():
             if id not in loads or loads[id].is_active:
                 loads[id] = _load(last[id], last[id], seconds, loads.get(id))
+        is_enough = first and limits_only and not any(c.cpu_limit or c.periods for c in report.changed.values())
         for id, counters in report.changed.items():
-            before = last.get(id)
+            before = counters if is_enough else last.get(id)
             if before is not None:
                 loads[id] = _load(before, counters, report.at - self._read.get(id, self._at), loads.get(id))
         if in_turns:
@@ -59,14 +61,14 @@ class Meter:
         self._cost = report.cost if first else (1 - _NEWEST) * self._cost + _NEWEST * report.cost
         self._loads = PackedLoads({id: pack(load) for id, load in loads.items()})
         self._at, self._busy = report.at, report.node.busy
-        if first:
+        if first and not is_enough:
             return None
         node = report.node
         disk, disk_free = node.fullest_disk
         return NodeLoad(
             containers=self._loads,
             under_pressure=tuple(id for id, load in loads.items() if load.limits_too_low),
-            cpu=max(0.0, 100 * busy / seconds),
+            cpu=0.0 if first else max(0.0, 100 * busy / seconds),
             cores=node.cores,
             memory=node.memory,
             memory_used=node.memory_used,

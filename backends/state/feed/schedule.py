@@ -199,7 +199,7 @@ class QuerySchedule:
             if name is Kind.TASK and name in self.interest.kinds and kind.full_at == NEVER:
                 candidates.append((kind.not_before, EngineQuery(name)))  # the user is waiting for it
                 continue
-            if floor > now + _SLACK and (crowded or (name is Kind.TASK and self.tasks.backlogged)):
+            if floor > now + _SLACK and (crowded or name is Kind.TASK):
                 candidates.append((floor, EngineQuery(name)))  # the exact query is determined when it is due
                 continue
             candidate = (

@@ -28,6 +28,8 @@ MANY_SERVICES = 10
 ROLLOUT = 15.0
 #: Polls that are due within this many seconds are combined.
 _COALESCE_WINDOW = 0.4
+#: Maximum factor by which the polls for services that lack replicas slow down because there are so many.
+_MAX_SLOWDOWN = 10.0
 
 
 class TaskPolls:
@@ -97,10 +99,12 @@ class TaskPolls:
                 step = min(rate.longest, pace)
                 when.update({id: read.get(id, NEVER) + step for id in members})
                 continue
+            # Many take several requests, which share the rate. A changed count has a service polled at once anyway.
+            requests = min(_MAX_SLOWDOWN, max(1.0, len(members) / MAX_SERVICES))
             for id in members:
                 # Services that stay short of replicas without changing are polled less and less often.
                 backoff = 1 + self._unchanged.get(id, 0) // 4
-                when[id] = read.get(id, NEVER) + min(rate.longest, pace * backoff)
+                when[id] = read.get(id, NEVER) + requests * min(rate.longest, pace * backoff)
         # If only a few services have changed, poll them immediately. Otherwise poll them in batches at the
         # ``TASKS_HOT`` rate, starting with those that are missing replicas.
         if self.backlogged:

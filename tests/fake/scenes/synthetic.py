@@ -149,7 +149,12 @@ def run_task(world: World, task: Obj, host: FakeHost, age: float = 0.0) -> Obj:
     image = task["Spec"]["ContainerSpec"]["Image"]
     container = add_container(world, host, name, image, age=age, labels=labels, networks=networks, key=hex_id(name))
     status = {"ContainerID": container["Id"], "PID": 4000 + task["Slot"], "ExitCode": 0}
-    task["Status"] = {"Timestamp": world.stamp(age), "State": "running", "Message": "started", "ContainerStatus": status}
+    task["Status"] = {
+        "Timestamp": world.stamp(age),
+        "State": "running",
+        "Message": "started",
+        "ContainerStatus": status,
+    }
     return container
 
 

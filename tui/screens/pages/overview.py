@@ -92,7 +92,7 @@ class OverviewPage(ListPage):
             self.table.update(frame.ctx)
             self._show_body()
         elif changes.load:
-            self._show_body()
+            self._show_body(same_problems=True)
         self._findings = current
 
     def show_all(self) -> None:
@@ -123,11 +123,11 @@ class OverviewPage(ListPage):
         before = self.body.lines
         self.ctx = replace(self.ctx, now=now)
         health = services_health(self.ctx.snapshot, now)
-        if health is not self._health:
+        if is_new := health is not self._health:
             # A service's health changed with time alone: update the list to match the header.
             self._health = health
             self.table.update(self.ctx)
-        self._show_body()
+        self._show_body(same_problems=not is_new)
         return self.body.lines != before
 
     async def _recheck(self) -> None:
@@ -136,11 +136,13 @@ class OverviewPage(ListPage):
 
         await examine(self.ui.cluster)
 
-    def _show_body(self) -> None:
+    def _show_body(self, *, same_problems: bool = False) -> None:
         ctx = self.ctx
         if ctx is None:
             return
-        rows = lines_needed(FINDINGS, islice(self.table.rows_in_scope, self.size.height), ctx, self.size.width)
+        rows = self._rows
+        if not same_problems:
+            rows = lines_needed(FINDINGS, islice(self.table.rows_in_scope, self.size.height), ctx, self.size.width)
         # The body has its new size only after the next layout, and lines for its old size would overflow.
         body = overview_areas(*self.size, rows, self.pane_layout).get("body")
         width, height = (body.width, body.height) if body else (0, 0)

@@ -15,6 +15,7 @@ from tui.text.fit import cut_line
 from tui.text.span import BLANK, Line
 from tui.text.symbols import bullet, state
 from tui.views.details.blocks import Block, equal_widths, side_by_side, text_cells
+from tui.views.details.node import tasks_known
 from tui.views.details.sheet import Sheet, spaced
 from tui.views.overview.swarm import compact_summary, nodes_block, stacks_block, swarm_block
 from tui.views.render import RenderContext
@@ -64,12 +65,14 @@ def _cached(
     return cached
 
 
-_swarm = _cached(swarm_block, lambda s, now: (s.engine, s.swarm, s.nodes, s.tasks, s.listed, shown_health(s, now)), 60)
+_swarm = _cached(
+    swarm_block, lambda s, now: (s.engine, s.swarm, s.nodes, s.tasks, tasks_known(s), shown_health(s, now)), 60
+)
 _swarm_short = _cached(
     lambda ctx, cells: Block("Swarm", compact_summary(ctx, cells)),
-    lambda s, now: (s.engine, s.nodes, s.services, s.tasks, s.listed, shown_health(s, now)),
+    lambda s, now: (s.engine, s.nodes, s.services, s.tasks, tasks_known(s), shown_health(s, now)),
 )
-_nodes = _cached(nodes_block, lambda s, _: (s.nodes, s.tasks, s.listed, s.load), 10)
+_nodes = _cached(nodes_block, lambda s, _: (s.nodes, s.tasks, tasks_known(s), s.load), 10)
 _stacks = _cached(stacks_block, lambda s, now: (s.stacks, s.services, shown_health(s, now)))
 
 

@@ -1,7 +1,7 @@
 """When the background diagnosis runs."""
 
 import asyncio
-from itertools import count
+import time
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
 
@@ -37,10 +37,11 @@ def test_a_restart_alone_does_not_repeat_the_diagnosis(change, later, is_due) ->
 async def test_a_task_that_becomes_stuck_without_any_change_is_diagnosed(monkeypatch) -> None:
     monkeypatch.setattr("backends.cluster.causes.PAUSE", 0)
     new = snapshot(error="", task={"state": "new", "desired_state": "running", "created": NOW, "since": NOW})
-    cluster = Mock(snapshot=new, explain=AsyncMock(), clock=count(NOW).__next__)
+    explained, shift = asyncio.Event(), NOW + 4.8 - time.monotonic()
+    explain = AsyncMock(side_effect=lambda *_, **__: explained.set())
+    cluster = Mock(snapshot=new, explain=explain, clock=lambda: time.monotonic() + shift)
     running = asyncio.create_task(CauseReader(cluster).run())
-    for _ in range(20):
-        await asyncio.sleep(0)
+    await asyncio.wait_for(explained.wait(), 10)
     running.cancel()
     cluster.explain.assert_awaited_with(["s1"], connects=False)
 

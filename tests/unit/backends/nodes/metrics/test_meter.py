@@ -132,3 +132,13 @@ def test_history_keeps_peaks_and_resets_on_restart(pinned: tuple[str, ...]) -> N
     history.add("node", {"new": Load()}, NOW + STEP)
     history.add("node", {"new": Load(), "seen": Load(2.0)}, NOW + 2 * STEP)
     assert [one.cpu for one in history.of("seen")] == [2.0]
+
+
+@pytest.mark.parametrize("cpu_limit", [0.0, 50.0])
+def test_one_sample_shows_the_use_of_limits_unless_a_container_can_be_throttled(cpu_limit: float) -> None:
+    counters = {"full": ContainerCounters(10**12, 95, 100), "other": ContainerCounters(10**12, 1, 0, cpu_limit)}
+    report = LoadReport(5.0, 2.0, 0.1, NodeCounters(9.0, 2, 100, 50, 1000, 10), counters)
+    load = Meter("python").update(report, 1.0, limits_only=True)
+    assert (load and (load.under_pressure, load.disk_pressure, load.cpu)) == (
+        None if cpu_limit else (("full",), True, 0)
+    )
