@@ -84,6 +84,8 @@ class Attempt:
         try:
             trust = self._known_hosts.trust(self._target)
             algorithms = _algorithms(self._target, trust)
+            if tunnel is None:
+                dial.require_spare_files()
             async with asyncio.timeout(None) as self._timeout:
                 if self._target.proxy_command:
                     self.proxy = Proxy(self._target.proxy_command)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import resource
 import signal
 import socket
 import struct
@@ -12,12 +13,13 @@ from collections.abc import Sequence
 from typing import Any
 
 from backends.engine.pool import CallPool
-from backends.util.errors import TimedOut
+from backends.util.errors import TimedOut, Unreachable
 
 #: Maximum concurrent lookups: on a dead network, the resolver blocks a thread for many seconds.
 _MAX_LOOKUPS = 16
 #: Seconds before the next address is tried while the previous one has not responded (RFC 8305, section 5).
 _STAGGER = 0.25
+_SPARE_FILES = 32
 
 #: Seconds until a dead connection is detected. TCP keepalives cost almost no CPU, whereas SSH keepalives on 300
 #: connections would keep a core busy. TCP keepalives cover an idle connection, and ``TCP_USER_TIMEOUT`` covers one with
@@ -121,6 +123,15 @@ def enable_keepalive(connection: socket.socket) -> bool:
             if hasattr(socket, option):
                 connection.setsockopt(socket.IPPROTO_TCP, getattr(socket, option), value)
     return has_user_timeout()
+
+
+def require_spare_files() -> None:
+    """Raises ``Unreachable`` if one more connection would leave too few file descriptors for shells and files."""
+    limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
+    with socket.socket(socket.AF_UNIX) as probe:  # it gets the lowest free descriptor
+        if limit != resource.RLIM_INFINITY and probe.fileno() >= limit - _SPARE_FILES:
+            message = f"There are too many nodes for dnet-tui's limit of {limit:,} open files."
+            raise Unreachable(message, hint="Raise the hard limit (ulimit -Hn), and start dnet-tui again.")
 
 
 def has_user_timeout() -> bool:

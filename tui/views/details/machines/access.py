@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import TYPE_CHECKING, NamedTuple
 
 from backends.model import Link, LinkState, Node
 from backends.model.snapshot import AccessMethod
+from backends.state.grouping import Memo
 from backends.util import errors
 from backends.util.wording import with_port
 from tui.text.ago import age, clock, duration, plural
@@ -178,17 +180,25 @@ def question_of(access_status: NodeAccessStatus | None, ctx: RenderContext) -> Q
         targets = (access_status.link.target,)
     else:
         return None
+    if not ctx.ssh_prompts:
+        return None
+    first = _FIRST_PROMPTS.get(ctx.snapshot, (ctx.ssh_prompts,), lambda: _first_prompts(ctx))
     hops = [hop for target in targets for hop in (*target.jump, target)]
-    return next((prompt for prompt, _ in ctx.ssh_prompts if any(_is_about(prompt, hop) for hop in hops)), None)
+    at = min((first[subject] for hop in hops for subject in _subjects(hop) if subject in first), default=None)
+    return None if at is None else ctx.ssh_prompts[at][0]
 
 
-def _is_about(question: Question, target: SshTarget) -> bool:
-    match question.kind:
-        case "passphrase":
-            return question.what in target.keys
-        case "host key":
-            return question.host == target.key_name
-    return question.wanted_by == str(target)
+def _first_prompts(ctx: RenderContext) -> dict[tuple[str, str], int]:
+    """Returns the position of the first prompt about each subject. Every node may have one, for its host key."""
+    first: dict[tuple[str, str], int] = {}
+    for at, (question, _) in enumerate(ctx.ssh_prompts):
+        about = {"passphrase": ("key", question.what), "host key": ("host", question.host)}
+        first.setdefault(about.get(question.kind, ("login", question.wanted_by)), at)
+    return first
+
+
+def _subjects(target: SshTarget) -> list[tuple[str, str]]:
+    return [("host", target.key_name), ("login", str(target)), *(("key", key) for key in target.keys)]
 
 
 def logins_waiting(ctx: RenderContext) -> int:
@@ -196,9 +206,18 @@ def logins_waiting(ctx: RenderContext) -> int:
 
     If three nodes are waiting for the same key passphrase, that counts as three logins.
     """
-    nodes = [question_of(access_status, ctx) for access_status in ctx.access_status.values()] if ctx.ssh_prompts else []
-    held = held_questions(ctx)
-    return sum(max(1, count, nodes.count(question)) for question, count in ctx.ssh_prompts if question not in held)
+
+    def count() -> int:
+        held = held_questions(ctx)
+        shown = [(question, count) for question, count in ctx.ssh_prompts if question not in held]
+        nodes = Counter(question_of(status, ctx) for status in ctx.access_status.values()) if shown else Counter()
+        return sum(max(1, count, nodes[question]) for question, count in shown)
+
+    return _LOGINS.get(ctx.snapshot, (ctx.ssh_prompts, ctx.access_status, ctx.snapshot.nodes), count)
+
+
+_FIRST_PROMPTS: Memo[dict[tuple[str, str], int]] = Memo()
+_LOGINS: Memo[int] = Memo()
 
 
 def is_stale(node_id: str, ctx: RenderContext) -> bool:
