@@ -16,7 +16,6 @@ from msgspec import structs
 
 from backends.model import EMPTY, Caches, Changes, Event, Snapshot
 from backends.model.load import NodeLoad
-from backends.state.feed.clock import YIELD_DELAY
 from backends.state.fold.fold import FoldResult, fold
 from backends.state.fold.inputs import EngineEvents, Input
 
@@ -167,7 +166,7 @@ class Store:
         waiting = [(item, result) for item, result in self._waiting[:_MAX_BATCH] if not result.cancelled()]
         del self._waiting[:_MAX_BATCH]
         if self._waiting:
-            asyncio.get_running_loop().call_later(YIELD_DELAY, self._apply_waiting)
+            asyncio.get_running_loop().call_later(_BATCH_DELAY / _MAX_BATCH, self._apply_waiting)
         outcome: Callable[[asyncio.Future[FoldResult]], None]
         try:
             outcome = methodcaller("set_result", self.apply([item for item, _ in waiting]))

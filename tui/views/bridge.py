@@ -39,7 +39,7 @@ STEADY_INTERVAL = 1 / 3
 #: seconds, and displayed ages are updated at the slowest rate.
 STORM_RATE, STORM_INTERVAL = 600, 2.0
 #: In a flood, frames are this many times their CPU time apart, up to a limit in seconds.
-COST_FACTOR, MAX_COST_INTERVAL = 10, 1.0
+COST_FACTOR, MAX_COST_INTERVAL = 10, 3.0
 #: Seconds to wait after a first change for related ones.
 DEBOUNCE = 0.01
 #: Minimum and maximum number of seconds between updates of displayed ages, such as ``5s``.

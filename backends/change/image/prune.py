@@ -20,6 +20,7 @@ from backends.change.image.requests import ImagePrune
 from backends.change.steps import ApiCall, Lookup, Recorder, filters, image_segments, query
 from backends.model import Image, Snapshot
 from backends.model.spec import nested
+from backends.state.grouping import Memo
 from backends.util.wording import listing
 
 ServiceImages = Mapping[str, Sequence[tuple[str, bool]]]
@@ -49,6 +50,13 @@ def service_images(snapshot: Snapshot) -> ServiceImages:
 
     A service also counts if only its previous spec has the image, because a rollback would need that image.
     """
+    return _SERVICE_IMAGES.get(snapshot, (snapshot.services,), lambda: _service_images(snapshot))
+
+
+_SERVICE_IMAGES: Memo[ServiceImages] = Memo()
+
+
+def _service_images(snapshot: Snapshot) -> ServiceImages:
     index: dict[str, list[tuple[str, bool]]] = {}
     for service in snapshot.services.values():
         for reference, previous in ((service.image, False), (service.previous_image, True)):

@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Iterable
 from itertools import islice
 from operator import itemgetter
 
-from backends.model import Key, Kind, Network, Snapshot
+from backends.model import Key, Kind, Snapshot
 from backends.model.api import Interest
 from backends.model.load import ID_LENGTH
 from backends.state.feed.queries import (
@@ -329,11 +329,12 @@ class QuerySchedule:
             return None
         floor = max(self._endpoints.sent_at + GAP, self._endpoints.not_before)
         best: tuple[float, EngineQuery] | None = None
+        attached = self._attached(snapshot) if self.interest.networks else None
         for id in self.interest.networks:
             network = snapshot.networks.get(id)
             if network is None or not (network.is_swarm or network.node_id in ("", self.node_id)):
                 continue  # local network of another node
-            if self.is_one_of_many and not self._may_have_endpoints(network, snapshot):
+            if attached is not None and id not in attached and network.is_swarm and not network.ingress:
                 continue
             when = self._inspected.get(id, NEVER) + REPAIR[Kind.NETWORK].shortest
             if id in self._endpoints.dirty:
@@ -342,13 +343,12 @@ class QuerySchedule:
                 best = (when, EngineQuery(Kind.NETWORK, None, id))
         return None if best is None else (max(floor, best[0]), best[1])
 
-    def _may_have_endpoints(self, network: Network, snapshot: Snapshot) -> bool:
-        if not network.is_swarm or network.ingress or (Kind.CONTAINER, self.node_id) not in snapshot.listed_on:
-            return True
-        containers = relations(snapshot).containers_on(self.node_id)
-        return any(end.node_id == self.node_id for end in network.endpoints) or any(
-            attachment.is_on(network.id, network.name) for container in containers for attachment in container.networks
-        )
+    def _attached(self, snapshot: Snapshot) -> set[str] | None:
+        """In a large swarm, returns the networks of this node's containers, now or at their last inspection."""
+        if not self.is_one_of_many or (Kind.CONTAINER, self.node_id) not in snapshot.listed_on:
+            return None
+        ids = {each.network_id for box in relations(snapshot).containers_on(self.node_id) for each in box.networks}
+        return ids.union(self._inspected)
 
     # -- outcomes ---------------------------------------------------------------------------------------
 

@@ -29,7 +29,15 @@ from tui.actions.shell import LOOKUP_ORDER, connects_on_demand, copy_target, par
 from tui.actions.spec import ActionSpec
 from tui.text.spelling import nearest
 from tui.views.catalog import VIEWS
-from tui.views.details.objects import find, format_kinds, message_of, name_of, names, services_shortened_to
+from tui.views.details.objects import (
+    find,
+    format_kinds,
+    ids_by_name,
+    matches,
+    message_of,
+    name_of,
+    services_shortened_to,
+)
 from tui.views.logs.flags import parse_log_flags
 from tui.views.tabs import title
 
@@ -154,11 +162,14 @@ def _docker(equivalent: docker_lines.TranslatedCommand, line_ctx: LineContext) -
 
 
 def _name_alone(line: str, words: list[str], line_ctx: LineContext) -> ParsedCommand | str:
-    if len(words) == 1:
+    # Most such words are half-typed commands, and searching all names for a similar one is slow.
+    if len(words) == 1 and (words[0] == "self" or matches(line_ctx.snapshot, words[0], NAMED)):
         key = find(line_ctx.snapshot, words[0], NAMED)
         if isinstance(key, Key):
             return _for_targets(verbs(line_ctx.keymap)["open"], (key,), line_ctx)
-    candidates = [*verbs(line_ctx.keymap), *(name for name, _ in names(line_ctx.snapshot, NAMED))]
+    candidates = [*verbs(line_ctx.keymap)]
+    if not any(verb.startswith(words[0]) for verb in candidates):
+        candidates += [name for kind in NAMED for name in ids_by_name(line_ctx.snapshot, kind)]
     near = nearest(words[0], candidates) or " :help lists the commands, tab completes."
     return f"No command or object named {words[0]}.{near}"
 

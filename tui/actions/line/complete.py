@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
+from heapq import nsmallest
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
@@ -17,7 +18,7 @@ from tui.actions.line.context import NAMED, LineContext, Suggestion, kinds_of, v
 from tui.actions.network.forwarding import exposed
 from tui.actions.shell import LOOKUP_ORDER
 from tui.actions.spec import ActionSpec
-from tui.views.details.objects import find, name_of, names
+from tui.views.details.objects import find, ids_by_name, name_of
 from tui.views.filter import fields
 from tui.views.logs.flags import FLAGS, SHORT, VALUES
 
@@ -283,16 +284,10 @@ def _names(prefix: str, kinds: Iterable[Kind], line_ctx: LineContext) -> list[tu
     Names that start with the text come first.
     """
     needle = prefix.strip("\"'").lower()
-    starts: list[tuple[str, str]] = []
-    inner: list[tuple[str, str]] = []
-    seen: set[tuple[str, str]] = set()
-    wanted_kinds = frozenset(kinds)
-    order = [kind for kind in NAMED if kind in wanted_kinds]
-    for name, key in names(line_ctx.snapshot, order):
-        entry = (name, key.kind.value)
-        at = name.lower().find(needle)
-        if at < 0 or entry in seen:
-            continue
-        seen.add(entry)
-        (starts if at == 0 else inner).append(entry)
-    return [*sorted(starts), *sorted(inner)][:_MAX_NAMES]
+    found = [
+        (at > 0, name, kind)
+        for kind in frozenset(kinds).intersection(NAMED)
+        for name in ids_by_name(line_ctx.snapshot, kind)
+        if (at := name.lower().find(needle)) >= 0
+    ]
+    return [(name, kind.value) for _, name, kind in nsmallest(_MAX_NAMES, found)]

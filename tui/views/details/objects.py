@@ -7,6 +7,7 @@ from types import MappingProxyType
 from typing import Any
 
 from backends.model import Key, Kind, Snapshot, Task, Value
+from backends.state.grouping import Memo
 from backends.state.projects import projects
 from backends.state.relations import relations
 from backends.util.wording import listing
@@ -87,12 +88,24 @@ def name_of(snapshot: Snapshot, key: Key) -> str:
     return getattr(obj, "name", "") or bare_id(key.id)[:12]
 
 
-def names(snapshot: Snapshot, kinds: Iterable[Kind]) -> Iterator[tuple[str, Key]]:
-    """Yields (name, key) for all objects of the given ``kinds``.
+def ids_by_name(snapshot: Snapshot, kind: Kind) -> Mapping[str, Sequence[str]]:
+    """Returns a cached index: the command line looks names up several times for each key.
 
     Ended tasks are skipped, because such a task has the same name as its replacement, such as ``web.1``.
     """
-    return ((name, obj.key) for kind in kinds for name, obj in with_names(snapshot, kind))
+
+    def build() -> dict[str, tuple[str, ...]]:
+        index: dict[str, tuple[str, ...]] = {}
+        for name, obj in with_names(snapshot, kind):
+            index[name] = (*index.get(name, ()), obj.key.id)
+        return index
+
+    s = snapshot
+    inputs = (all_of(s, kind), *((s.services, s.nodes, s.containers) if kind is Kind.TASK else ()))
+    return _BY_NAME.get(s, inputs, build, id=kind)
+
+
+_BY_NAME: Memo[Mapping[str, Sequence[str]]] = Memo()
 
 
 def with_names(snapshot: Snapshot, kind: Kind) -> Iterator[tuple[str, Any]]:
@@ -107,7 +120,7 @@ def keys_named(snapshot: Snapshot, name: str, kind: Kind) -> list[Key]:
 
     Old tasks have the same name as their replacement, so tasks with the desired state ``running`` are preferred.
     """
-    keys = [key for candidate, key in names(snapshot, (kind,)) if candidate == name]
+    keys = [Key(kind, id) for id in ids_by_name(snapshot, kind).get(name, ())]
     return [key for key in keys if kind is Kind.TASK and snapshot.tasks[key.id].desired_state == "running"] or keys
 
 
@@ -154,7 +167,7 @@ def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
     loading = snapshot.is_manager and not snapshot.services and Kind.SERVICE not in snapshot.listed
     if loading and Kind.SERVICE in ordered:
         return f"Cannot look up {name}: the services are not loaded yet."
-    near = [known for known, _ in names(snapshot, ordered)]
+    near = [known for kind in ordered for known in ids_by_name(snapshot, kind)]
     if NODE_LOCAL.intersection(ordered) and unreached_nodes(snapshot):
         similar = nearest(name, near, cutoff=0.65)
         return MaybeElsewhere.of(f"There is no {format_kinds(ordered)} {name}.{similar}", mistyped=bool(similar))
@@ -175,13 +188,9 @@ def services_shortened_to(snapshot: Snapshot, name: str, scope: str = "") -> dic
 
 def containers_shown_as(snapshot: Snapshot, name: str) -> list[Key]:
     """Returns the running containers whose short display name, such as ``web.1``, is ``name``."""
-    return [
-        container.key
-        for container in snapshot.containers.values()
-        if container.state == "running"
-        and container.name.startswith(name.partition(".")[0])
-        and container_name(container, snapshot) == name
-    ]
+    start = name.partition(".")[0]
+    similar = (each for each in snapshot.containers.values() if each.name.partition(".")[0] == start)
+    return [each.key for each in similar if each.state == "running" and container_name(each, snapshot) == name]
 
 
 def bare_id(id: str) -> str:
@@ -189,7 +198,8 @@ def bare_id(id: str) -> str:
 
 
 def _by_id_prefix(snapshot: Snapshot, prefix: str, kinds: Iterable[Kind]) -> list[Key]:
-    return [Key(kind, id) for kind in kinds for id in all_of(snapshot, kind) if bare_id(id).startswith(prefix)]
+    possible = (Key(kind, id) for kind in kinds for id in all_of(snapshot, kind) if prefix in id)
+    return [key for key in possible if bare_id(key.id).startswith(prefix)]
 
 
 def _ambiguous_error(snapshot: Snapshot, name: str, keys: list[Key]) -> str:

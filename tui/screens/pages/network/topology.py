@@ -28,6 +28,9 @@ from tui.widgets.lines import LinesView
 from tui.widgets.rule import TitleRule, VLine
 from tui.widgets.scrolling import MOVES
 
+#: Columns on each side of the cursor whose endpoints are read. That takes a request to each node.
+_NEAR = 20
+
 
 class TopologyPage(Page):
     """Page with a matrix that shows which services are attached to which networks, and a detail pane beside or below
@@ -118,9 +121,10 @@ class TopologyPage(Page):
 
     @property
     def interest(self) -> Interest:
+        near = self.model.networks[max(0, self.model.column - _NEAR) : self.model.column + _NEAR]
         return Interest(
             ALWAYS | {Kind.TASK} if self.model.filter.needs_tasks else ALWAYS,
-            networks=frozenset(network.id for network in self.model.networks),
+            networks=frozenset(network.id for network in near),
         )
 
     def set_filter(self, text: str, edit: LineEdit | None = None) -> None:

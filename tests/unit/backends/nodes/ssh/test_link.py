@@ -504,3 +504,14 @@ def test_keepalive_sets_socket_options() -> None:
         if dial.enable_keepalive(sock):
             assert sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT) == int(dial.DEAD_LINK_TIMEOUT * 1000)
         assert sock.getsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE) == 1
+
+
+async def test_the_last_file_descriptors_are_not_used_for_nodes(tmp_path: Path, monkeypatch) -> None:
+    async with ssh_host() as host, open_pool() as pool:
+        host.known(tmp_path)
+        monkeypatch.setattr(dial.resource, "getrlimit", lambda _: (33, 33))
+        async with pool.lease(host.target(tmp_path)) as link:
+            with pytest.raises(Unreachable, match="limit of 33 open files") as raised:
+                await link.connect()
+        assert "ulimit -Hn" in raised.value.hint
+        assert not host.connections
