@@ -113,9 +113,9 @@ class _ServiceHealthCache:
             else:
                 self._expiry[id] = health.until
         if new or len(self._all) != len(services):
-            self._all = {**self._all, **new}
-            if len(self._all) != len(services):
-                self._all = {id: self._all[id] for id in services}
+            merged = {**self._all, **new}
+            has_same_ids = len(merged) == len(self._all) == len(services)
+            self._all = merged if has_same_ids else {id: merged[id] for id in services}
         if suspects:
             self._until = min(self._expiry.values(), default=inf)
         self._seen = sources

@@ -111,7 +111,7 @@ class _Index(Generic[V]):
             written = self._since_other if source is self._other else differing(old, source) if old else set()
             self._other, self._since_other = source, set()
             self._written |= written
-            if not old:
+            if not old or len(self._written) > len(source) + 64:
                 self._newest, self._written, self._other = source, set(), None
         if not old or len(written) * 2 > len(source):
             self.ids.clear()

@@ -54,4 +54,4 @@ def task_cause(snapshot: Snapshot, task: Task) -> str:
 
 def symptoms(task: Task) -> tuple[object, ...]:
     """What stays the same from one restart of a loop to the next."""
-    return task.state, task.exit_code, task.image, re.sub(r"[0-9a-z]{25,}", "", task.error)
+    return task.state, task.exit_code, task.image, task.error and re.sub(r"[0-9a-z]{25,}", "", task.error)

@@ -4,7 +4,7 @@ A change on an idle screen is shown immediately. Further redraws are limited, to
 
 - By default, there are at most ten per second, or two per second over a slow connection.
 - While changes keep arriving faster than they are drawn, that default limit is halved.
-- Costly redraws, as in a large swarm, are then spaced so that they take a tenth of the time.
+- In a large swarm, costly redraws are spaced so that they take a twentieth of the time.
 - Above ``STEADY_RATE`` Docker events per second, there are at most three per second.
 - Above ``STORM_RATE`` Docker events per second, there is one every two seconds.
 
@@ -38,8 +38,8 @@ STEADY_INTERVAL = 1 / 3
 #: Above ``STORM_RATE`` events a second, further changes to the same types of object are shown every ``STORM_INTERVAL``
 #: seconds, and displayed ages are updated at the slowest rate.
 STORM_RATE, STORM_INTERVAL = 600, 2.0
-#: In a flood, frames are this many times their CPU time apart, up to a limit in seconds.
-COST_FACTOR, MAX_COST_INTERVAL = 10, 3.0
+#: With more than ``LARGE`` services, tasks and containers, frames are ``COST_FACTOR`` times their CPU time apart.
+LARGE, COST_FACTOR, MAX_COST_INTERVAL = 3000, 20, 3.0
 #: Seconds to wait after a first change for related ones.
 DEBOUNCE = 0.01
 #: Minimum and maximum number of seconds between updates of displayed ages, such as ``5s``.
@@ -88,8 +88,8 @@ class Bridge:
         """
         self._rate = self._flushed = 0.0
         """The recent rate of Docker events per second, and the time of the last screen update."""
-        self._cost = 0.0
-        """Moving average of a frame's CPU time, in seconds."""
+        self._costs = (0.0, 0.0)
+        """The CPU time of the last two frames, in seconds."""
         self._storm_kinds: frozenset[Kind] = frozenset()
         """The types of object, such as tasks, that have changed since the event rate rose above ``STORM_RATE``.
 
@@ -158,14 +158,15 @@ class Bridge:
         step = self._interval
         if self._busy_frames >= FLOOD:
             step = max(step * FLOOD_SLOWDOWN, STEADY_INTERVAL if self._rate > STEADY_RATE else 0.0)
-            step = max(step, min(MAX_COST_INTERVAL, COST_FACTOR * self._cost))
+        started, cpu, ctx = time.perf_counter(), time.thread_time(), self._get_context()
+        if len(ctx.snapshot.services) + len(ctx.snapshot.tasks) + len(ctx.snapshot.containers) > LARGE:
+            step = max(step, min(MAX_COST_INTERVAL, COST_FACTOR * min(self._costs)))
         self._next_allowed = max(self._next_allowed, now - burst_credit) + step
         self.frames += 1
         if not storm:
             self._reset_tick()
-        started, cpu = time.perf_counter(), time.thread_time()
-        self._deliver(Frame(self._get_context(), changes))
-        self._cost = (self._cost + time.thread_time() - cpu) / 2
+        self._deliver(Frame(ctx, changes))
+        self._costs = (self._costs[1], time.thread_time() - cpu)
         if _log.isEnabledFor(logging.DEBUG):
             changed = "everything" if changes is None else f"{len(changes.keys)} objects, {changes.events} events"
             _log.debug("frame %d: %s in %.0f ms", self.frames, changed, (time.perf_counter() - started) * 1000)

@@ -173,3 +173,14 @@ def test_nothing_accumulates_while_paused(harness: Harness) -> None:
     assert not harness.bridge._pending
     harness.bridge.resume()
     assert harness.frames[-1][1].changes is None
+
+
+@pytest.mark.parametrize(("large", "frames"), [(-1, range(10, 16)), (0, range(50, 60))])
+def test_costly_frames_are_spaced_out_only_in_a_large_swarm(harness: Harness, monkeypatch, large, frames) -> None:
+    # GIVEN frames that take 50 ms each
+    monkeypatch.setattr("tui.views.bridge.LARGE", large)
+    monkeypatch.setattr("tui.views.bridge.time.thread_time", lambda: 0.05 * len(harness.frames))
+    for _ in range(1000):
+        harness.change()
+        harness.loop.advance(0.01)
+    assert len(harness.frames) in frames
