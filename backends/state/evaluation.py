@@ -37,7 +37,7 @@ def _tasks_read(service: Service, snapshot: Snapshot) -> float:
     return max(snapshot.tasks_of.get(service.id, 0.0), snapshot.listed.get(Kind.TASK, 0.0))
 
 
-class _Sources(NamedTuple):
+class _HealthInputs(NamedTuple):
     """The parts of a snapshot that health depends on."""
 
     services: Mapping[str, Service]
@@ -49,7 +49,7 @@ class _Sources(NamedTuple):
     as_of: Mapping[Key, float]
 
     @classmethod
-    def of(cls, s: Snapshot) -> _Sources:
+    def of(cls, s: Snapshot) -> _HealthInputs:
         listed = s.listed.get
         return cls(s.services, s.tasks, s.nodes, s.tasks_of, listed(Kind.TASK, 0.0), listed(Kind.SERVICE, 0.0), s.as_of)
 
@@ -58,17 +58,17 @@ class _ServiceHealthCache:
     """Caches each service's health together with the inputs it was computed from."""
 
     def __init__(self) -> None:
-        self._seen = _Sources.of(EMPTY)
+        self._seen = _HealthInputs.of(EMPTY)
         self._all: Mapping[str, ServiceHealth] = {}
         self._inputs: dict[str, tuple[Service, tuple[Task, ...] | None, bool]] = {}
         self._tasks: dict[str, tuple[Task, ...]] = {}
         self._expiry: dict[str, float] = {}
         self._until = inf
-        self._results: list[tuple[_Sources, float, Mapping[str, ServiceHealth]]] = []
+        self._results: list[tuple[_HealthInputs, float, Mapping[str, ServiceHealth]]] = []
         """The last ones that were used. The screen asks about an older snapshot than the alarms do."""
 
     def of(self, snapshot: Snapshot, now: float) -> Mapping[str, ServiceHealth]:
-        sources = _Sources.of(snapshot)
+        sources = _HealthInputs.of(snapshot)
         for at, (seen, until, health) in enumerate(self._results):
             # Every container event changes ``as_of``, so that alone is no reason to look.
             if all(map(is_, sources[:-1], seen)) and now < until:
@@ -78,7 +78,7 @@ class _ServiceHealthCache:
         self._results = [(sources, self._until, self._all), *self._results[:2]]
         return self._all
 
-    def _update(self, s: Snapshot, sources: _Sources, now: float) -> None:
+    def _update(self, s: Snapshot, sources: _HealthInputs, now: float) -> None:
         old = self._seen
         outdated = self._on_changed_nodes(s) if s.nodes is not old.nodes else set()
         if now >= self._until:
@@ -135,7 +135,7 @@ class _ServiceHealthCache:
         )
 
 
-def _suspects(old: _Sources, new: _Sources) -> set[str]:
+def _suspects(old: _HealthInputs, new: _HealthInputs) -> set[str]:
     """Returns the services whose spec, counts or time of reading may differ between two snapshots."""
     if (old.all_tasks, old.all_counts) != (new.all_tasks, new.all_counts):
         return {*old.services, *new.services}

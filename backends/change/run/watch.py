@@ -192,6 +192,8 @@ class ChangeWatcher:
         """Start times of the rolling updates that were seen since the change."""
         self._live = frozenset[str]()
         """IDs of the tasks that were running in the last snapshot."""
+        self._overdue_read: float | None = None
+        """When the tasks had last been fetched as ``_PENDING_TIMEOUT`` expired."""
 
     @property
     def elapsed(self) -> float:
@@ -236,7 +238,8 @@ class ChangeWatcher:
         if len(self._rollouts) > 1 and status.progress is ConvergenceState.CONVERGED:
             status = replace(status, note=status.note or "that time includes a later update")
         self._duration("full", status.desired > 0 and status.running == status.desired, now)
-        status = self._without_node(self._with_reason(status, now), now)
+        tasks_read = max(snapshot.tasks_of.get(self.target.service_id, 0.0), snapshot.listed.get(Kind.TASK, 0.0))
+        status = self._without_node(self._with_reason(status, now), tasks_read, now)
         return self._if_connected(self._if_fresh(status, snapshot), snapshot, now)
 
     def _if_fresh(self, status: Convergence, snapshot: Snapshot) -> Convergence:
@@ -275,17 +278,24 @@ class ChangeWatcher:
         left = _REASON_TIMEOUT - self._duration("stopped", True, now)
         return replace(status, progress=ConvergenceState.WORKING, wait=left) if left > 0 else status
 
-    def _without_node(self, status: Convergence, now: float) -> Convergence:
+    def _without_node(self, status: Convergence, tasks_read: float, now: float) -> Convergence:
         """Marks ``status`` as failed if Swarm has found no suitable node for a task for ``_PENDING_TIMEOUT`` seconds.
 
-        Swarm itself would leave the task pending forever.
+        Swarm itself would leave the task pending forever. One more list of tasks must confirm the failure, because a
+        slow manager may not have sent any in that time.
         """
         waits = status.progress is ConvergenceState.WORKING and bool(status.waiting)
         left = _PENDING_TIMEOUT - self._duration("waits", waits, now)
+        if left > 0:
+            self._overdue_read = None
+        elif self._overdue_read is None:
+            self._overdue_read = tasks_read
         if not waits or self._wait_forever:
             return status
         if left > 0:
             return replace(status, wait=left if status.wait is None else min(left, status.wait))
+        if tasks_read == self._overdue_read and left > -_DISCONNECT_TIMEOUT:
+            return replace(status, wait=_RECHECK_INTERVAL)
         return replace(status, progress=ConvergenceState.FAILED, message=status.waiting)
 
     def _if_connected(self, status: Convergence, snapshot: Snapshot, now: float) -> Convergence:

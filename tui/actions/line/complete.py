@@ -284,10 +284,10 @@ def _names(prefix: str, kinds: Iterable[Kind], line_ctx: LineContext) -> list[tu
     Names that start with the text come first.
     """
     needle = prefix.strip("\"'").lower()
-    found = [
+    matches = [
         (at > 0, name, kind)
         for kind in frozenset(kinds).intersection(NAMED)
         for name in ids_by_name(line_ctx.snapshot, kind)
         if (at := name.lower().find(needle)) >= 0
     ]
-    return [(name, kind.value) for _, name, kind in nsmallest(_MAX_NAMES, found)]
+    return [(name, kind.value) for _, name, kind in nsmallest(_MAX_NAMES, matches)]

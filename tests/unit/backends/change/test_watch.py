@@ -391,13 +391,25 @@ async def test_long_pending_task_is_a_failure() -> None:
     cluster: Any = ManualCluster(_world(NEW_TASKS[0], pending))
     watcher = ChangeWatcher(CREATE, cluster)
     assert watcher.evaluate(cluster.snapshot).progress is ConvergenceState.WORKING
-    # WHEN that lasts
+    # WHEN that lasts, and a new list of tasks confirms it
     cluster.pass_time(16.0)
-    convergence = watcher.evaluate(cluster.snapshot)
+    assert watcher.evaluate(cluster.snapshot).progress is ConvergenceState.WORKING
+    convergence = watcher.evaluate(replace(cluster.snapshot, tasks_of={"s-web": cluster.time()}))
     # THEN it fails with the reason, and the result is final
     assert convergence.progress is ConvergenceState.FAILED
     assert convergence.message == "web cannot be scheduled: no suitable node (insufficient memory on 3 nodes)"
     assert watcher.evaluate(_world(*NEW_TASKS)) is convergence
+
+
+@pytest.mark.parametrize(("answers", "expected"), [(True, ConvergenceState.WORKING), (False, ConvergenceState.FAILED)])
+async def test_a_slow_manager_gets_a_minute_to_list_a_pending_task_again(answers, expected) -> None:
+    pending = task("new2", "s-web", 2, "", "pending", error="no suitable node (insufficient memory on 3 nodes)")
+    cluster: Any = ManualCluster(_world(NEW_TASKS[0], pending))
+    watcher = ChangeWatcher(CREATE, cluster)
+    for seconds in (16.0, 30.0, 30.0):
+        assert watcher.evaluate(cluster.snapshot).progress is ConvergenceState.WORKING
+        cluster.pass_time(seconds)
+    assert watcher.evaluate(_world(*NEW_TASKS) if answers else cluster.snapshot).progress is expected
 
 
 async def test_long_disconnection_leaves_the_result_unknown() -> None:

@@ -232,7 +232,7 @@ async def test_slow_reader_gets_the_skipped_line_count(monkeypatch: pytest.Monke
         assert batch.skipped == 90
 
 
-@pytest.mark.parametrize(("lines", "on_loop"), [(1, True), (1000, False)])
+@pytest.mark.parametrize(("lines", "on_loop"), [(1, True), (10_000, False)])
 async def test_only_small_responses_are_decoded_on_the_event_loop(
     monkeypatch: pytest.MonkeyPatch, lines: int, on_loop: bool
 ) -> None:
