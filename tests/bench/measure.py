@@ -66,12 +66,12 @@ def ms(since: float, at: float | None) -> float:
     return NAN if at is None else (at - since) * 1000
 
 
-def press(app: TerminalProgram, client: Client, count: int) -> list[float]:
-    """Milliseconds from ``Down`` to the cursor's move on the screen, ``count`` times."""
+def press(app: TerminalProgram, client: Client, count: int, rows: int = 10) -> list[float]:
+    """Milliseconds from a key to the cursor's move on the screen, ``count`` times: ``rows`` down, then up again."""
     times = []
     for number in range(count):
         offset = app.written
-        sent = app.send(b"\x1b[B" if number % 20 < 10 else b"\x1b[A")
+        sent = app.send(b"\x1b[B" if number % (2 * rows) < rows else b"\x1b[A")
         seen = app.when(client.moved, offset=offset, timeout=3)
         times.append(ms(sent, seen))
         if sum(one != one for one in times) > 3:

@@ -68,6 +68,8 @@ def _rows(folder: Path, nodes: int) -> Iterator[tuple[str, str]]:
             app.send(key.encode())
             time.sleep(1)
             _wait(app, "━ " + title.format(**sizes))
+            app.send(b"\x1b[H")  # on the last line, the list would scroll instead of the cursor
+            time.sleep(0.5)
             times += measure.press(app, DNET, _KEYS)
         yield "keys in Nodes, Services, Tasks and Containers", _keys(times)
         yield "idle CPU, Containers with metrics", _idle(app)
@@ -77,7 +79,7 @@ def _rows(folder: Path, nodes: int) -> Iterator[tuple[str, str]]:
         yield "peak memory", f"{app.rss('VmHWM') / 1e6:.0f} MB"
         failed = fail_nodes(folder)
         yield "a tenth of the nodes fail: all on screen", f"{_wait(app, rf'{nodes // 10} nodes down') - failed:.1f} s"
-        times = measure.press(app, DNET, 2 * _KEYS)
+        times = measure.press(app, DNET, 2 * _KEYS, rows=1)  # there may be few findings
         app.send(b"3")
         time.sleep(1)
         yield "keys meanwhile, in the Overview and Services", _keys(times + measure.press(app, DNET, 2 * _KEYS))

@@ -35,7 +35,7 @@ class Move:
         settings = {
             "placement": {"constraints": [f"node.hostname=={self.node.name}"]},
             "update_config": {
-                "monitor": "1s" if failure_action == "pause" else "30s",
+                "monitor": "30s" if failure_action == "rollback" else "1s",
                 "failure_action": failure_action,
             },
             "rollback_config": {"monitor": "1s", "failure_action": "continue"},
@@ -88,7 +88,8 @@ async def move(deploy, monkeypatch):  # noqa: F811
     deploy.counted = b"nothing"
     with contextlib.ExitStack() as registries:
         move = Move(deploy, registries)
-        await move.run(move.line(OLD))
+        # A busy engine may reject a task with "context canceled", which would pause the return to this revision.
+        await move.run(move.line(OLD, failure_action="continue"))
         yield move
 
 

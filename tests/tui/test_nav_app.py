@@ -240,6 +240,20 @@ async def test_cluster_watches_what_is_on_screen() -> None:
         await until(pilot, lambda: Kind.CONTAINER in cluster.watched[-1].kinds)
 
 
+async def test_a_cursor_that_keeps_moving_does_not_hold_back_the_other_nodes() -> None:
+    app = make_app(view="services")
+    async with app.run_test(size=(120, 36)) as pilot:
+        cluster = cluster_of(app)
+        await until(pilot, lambda: bool(cluster.watched))
+        await pilot.press("6")
+
+        def is_requested() -> bool:
+            app.workspace.subscriptions.watch_soon()  # as every move does
+            return Kind.CONTAINER in cluster.watched[-1].kinds
+
+        await until(pilot, is_requested)
+
+
 async def test_every_act_called_by_actions_exists() -> None:
     # GIVEN the list of all acts
     app = make_app(view="services")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
@@ -20,8 +21,9 @@ if TYPE_CHECKING:
     from tui.views.logs.last_lines import LastLinesReader
     from tui.views.render import LastLogLines
 
-#: Seconds that the screen must be idle before the backend is told which data to fetch for it.
-WATCH_DELAY = 0.15
+#: Seconds that the screen must be idle before the backend is told which data to fetch for it, and the longest
+#: that a moving cursor may put that off.
+WATCH_DELAY, _MAX_DELAY = 0.15, 1.0
 
 
 class Subscriptions:
@@ -41,6 +43,7 @@ class Subscriptions:
         self.compared: frozenset[Kind] = frozenset()
         """Object types to keep loaded while this live cluster is being compared with a replay."""
         self._timer: Timer | None = None
+        self._deadline = 0.0
         self._last_logs: LastLinesReader | None = None
         self._drift: DriftReader | None = None
         self._reads_causes = self._needs_locks = False
@@ -60,7 +63,11 @@ class Subscriptions:
             self._last_logs.stop()
 
     def watch_soon(self) -> None:
-        if self._timer is not None:
+        if self._timer is None:
+            self._deadline = time.monotonic() + _MAX_DELAY
+        elif time.monotonic() > self._deadline:
+            return
+        else:
             self._timer.stop()
         if not self._workspace.is_closed:
             self._timer = self._workspace.screen.set_timer(WATCH_DELAY, self._watch_now)
