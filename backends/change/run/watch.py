@@ -288,7 +288,7 @@ class ChangeWatcher:
         left = _PENDING_TIMEOUT - self._duration("waits", waits, now)
         if left > 0:
             self._overdue_read = None
-        elif self._overdue_read is None:
+        elif self._overdue_read is None or tasks_read < self._overdue_read:  # the engine's clock may be set back
             self._overdue_read = tasks_read
         if not waits or self._wait_forever:
             return status

@@ -45,6 +45,8 @@ class EngineStatus:
         self._store, self._schedule, self._clock, self._primary = store, schedule, clock, primary
         self._expected_node_id = expected_node_id
         self._offset: float | None = None
+        self._highest = float("-inf")
+        """The largest offset since the clock was last set back. Against it, small steps back add up."""
         self._measured_offset: ClockOffset | None = None
         self._left_since: float | None = None
         self.problem = ""
@@ -86,8 +88,8 @@ class EngineStatus:
         return True
 
     def _set_offset(self, offset: float, round_trip: float = 0.0) -> None:
-        back = self._offset is not None and offset + round_trip < self._offset - _STEP
-        self._offset = offset
+        back = offset + round_trip < self._highest - _STEP
+        self._offset, self._highest = offset, offset if back else max(offset, self._highest)
         if back:
             self._store.apply([ClockChanged(self.engine_time() - _STEP, self.node_id, self._primary)])
             self._schedule.reload_local_objects(self._clock.monotonic())

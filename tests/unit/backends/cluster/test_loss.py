@@ -14,6 +14,7 @@ from backends.model import (
 )
 from backends.model.api import Interest
 from backends.state.feed.engine_status import STOPPING
+from backends.state.fold.inputs import Dirty
 from backends.util.errors import BadAddress, NoQuorum, PermissionRefused, TimedOut, Unreachable
 from tests.unit.backends.cluster.scripted import (
     NODE,
@@ -280,3 +281,20 @@ async def test_a_delayed_event_has_the_clock_checked_but_nothing_reloaded(engine
         await engine.clock.advance(2.0)
         assert cluster.snapshot.containers["c1"].state == "exited"
         assert (engine.count("info", at), engine.count("list container", at)) == (1, 0)
+
+
+async def test_small_steps_back_add_up_to_a_clock_that_was_set_back(engine: ScriptedEngine, monkeypatch) -> None:
+    async with running(engine) as cluster:
+
+        async def info():
+            return replace(engine.info_value, system_time=engine.clock.now - 0.4 * step)
+
+        # WHEN the engine's clock falls behind by less than a second at a time
+        monkeypatch.setattr(engine, "info", info)
+        for step in (1, 2, 3):
+            at = engine.clock.now
+            cluster._primary.schedule.mark([Dirty(Kind.ENGINE, "whole")], cluster.snapshot, engine.clock.monotonic())
+            cluster._primary._timer.wake()
+            await engine.clock.advance(3.0)
+            # THEN its containers are listed again once the steps exceed a second
+            assert engine.count("list container", at) == (step == 3)
