@@ -28,13 +28,14 @@ def services_health(snapshot: Snapshot, now: float) -> Mapping[str, ServiceHealt
 
 def listed_tasks(service: Service, snapshot: Snapshot) -> tuple[Task, ...] | None:
     """Returns the tasks of a service, or ``None`` if they have never been fetched."""
-    if not _tasks_read(service, snapshot):
+    if not tasks_read(service.id, snapshot):
         return None
     return relations(snapshot).tasks_of(service.id)
 
 
-def _tasks_read(service: Service, snapshot: Snapshot) -> float:
-    return max(snapshot.tasks_of.get(service.id, 0.0), snapshot.listed.get(Kind.TASK, 0.0))
+def tasks_read(service_id: str, snapshot: Snapshot) -> float:
+    """Returns when a service's tasks were last fetched, by the engine's clock; 0 if never."""
+    return max(snapshot.tasks_of.get(service_id, 0.0), snapshot.listed.get(Kind.TASK, 0.0))
 
 
 class _HealthInputs(NamedTuple):

@@ -23,6 +23,7 @@ from backends.model.api import Interest
 from backends.model.spec import as_object
 from backends.nodes.cluster_api import Cluster
 from backends.state.data.advice import advised_rollback, advised_update
+from backends.state.evaluation import tasks_read
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.relations import relations
 from backends.util.quoting import command_line
@@ -165,14 +166,13 @@ class _Freshness:
         # The engine's clock may be set back.
         self._read = min(self._read, read) if current.version == self._version else read
         self._version = current.version
-        tasks_read = snapshot.listed.get(Kind.TASK)
         if isinstance(goal, Watch):
-            tasks_read = snapshot.tasks_of.get(key.id, tasks_read)
             if Kind.NODE not in snapshot.listed:
                 return "Waiting for the list of nodes."
         elif not goal.drained or snapshot.nodes[key.id].state != "ready":
             return ""
-        return f"Waiting for the tasks of {current.name}." if tasks_read is not None and tasks_read < self._read else ""
+        # For a node's ID, this is when all tasks were read.
+        return f"Waiting for the tasks of {current.name}." if 0 < tasks_read(key.id, snapshot) < self._read else ""
 
 
 class ChangeWatcher:
@@ -183,17 +183,13 @@ class ChangeWatcher:
         self.target, self._clock, self._wait_forever = target, clock, wait_forever
         self._started = clock.monotonic()
         self._since: dict[str, float] = {}
-        """Maps the name of each timed condition, such as ``disconnected``, to the monotonic time at which it became
-        true.
-        """
+        """Maps the name of each timed condition, such as ``disconnected``, to the time at which it became true."""
         self._ended: Convergence | None = None
         self._freshness = _Freshness(target)
         self._rollouts: set[float] = set()
         """Start times of the rolling updates that were seen since the change."""
         self._live = frozenset[str]()
         """IDs of the tasks that were running in the last snapshot."""
-        self._overdue_read: float | None = None
-        """When the tasks had last been fetched as ``_PENDING_TIMEOUT`` expired."""
 
     @property
     def elapsed(self) -> float:
@@ -238,8 +234,7 @@ class ChangeWatcher:
         if len(self._rollouts) > 1 and status.progress is ConvergenceState.CONVERGED:
             status = replace(status, note=status.note or "that time includes a later update")
         self._duration("full", status.desired > 0 and status.running == status.desired, now)
-        tasks_read = max(snapshot.tasks_of.get(self.target.service_id, 0.0), snapshot.listed.get(Kind.TASK, 0.0))
-        status = self._without_node(self._with_reason(status, now), tasks_read, now)
+        status = self._without_node(self._with_reason(status, now), tasks_read(self.target.service_id, snapshot), now)
         return self._if_connected(self._if_fresh(status, snapshot), snapshot, now)
 
     def _if_fresh(self, status: Convergence, snapshot: Snapshot) -> Convergence:
@@ -278,7 +273,7 @@ class ChangeWatcher:
         left = _REASON_TIMEOUT - self._duration("stopped", True, now)
         return replace(status, progress=ConvergenceState.WORKING, wait=left) if left > 0 else status
 
-    def _without_node(self, status: Convergence, tasks_read: float, now: float) -> Convergence:
+    def _without_node(self, status: Convergence, read: float, now: float) -> Convergence:
         """Marks ``status`` as failed if Swarm has found no suitable node for a task for ``_PENDING_TIMEOUT`` seconds.
 
         Swarm itself would leave the task pending forever. One more list of tasks must confirm the failure, because a
@@ -286,15 +281,12 @@ class ChangeWatcher:
         """
         waits = status.progress is ConvergenceState.WORKING and bool(status.waiting)
         left = _PENDING_TIMEOUT - self._duration("waits", waits, now)
-        if left > 0:
-            self._overdue_read = None
-        elif self._overdue_read is None or tasks_read < self._overdue_read:  # the engine's clock may be set back
-            self._overdue_read = tasks_read
+        is_confirmed = self._duration("overdue", left <= 0, read) > 0  # timed by the lists, not by our clock
         if not waits or self._wait_forever:
             return status
         if left > 0:
             return replace(status, wait=left if status.wait is None else min(left, status.wait))
-        if tasks_read == self._overdue_read and left > -_DISCONNECT_TIMEOUT:
+        if not is_confirmed and left > -_DISCONNECT_TIMEOUT:
             return replace(status, wait=_RECHECK_INTERVAL)
         return replace(status, progress=ConvergenceState.FAILED, message=status.waiting)
 

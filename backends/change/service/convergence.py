@@ -13,8 +13,9 @@ from collections import Counter
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
-from backends.model import Kind, Mode, Service, Snapshot, Task
+from backends.model import Mode, Service, Snapshot, Task
 from backends.state.data.advice import advised_update
+from backends.state.evaluation import tasks_read
 from backends.state.exits import ended_badly
 from backends.state.health_checks import has_health_check
 from backends.state.placement import placement
@@ -136,8 +137,8 @@ def evaluate_convergence(
     if service is None:
         return Convergence(ConvergenceState.GONE, "The service no longer exists.")
     tasks = relations(snapshot).tasks_of(service.id)
-    now = max(snapshot.tasks_of.get(service.id, 0.0), snapshot.listed.get(Kind.TASK, 0.0))
-    health = service_health(service, tasks if tasks or _tasks_known(service, snapshot) else None, snapshot.nodes, now)
+    now = tasks_read(service.id, snapshot)
+    health = service_health(service, tasks if tasks or now else None, snapshot.nodes, now)
     change = _WatchedService(watch, service, tasks, health, snapshot, elapsed if seen is None else seen)
     if service.version <= watch.version:
         status = change.working(f"Waiting for {service.name} to change.")
@@ -204,7 +205,7 @@ class _WatchedService:
         service, watch, nodes, desired = self.service, self.watch, self.snapshot.nodes, self.health.desired
         if service.is_job:
             return self._job()
-        known, stopping = _tasks_known(service, self.snapshot), bool(stopping_tasks(self.tasks, nodes))
+        known, stopping = tasks_read(service.id, self.snapshot) > 0, bool(stopping_tasks(self.tasks, nodes))
         left_open = watch.rolling_back and known and rollback_left_open(service, self.tasks, nodes)
         rollout = None if left_open else self.rollout
         if service.is_stopped and service.mode is Mode.GLOBAL and (known or self.grace > 0):
@@ -346,10 +347,6 @@ class _WatchedService:
             return self._failed(f"{service.name} failed: {status.failures[0]}")
         detail = self.health.detail and f"; {self.health.detail}"
         return self.working(f"{self.done} of {status.desired} completed, {status.running} running{detail}.")
-
-
-def _tasks_known(service: Service, snapshot: Snapshot) -> bool:
-    return Kind.TASK in snapshot.listed or service.id in snapshot.tasks_of
 
 
 def _rollout(service: Service, watch: Watch) -> str | None:
