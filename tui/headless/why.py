@@ -19,13 +19,15 @@ from backends.util.wording import listing
 from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.commands.monitoring import WhyCommand
-from tui.headless.settle import ConnectedCluster, RequiredData, settle, watched_kinds
+from tui.headless.settle import ConnectedCluster, RequiredData, settle, wait_for_change, watched_kinds
 from tui.views.details.objects import find, services_shortened_to
 from tui.views.details.why import WhySheet, all_fine
 from tui.views.render import RenderContext
 
 #: The width of output that does not go to a terminal.
 _UNWRAPPED = 2000
+#: Seconds between checks for a list that changes nothing, of which subscribers are not told.
+_RECHECK_INTERVAL = 0.1
 _FIELDS = {
     "kind id name state status": "Such as a `service` that is `failing`, and its replicas",
     "problem": "False if it is healthy, or only starting or updating",
@@ -91,8 +93,8 @@ async def _examine_exits(cluster: Cluster, id: str, limit: float) -> None:
             await asyncio.gather(*(cluster.engine_at(s.completed.node_id) for s in health.slots if s.completed))
             listed = cluster.snapshot.listed.get(Kind.TASK)
             cluster.refresh()
-            while cluster.snapshot.listed.get(Kind.TASK) == listed:  # noqa: ASYNC110 - no change, so no notification
-                await asyncio.sleep(0.01)
+            while cluster.snapshot.listed.get(Kind.TASK) == listed:
+                await wait_for_change(cluster, _RECHECK_INTERVAL)
 
 
 async def _read_containers(cluster: Cluster, kinds: frozenset[Kind], limit: float) -> None:
