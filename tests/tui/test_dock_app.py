@@ -403,3 +403,14 @@ async def test_a_plan_names_the_shell_that_it_ends(service: str, warns: bool) ->
         await s.line(f"docker service update --force {service}")
         await s.see(" esc cancel  ")
         assert ("Can end your shell in webapp1.1" in screen_text(s.app)) == warns
+
+
+@pytest.mark.parametrize("keys", [(PREFIX,), ("2", "underscore"), ("colon", *"dock", "enter")], ids=" ".join)
+async def test_page_stays_on_screen_if_the_dock_has_nothing_to_open(keys: tuple[str, ...]) -> None:
+    async with stage() as s:
+        # WHEN the first use of the dock opens no tab
+        await s.pilot.press(*keys)
+        await s.until(lambda: s.app.workspace.parts.existing_dock is not None, "the dock")
+        await s.pilot.pause()
+        # THEN the list is still drawn
+        assert "NAME" in screen_text(s.app)

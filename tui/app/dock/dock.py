@@ -30,7 +30,6 @@ from tui.views.bridge import Frame
 from tui.views.locations import Location
 from tui.widgets.frame.dock import (
     BESIDE_WIDTH,
-    DockAreas,
     DockShape,
     News,
     TabLabel,
@@ -92,7 +91,7 @@ class Dock:
         """The layout of the main page, in the space that the shell and log panes leave free."""
         self._recent: list[Tab] = []
         """All tabs, most recently selected first."""
-        self._areas = DockAreas(None)
+        self._areas = dock_areas(*self._space, self.shape, 0)
         self.strip, self._edge = HandleBar(id="dock-strip"), HandleLine(id="dock-edge")
         self._divider = HandleLine(id="dock-divider")
         self._follow_timer: Timer | None = None
