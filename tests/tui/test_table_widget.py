@@ -181,6 +181,32 @@ async def test_page_down_counts_lines_not_rows() -> None:
         assert s.table.cursor_key == key("03")
 
 
+@pytest.mark.parametrize("step", ["up", "down", "page-up", "page-down", "home", "end"])
+async def test_moves_in_an_empty_list_do_nothing(step: str) -> None:
+    async with stage(World(), extra_lines=errors) as s:
+        s.table.move(step)
+        assert s.table.cursor_key is None
+
+
+@pytest.mark.parametrize(("step", "expected"), [("page-up", "12"), ("page-down", "18")])
+async def test_paging_starts_where_the_removed_row_was(step: str, expected: str) -> None:
+    world = World(*(Thing(f"{n:02}", f"n{n:02}", error="x" * 60) for n in range(30)))
+    async with stage(world, extra_lines=errors) as s:
+        s.table.move_to(key("15"))
+        s.table.update(world.render_context(), world.drop("15"))
+        s.table.move(step)
+        assert s.table.cursor_key == key(expected)
+
+
+async def test_page_down_passes_the_notice_of_a_removed_last_row() -> None:
+    world = World(*(Thing(f"{n:02}", f"n{n:02}", error="x" * 60) for n in range(30)))
+    async with stage(world, extra_lines=errors) as s:
+        s.table.move("end")
+        s.table.update(world.render_context(), world.drop("29"))
+        s.table.move("page-down")
+        assert s.table.cursor_key == key("28")
+
+
 async def test_each_change_posts_one_message() -> None:
     async with stage(World(*names(3))) as s:
         s.table.move("down")

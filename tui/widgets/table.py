@@ -427,10 +427,13 @@ class ResourceTable(Scrolled, can_focus=True):
 
     def _lines_as_rows(self, by: int) -> int:
         """Converts a cursor move of ``by`` screen lines into table rows. A row can be several lines high."""
-        table = self._table
-        index = table.model.index(table.model.cursor)
-        line = min(max(table.row_lines.top(index) + by, 0), table.row_lines.lines - 1)
-        rows = table.row_lines.at(line)[0] - index
+        model, lines = self._table.model, self._table.row_lines
+        if not lines.count:
+            return by
+        index = model.index(model.cursor) if model.lost is None else model.lost[1]
+        index = min(max(index, 0), lines.count - 1)
+        line = min(max(lines.top(index) + by, 0), lines.end(lines.count - 1) - 1)
+        rows = lines.at(line)[0] - index
         return rows or (1 if by > 0 else -1)
 
     def move_to(self, key: Key) -> None:
