@@ -113,7 +113,8 @@ def _census() -> dict[str, int]:
             counts[f"cache of {holder.__qualname__}"] += holder.cache_info().currsize
         elif kind is type(sys) or str(kind.__module__).startswith(("backends", "tui", "textual", "asyncio")):
             counts[f"objects of {kind.__name__}"] += 1
-            slots = {name: getattr(holder, name, None) for name in getattr(kind, "__slots__", ())}
+            names = set(getattr(kind, "__slots__", ())) - {"__weakref__"}  # reading it may raise ``TypeError``
+            slots = {name: getattr(holder, name, None) for name in sorted(names)}
             for name, value in (slots | getattr(holder, "__dict__", {})).items():
                 if issubclass(type(value), kinds) and len(value) > 2 and id(value) not in counted:
                     counted.add(id(value))
