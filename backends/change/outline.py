@@ -57,14 +57,13 @@ class Outline:
 
 def outline(plan: Plan, snapshot: Snapshot, *, full: bool = False) -> Outline:
     """With ``full``, the result keeps the text that repeats its rows."""
-    severe = set(plan.losses)
     losses = [*([plan.refusal.message] if plan.refusal else ()), *map(format_diagnostic, plan.errors)]
-    losses += [text for text in (*plan.all_warnings, *plan.main) if text in severe]
+    losses += dict.fromkeys(plan.losses)
     warnings = [f"Instead, {step}" for step in plan.refusal.alternatives] if plan.refusal else []
-    warnings += sorted(plan.all_warnings, key=plan.footnotes.__contains__)
+    warnings += sorted(plan.lesser_warnings, key=plan.footnotes.__contains__)
     if plan.drain is not None and not full:
         losses += plan.drain.losses()
-    omitted = severe.union(() if full else plan.asides)
+    omitted = set(() if full else plan.asides)
     rows = [*_quorum(plan), *_moves(plan, snapshot, full), *_settings(plan, snapshot), *_objects(plan, snapshot)]
     rows = sorted(rows, key=lambda row: (not row.removes, -row.risk))
     # These keep their order when the user changes one of them.

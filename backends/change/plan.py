@@ -99,6 +99,11 @@ class Plan(PlanSummary):
     @property
     def all_warnings(self) -> tuple[str, ...]:
         """All warnings to show for the planned command, without duplicates. Includes those the docker CLI prints."""
+        return tuple(dict.fromkeys((*self.losses, *self.lesser_warnings)))
+
+    @property
+    def lesser_warnings(self) -> tuple[str, ...]:
+        """``all_warnings`` without the losses."""
         findings = [finding for finding in self.findings if finding.severity is DiagnosticLevel.WARNING]
         return tuple(
             dict.fromkeys((*self.cautions, *(format_diagnostic(finding) for finding in findings), *self.warnings))
@@ -346,14 +351,11 @@ def preview(
         how = "; ".join(filter(None, (undo_command, undo.note)))
         facts.append(("undo", how))
         asides += (how,) if undo.possible else ()
-    from_file = isinstance(request, StackDeploy)
     has_table = description.drain is not None or bool(description.rows)
-    cautions = (*summary.warnings(effects, moves=not has_table, from_file=from_file), *description.cautions)
-    cautions += tuple(text for pair in pairs for text in unregistered_aliases(*pair, snapshot))
-    losses = (*summary.losses(effects), *description.losses)
-    full_description = replace(description, facts=tuple(facts), cautions=cautions, asides=asides, losses=losses)
+    cautions = (*description.cautions, *(text for pair in pairs for text in unregistered_aliases(*pair, snapshot)))
+    description = replace(description, facts=tuple(facts), cautions=cautions, asides=asides)
     return Plan.of(
-        full_description,
+        summary.with_warnings(description, effects, moves=not has_table, from_file=isinstance(request, StackDeploy)),
         request=request,
         command=" ".join((render(request), *description.script_flags)),
         findings=tuple(dict.fromkeys(findings)),

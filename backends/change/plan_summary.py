@@ -144,7 +144,7 @@ class PlanSummary:
     quorum: QuorumChange | None = None
     drain: Drain | None = None
     cautions: tuple[str, ...] = ()
-    """Warnings, one sentence each."""
+    """Warnings other than ``losses``, one sentence each."""
     facts: tuple[tuple[str, str], ...] = ()
     """Additional (label, text) rows to show below the description, such as ``("undo", "docker service rm web")``."""
     values: tuple[ChangedValue, ...] = ()
@@ -158,7 +158,7 @@ class PlanSummary:
     asides: tuple[str, ...] = ()
     """The sentences, cautions and facts that a confirmation shows only on request, mostly as its table repeats them."""
     losses: tuple[str, ...] = ()
-    """The sentences and cautions that describe a loss. ``preview`` adds those of the predicted effects."""
+    """Warnings that describe a loss. ``preview`` adds those of the predicted effects."""
     script_flags: tuple[str, ...] = ()
     """What a shell's command line needs for the same plan, in place of a question that the UI asks."""
 

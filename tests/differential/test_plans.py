@@ -255,7 +255,7 @@ async def _marked_nodes(trial):
     batch = await prepare_all(Changer(trial.cluster, Journal(None), "lab"), drains, expected=())
     assert [part.plan.verdict for _, part in batch.parts] == [ConfirmationLevel.ASK] * 2
     assert batch.whole.plan.verdict is ConfirmationLevel.CONFIRM
-    assert "there is capacity for 1 of 2 tasks" in batch.whole.plan.cautions[0]
+    assert "there is capacity for 1 of 2 tasks" in batch.whole.plan.losses[0]
     await trial.run("", "service rm pair")
 
 

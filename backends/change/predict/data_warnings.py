@@ -10,13 +10,15 @@ from backends.util.wording import listing
 _ORDER = (Action.UNMOUNT, Action.ABANDON, Action.REJECT, Action.OVERLAP, Action.SPLIT, Action.FLOAT)
 
 
-def data_warnings(effects: Sequence[PredictedEffect], stop_first: str) -> Iterator[str]:
+def data_warnings(
+    effects: Sequence[PredictedEffect], told: Sequence[PredictedEffect], stop_first: str
+) -> Iterator[str]:
     """``stop_first`` is the setting that makes an update stop the old task first."""
-    told = {effect.name for effect in effects if effect.action in (Action.ABANDON, Action.SPLIT)}
+    at_risk = {effect.name for effect in (*effects, *told) if effect.action in (Action.ABANDON, Action.SPLIT)}
     for action in _ORDER:
         groups: dict[Hashable, list[PredictedEffect]] = {}
         for effect in effects:
-            if effect.action is action and not (action is Action.FLOAT and effect.name in told):
+            if effect.action is action and not (action is Action.FLOAT and effect.name in at_risk):
                 groups.setdefault((effect.risk_level, effect.certain, _topic(effect)), []).append(effect)
         yield from (_sentence(group, stop_first) for group in groups.values())
 

@@ -4,11 +4,16 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import TypeVar
 
 from backends.change.effects import Action, PredictedEffect, RiskLevel
+from backends.change.plan_summary import PlanSummary
 from backends.change.predict.data_warnings import data_warnings
 from backends.util.wording import listing, plural
 
+_Summary = TypeVar("_Summary", bound=PlanSummary)
 _TASK_VERBS = {
     Action.STOP: "stop",
     Action.REPLACE: "restart",
@@ -69,10 +74,27 @@ def when_deleted(volume: PredictedEffect) -> str:
     return "deleted" if volume.certain else "may be deleted"
 
 
-def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True, from_file: bool = False) -> Iterator[str]:
+def with_warnings(
+    plan: _Summary, effects: Sequence[PredictedEffect], *, moves: bool = True, from_file: bool = False
+) -> _Summary:
+    """Puts the ``warnings`` about ``effects`` before a plan's own losses and cautions."""
+    lost = [effect for effect in effects if effect.risk_level is RiskLevel.LOSES]
+    rest = [effect for effect in effects if effect.risk_level is not RiskLevel.LOSES]
+    worded = partial(warnings, moves=moves, from_file=from_file)
+    return replace(plan, losses=(*worded(lost), *plan.losses), cautions=(*worded(rest, lost), *plan.cautions))
+
+
+def warnings(
+    effects: Sequence[PredictedEffect],
+    told: Sequence[PredictedEffect] = (),
+    *,
+    moves: bool = True,
+    from_file: bool = False,
+) -> Iterator[str]:
     """Yields warnings about a docker command's predicted effects, such as lost data or pending tasks.
 
-    ``moves=False`` omits the warning that a task will certainly stay pending, which a drain's plan words itself.
+    ``told`` are its other effects, which have their warnings. ``moves=False`` omits the warning that a task will
+    certainly stay pending, which a plan with a table words itself.
     """
     order = "deploy.update_config.order: stop-first" if from_file else "--update-order stop-first"
     volumes = lost_volumes(effects)
@@ -99,7 +121,7 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True, from_fil
                 f"The last update of {effect.name} is paused. After this change, "
                 "docker service rollback returns to that unfinished update, not to the version before it."
             )
-        elif (effect.action, effect.kind) == (Action.RESTART, "container") and task_counts(effects):
+        elif (effect.action, effect.kind) == (Action.RESTART, "container") and task_counts((*effects, *told)):
             yield (
                 f"{effect.name} keeps running, but the swarm no longer manages it. "
                 "To restart a service's tasks, use docker service update --force."
@@ -134,7 +156,7 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True, from_fil
             f"of pending and completed tasks of {causes}. Swarm may repeatedly stop and replace tasks of {owners}, "
             "now or after a later change. To prevent this, lower a reservation."
         )
-    yield from data_warnings(effects, order)
+    yield from data_warnings(effects, told, order)
     if unchecked := [e for e in effects if (e.action, e.kind) == (Action.CREATE, "volume") and e.note]:
         names = listing(sorted({effect.name for effect in unchecked}), 2)
         yield f"Volumes not checked: {unchecked[0].note}. If data exists there in {names}, tasks may start without it."
@@ -145,11 +167,6 @@ def warnings(effects: Sequence[PredictedEffect], *, moves: bool = True, from_fil
             "does not mount, the data in that anonymous volume is lost."
         )
     yield from _pending([e for e in effects if e.action is Action.EVICT and (moves or not e.certain)])
-
-
-def losses(effects: Iterable[PredictedEffect]) -> tuple[str, ...]:
-    """Returns those of the ``warnings`` that describe a loss."""
-    return tuple(warnings([effect for effect in effects if effect.risk_level is RiskLevel.LOSES]))
 
 
 def unschedulable(effects: Sequence[PredictedEffect]) -> set[str]:

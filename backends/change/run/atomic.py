@@ -12,7 +12,7 @@ from backends.change.diagnostic import format_diagnostic
 from backends.change.network.requests import NetworkRemove
 from backends.change.plan import Plan
 from backends.change.plan_summary import AtomicSequence
-from backends.change.predict.summary import warnings
+from backends.change.predict.summary import with_warnings
 from backends.change.request import Request, render
 from backends.change.run.batch import Batch, apply_part, prepare_all, with_step_prefix
 from backends.change.run.bound import Prepared
@@ -185,7 +185,6 @@ async def prepare_atomic(
     if not isinstance(batch, Batch):
         return batch
     whole = batch.whole
-    summary = replace(request.summary, cautions=(*warnings(whole.plan.effects), *request.summary.cautions))
     findings = [
         replace(
             finding,
@@ -195,7 +194,7 @@ async def prepare_atomic(
         for finding in part.plan.findings
     ]
     plan = Plan.of(
-        summary,
+        with_warnings(request.summary, whole.plan.effects),
         request=request,
         command=render(request),
         findings=tuple(dict.fromkeys(findings)),

@@ -12,7 +12,7 @@ from backends.change.effects import Action
 from backends.change.network_survey import survey
 from backends.change.plan import Plan
 from backends.change.predict.drain import Drain
-from backends.change.predict.summary import losses, warnings
+from backends.change.predict.summary import with_warnings
 from backends.change.prediction import predicted
 from backends.change.request import Request, RequestSequence, knowing
 from backends.change.run.bound import Bound, Prepared
@@ -191,13 +191,8 @@ async def _with_joint_effects(whole: Prepared, parts: Sequence[Prepared], change
         if (effect.action, effect.kind, effect.owner or effect.name) not in shown
     ]
     steps = (replace(step, effects=(*step.effects, *added)) if step is writes[-1] else step for step in compiled.steps)
-    plan = replace(
-        whole.plan,
-        compiled=replace(compiled, steps=tuple(steps)),
-        cautions=(*warnings(added), *whole.plan.cautions),
-        losses=(*losses(added), *whole.plan.losses),
-    )
-    return replace(whole, plan=plan)
+    plan = replace(whole.plan, compiled=replace(compiled, steps=tuple(steps)))
+    return replace(whole, plan=with_warnings(plan, added))
 
 
 def merge_plans(parts: Sequence[Prepared]) -> Prepared:

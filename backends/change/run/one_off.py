@@ -18,7 +18,7 @@ from backends.change.cli.flag_error import BadCommand
 from backends.change.diagnostic import DiagnosticLevel, format_diagnostic
 from backends.change.effects import Action
 from backends.change.plan import ConfirmationLevel, Plan
-from backends.change.predict.summary import losses, warnings
+from backends.change.predict.summary import with_warnings
 from backends.change.run.bound import Prepared, removed_message
 from backends.change.run.changer import Changer, ProgressCallback
 from backends.change.run.journal import ChangeStatus, JournalEntry, new_entry
@@ -300,8 +300,7 @@ async def plan_one_off(changer: Changer, service_id: str, request: ExecRequest, 
     # The notes concern mounts of a service that runs on several nodes, so they do not apply to the copy.
     findings = tuple(finding for finding in prepared.plan.findings if finding.severity is not DiagnosticLevel.NOTE)
     hazards = [e for e in prepared.plan.effects if e.action in (Action.ABANDON, Action.OVERLAP)]
-    summary = replace(summary, cautions=(*warnings(hazards), *summary.cautions), losses=losses(hazards))
-    plan = CopyPlan.of(prepared.plan, summary, findings=findings, original=service)
+    plan = CopyPlan.of(prepared.plan, with_warnings(summary, hazards), findings=findings, original=service)
     return OneOff(changer, _journaled_as(replace(prepared, plan=plan), plan), service, node.id)
 
 

@@ -179,7 +179,7 @@ class Unfinished:
         if isinstance(left := verb.remaining(state, undo), str):
             return left
         title = f"{name.capitalize()}: {self.record.title}"
-        summary = PlanSummary(title, left.lines, action=name.capitalize(), cautions=left.losses, losses=left.losses)
+        summary = PlanSummary(title, left.lines, action=name.capitalize(), losses=left.losses)
         recovery = Recovery(parts=(request,), name=name, summary=summary, done="", unfinished=self, undo=undo)
         return replace(recovery, procedure=state, effects=left.effects)
 

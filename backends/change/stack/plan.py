@@ -51,7 +51,7 @@ def summary(
         for label in sorted(value.label for value in outcome.values if value.manually_changed)
     ]
     drift = f"Overwrites {plural(len(lost), 'value')} that changed in the swarm since the last deploy: {listing(lost)}."
-    cautions = [*stack.cautions, *([drift] if lost else [])]
+    cautions = [*stack.cautions]
     specs = [as_object(step.body) for step in compiled.writes if step.path == "/services/create"]
     specs += [as_object(t.after) for t in compiled.targets if t.kind == "service"]
     cautions += [text for spec in specs for text in ignored_settings(spec, checked_service(spec).service, snapshot)]

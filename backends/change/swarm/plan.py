@@ -142,13 +142,13 @@ def init(request: SwarmInit, snapshot: Snapshot, compiled: Compiled | None = Non
 
 def _force_new_cluster(snapshot: Snapshot) -> PlanSummary:
     others = sorted(n.name for n in snapshot.nodes.values() if n.manager is not None and n.id != snapshot.node_id)
-    lines = [
+    main = (
         "This node becomes the only manager of the swarm.",
         "It keeps its last known services, networks, configs, secrets, labels and tokens. Tasks keep running.",
-        "Changes that only the other managers received are lost.",
-    ]
+    )
+    losses = ["Changes that only the other managers received are lost."]
     if others:
-        lines.append(f"{listing(others)} {'is' if len(others) == 1 else 'are'} permanently dropped from the managers.")
+        losses.append(f"{listing(others)} {'are' if others[1:] else 'is'} permanently dropped from the managers.")
     cautions = ["If the other managers can still be started, start them instead: then nothing is lost."]
     then = (
         "to add a former manager again: run docker swarm leave --force on that machine and docker node rm on this "
@@ -159,8 +159,8 @@ def _force_new_cluster(snapshot: Snapshot) -> PlanSummary:
         ("workers", "reconnect to this manager automatically"),
         ("managers", "3 managers are needed to tolerate one failure"),
     )
-    title, main = "Force a new cluster", tuple(lines)
-    return PlanSummary(title, main, cautions=tuple(cautions), facts=facts, action=title, losses=main[2:])
+    title = "Force a new cluster"
+    return PlanSummary(title, main, cautions=tuple(cautions), facts=facts, action=title, losses=tuple(losses))
 
 
 def undo_rotation(request: Request, compiled: Compiled, snapshot: Snapshot) -> Undo:

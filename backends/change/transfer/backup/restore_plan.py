@@ -185,7 +185,7 @@ def plan(request: Restore, snapshot: Snapshot, compiled: Compiled | None) -> Pla
         title,
         tuple(main),
         action="Restore",
-        cautions=(*losses, *manifest.cautions, *_cautions(manifest, state, snapshot)),
+        cautions=(*manifest.cautions, *_cautions(manifest, state, snapshot)),
         losses=losses,
         facts=tuple(_facts(manifest, compiled, snapshot)),
         services=tuple(services),

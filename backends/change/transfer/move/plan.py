@@ -195,9 +195,7 @@ def summary(request: Move, snapshot: Snapshot, compiled: Compiled | None) -> Pla
     failure = "it can only be finished once the copy is replaced" if state.replaces_own else "returns to the source"
     facts += [("on error", failure), ("Compose", pinning.compose_line(state.pin))]
     losses = tuple(f"What {each.name} now holds on {there} is deleted." for each in state.copied if each.replaces)
-    return PlanSummary(
-        title, tuple(main), action="Move", cautions=losses, losses=losses, facts=(*dict.fromkeys(facts),)
-    )
+    return PlanSummary(title, tuple(main), action="Move", losses=losses, facts=(*dict.fromkeys(facts),))
 
 
 def _undo(request: Move, compiled: Compiled, snapshot: Snapshot) -> Undo:

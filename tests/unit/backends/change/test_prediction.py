@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
+from unittest.mock import AsyncMock
 
 import pytest
 from hypothesis import given
@@ -14,12 +15,14 @@ from backends.change.effects import Action, PredictedEffect, RiskLevel
 from backends.change.network.mesh import replace_ingress
 from backends.change.outline import outline
 from backends.change.plan import ConfirmationLevel, preview
+from backends.change.plan_summary import AtomicSequence, PlanSummary
 from backends.change.predict import containers, tasks
 from backends.change.predict.capacity import with_capacity
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.summary import lost_volumes, warnings
 from backends.change.prediction import predicted
-from backends.change.run.batch import merge_plans
+from backends.change.run import atomic
+from backends.change.run.batch import Batch, merge_plans
 from backends.change.run.bound import Prepared
 from backends.change.run.journal import new_entry
 from backends.change.service.changes import path_label
@@ -77,6 +80,19 @@ def test_a_loss_stays_a_loss_beside_a_like_one_in_a_batch() -> None:
 def test_a_new_volume_is_not_said_to_have_data() -> None:
     (text,) = warnings([PredictedEffect(Action.CREATE, "volume", "fresh", note="w1 cannot be queried")])
     assert text.endswith("If data exists there in fresh, tasks may start without it.")
+
+
+async def test_a_loss_stays_a_loss_in_an_all_or_nothing_sequence(monkeypatch) -> None:
+    # GIVEN a step that deletes an anonymous volume
+    volume = PredictedEffect(Action.REMOVE, "volume", "a" * 64, owner="db.1", path="/data")
+    request = request_of("service rm db")
+    plan = preview(request, world(), Compiled(request, (ApiCall("DELETE", "/services/db", effects=(volume,)),)))
+    part = Prepared(plan, world(), new_entry(request, "", 0.0))
+    monkeypatch.setattr(atomic, "prepare_all", AsyncMock(return_value=Batch(((None, part),), part)))
+    sequence = AtomicSequence(parts=(request,), name="db", summary=PlanSummary("Replace db", ()), done="")
+    # WHEN the sequence describes itself THEN that is a loss, not a mere warning
+    shown = outline((await atomic.prepare_atomic(None, sequence, expected=())).whole.plan, world())
+    assert (shown.losses, shown.warnings) == (["Deletes 1 anonymous volume (/data): its data is lost."], [])
 
 
 def test_rejected_task_has_volumes_too() -> None:

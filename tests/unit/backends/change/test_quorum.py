@@ -133,7 +133,7 @@ def test_drain_lists_moved_and_stopped_tasks() -> None:
         "The swarm stops 2 tasks on w1 and tries to start them on other nodes. "
         "1 task of global services stops without a replacement.",
     )
-    assert change_plan.cautions == ("The data in dbdata stays on w1: db starts without it.",)
+    assert change_plan.losses == ("The data in dbdata stays on w1: db starts without it.",)
     assert change_plan.drain is not None
     assert change_plan.drain.leaves_data
     rows = [(m.service.name, len(m.tasks), m.destinations, m.downtime, m.other_tasks) for m in change_plan.drain.moved]

@@ -66,7 +66,7 @@ async def test_drift_is_reported_kept_as_a_revision_and_undone_first(shop):
     (drift,) = (await shop.state()).drift
     assert {value.label: value.after for value in drift.values} == {"env API_TOKEN": "***", "replicas": "3"}
     plan = await shop.send("dnet-tui rollback s")
-    assert "Overwrites 2 values" in " ".join(plan.cautions)
+    assert "Overwrites 2 values" in " ".join(plan.losses)
     assert ("undo", "dnet-tui rollback s 2") in plan.facts
     assert [action for *_, action in await shop.history()] == ["deploy", "changed by hand", "rollback to 1"]
     assert shop.harness.spec("s_web")["Mode"] == {"Replicated": {"Replicas": 1}}

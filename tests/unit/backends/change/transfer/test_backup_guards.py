@@ -39,7 +39,7 @@ async def test_a_restore_warns_about_a_mount_that_the_backup_lacks(swarm, tmp_pa
     await swarm.do("docker service update --mount-add src=later,dst=/later db")
     plan = (await swarm.prepare(f"dnet-tui restore {tmp_path}/db.tar")).plan
     assert [effect.name for effect in plan.effects if effect.action == "unmount"] == ["later"]
-    assert "later" in " ".join(plan.cautions)
+    assert "later" in " ".join(plan.losses)
 
 
 async def test_a_stopped_service_is_not_backed_up_from_the_path_of_another_one(swarm, tmp_path):
