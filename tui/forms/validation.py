@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import cached_property, partial
 
 from backends.change.cli.environment import requires_newer_api
 from backends.change.cli.flag_error import BadCommand, BadValue, FlagError
@@ -21,7 +21,7 @@ from tui.forms.values import BuildResult, build
 _ROUNDS = 6
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Validation:
     """Result of validating a form: the docker command that it describes, and any errors."""
 
@@ -36,11 +36,11 @@ class Validation:
     rows: Mapping[tuple[str, int], Diagnostic]
     """Errors in individual items of list fields, keyed by (field name, item index)."""
 
-    @property
+    @cached_property
     def line(self) -> str:
         return self.write(render)
 
-    @property
+    @cached_property
     def masked_line(self) -> str:
         """The command as plans show it. Each value is masked by its own flag, so ``--ca-key`` keeps its path."""
         return self.write(redacted_line)

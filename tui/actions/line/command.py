@@ -33,9 +33,9 @@ from tui.views.details.objects import (
     find,
     format_kinds,
     ids_by_name,
-    matches,
     message_of,
     name_of,
+    resolved,
     services_shortened_to,
 )
 from tui.views.logs.flags import parse_log_flags
@@ -102,7 +102,7 @@ def _parse(text: str, line_ctx: LineContext) -> ParsedCommand | str:
     verb = words[0].lower()
     actions = verbs(line_ctx.keymap).get(verb)
     if actions is None:
-        return _name_alone(line, words, line_ctx)
+        return _name_alone(words, line_ctx)
     # The text after a view name is a filter, which has its own quoting.
     tail = line.split(None, 1)[1].strip() if len(line.split(None, 1)) > 1 else ""
     return _parse_verb(verb, actions, words[1:], tail, line_ctx)
@@ -161,12 +161,10 @@ def _docker(equivalent: docker_lines.TranslatedCommand, line_ctx: LineContext) -
     return key if isinstance(key, str) else _for_targets(actions, (key,), line_ctx)
 
 
-def _name_alone(line: str, words: list[str], line_ctx: LineContext) -> ParsedCommand | str:
+def _name_alone(words: list[str], line_ctx: LineContext) -> ParsedCommand | str:
+    if len(words) == 1 and isinstance(key := resolved(line_ctx.snapshot, words[0], NAMED), Key):
+        return _for_targets(verbs(line_ctx.keymap)["open"], (key,), line_ctx)
     # Most such words are half-typed commands, and searching all names for a similar one is slow.
-    if len(words) == 1 and (words[0] == "self" or matches(line_ctx.snapshot, words[0], NAMED)):
-        key = find(line_ctx.snapshot, words[0], NAMED)
-        if isinstance(key, Key):
-            return _for_targets(verbs(line_ctx.keymap)["open"], (key,), line_ctx)
     candidates = [*verbs(line_ctx.keymap)]
     if not any(verb.startswith(words[0]) for verb in candidates):
         candidates += [name for kind in NAMED for name in ids_by_name(line_ctx.snapshot, kind)]

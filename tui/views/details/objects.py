@@ -143,11 +143,8 @@ def _exact_matches(snapshot: Snapshot, name: str, kind: Kind) -> list[Key]:
     return exact or ([Key(kind, name)] if name in all_of(snapshot, kind) else [])
 
 
-def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
-    """Resolves a name, ID or ID prefix (at least 4 characters), searching ``kinds`` in order.
-
-    Returns an error message if nothing matches or the name is ambiguous.
-    """
+def resolved(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str | None:
+    """Like ``find``, but returns ``None`` if nothing matches."""
     ordered = tuple(kinds)
     for kind in ordered:
         exact = _exact_matches(snapshot, name, kind)
@@ -164,6 +161,17 @@ def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
             found = sorted({name_of(snapshot, key) for key in by_prefix})
             return f"{name} matches {listing(found, 3)}; type more of the name."
         return f"{len(by_prefix)} IDs start with {name}; type more of the ID."
+    return None
+
+
+def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
+    """Resolves a name, ID or ID prefix (at least 4 characters), searching ``kinds`` in order.
+
+    Returns an error message if nothing matches or the name is ambiguous.
+    """
+    ordered = tuple(kinds)
+    if (found := resolved(snapshot, name, ordered)) is not None:
+        return found
     loading = snapshot.is_manager and not snapshot.services and Kind.SERVICE not in snapshot.listed
     if loading and Kind.SERVICE in ordered:
         return f"Cannot look up {name}: the services are not loaded yet."
