@@ -108,6 +108,8 @@ class StackRollback(SingleTargetRequest):
     """Number of the stack revision to restore; empty to let ``StackState.default_target`` choose one."""
     stopped: frozenset[str] = frozenset()
     """Names of the services to leave stopped."""
+    forced: frozenset[str] = frozenset()
+    """Names of the services to update as with ``--force``, which resumes a paused update."""
 
     @classmethod
     def read(cls, arguments: tuple[str, ...], options: OptionSet) -> Self:

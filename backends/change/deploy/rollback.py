@@ -97,7 +97,10 @@ async def rollback(request: StackRollback, recorder: Recorder, env: CommandEnvir
             recorder.write("POST", "/services/create", spec, headers, id_placeholder=f"new/services/{name}")
             continue
         before = current["Spec"]
-        assign(ensure_dict(spec, "TaskTemplate"), "ForceUpdate", nested(before, "TaskTemplate", "ForceUpdate"))
+        forces = nested(before, "TaskTemplate", "ForceUpdate")
+        assign(
+            ensure_dict(spec, "TaskTemplate"), "ForceUpdate", (forces or 0) + 1 if name in request.forced else forces
+        )
         after = reconciled_spec(before, spec, networks, recorder.api_version)
         if after != before:
             recorder.update("service", current, after, name, None, headers, last.manual_changes(name, before, after))

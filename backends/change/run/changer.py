@@ -53,6 +53,7 @@ from backends.change.run.stack_run import (
     StackRun,
     changed_by_others,
     discard_superseded,
+    paused_by_chance,
     record_result,
     stopped_meanwhile,
 )
@@ -579,24 +580,45 @@ class Changer:
         stopped = frozenset(service.name for service in prepared.snapshot.services.values() if service.is_stopped)
         on_progress(f"{cause} Rolling back to revision {stack.undo}.")
         try:
-            back = await replace(self, tracker=None).prepare(replace(request, stopped=stopped), expected=())
-            if not isinstance(back, Prepared):
-                problem = format_diagnostic(back[0])
-            elif back.compiled.stack and back.compiled.stack.newest not in (failed.outcome.revision, stack.newest):
-                problem = "someone else has deployed since"
-            elif names := await changed_by_others(self.engine, prepared, failed.outcome):
-                problem = f"someone else has changed {listing(names)} since"
-            else:
-                result = await replace(self, tracker=None).apply(
-                    back, on_progress, on_accepted=lambda sent, goals: on_accepted(replace(sent, continues=True), goals)
-                )
-                if result.ok:
-                    message = " ".join((cause, f"{result.message}.", *back.compiled.warnings))
-                    return replace(failed, message=message, hint="")
-                return replace(failed, message=f"{cause} The rollback failed too: {result.message}", hint="")
+            back = await replace(self, tracker=None)._roll_back(
+                replace(request, stopped=stopped),
+                prepared,
+                failed.outcome,
+                on_progress,
+                lambda sent, goals: on_accepted(replace(sent, continues=True), goals),
+            )
         except (BackendError, OSError) as error:
-            problem = str(error)
-        return replace(failed, message=f"{cause} {stack.name} was not rolled back: {problem.rstrip('.')}.")
+            back = str(error)
+        if isinstance(back, str):
+            return replace(failed, message=f"{cause} {stack.name} was not rolled back: {back.rstrip('.')}.")
+        return replace(
+            failed, message=f"{cause} {'' if back.ok else 'The rollback failed too: '}{back.message}", hint=""
+        )
+
+    async def _roll_back(
+        self,
+        request: StackRollback,
+        failed: Prepared,
+        outcome: Outcome,
+        on_progress: ProgressCallback,
+        on_accepted: AcceptedCallback,
+    ) -> ChangeResult | str:
+        """Rolls a stack back unless someone has changed it since ``failed``. Returns the result, or the obstacle."""
+        assert failed.compiled.stack is not None
+        back = await self.prepare(request, expected=())
+        if not isinstance(back, Prepared):
+            return format_diagnostic(back[0])
+        if back.compiled.stack and back.compiled.stack.newest not in (outcome.revision, failed.compiled.stack.newest):
+            return "someone else has deployed since"
+        if names := await changed_by_others(self.engine, failed, outcome):
+            return f"someone else has changed {listing(names)} since"
+        result = await self.apply(back, on_progress, on_accepted=on_accepted)
+        if result.ok:
+            return replace(result, message=" ".join((f"{result.message}.", *back.compiled.warnings)))
+        if request.forced or not (paused := paused_by_chance(result.outcome, self.cluster.snapshot)):
+            return result
+        on_progress(f"An engine cancelled a task of {listing(sorted(paused))}. Resuming the rollback.")
+        return await self._roll_back(replace(request, forced=paused), back, result.outcome, on_progress, on_accepted)
 
     async def recheck(
         self,

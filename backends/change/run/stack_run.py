@@ -34,7 +34,9 @@ from backends.model import STOPPED_LABEL, Snapshot
 from backends.model.spec import as_object, nested, replicas
 from backends.nodes.cluster_api import Cluster
 from backends.state.evaluation import services_health
+from backends.state.exits import CANCELLED
 from backends.state.feed.clock import Clock
+from backends.state.relations import relations
 from backends.util.errors import ApiError, BackendError, NotFound
 from backends.util.wording import duration, listing
 
@@ -269,6 +271,17 @@ async def changed_by_others(engine: Lookup, failed: Prepared, outcome: Outcome) 
     }
     stopped = {name for name, item in state.services.items() if nested(item, "Spec", "Labels", STOPPED_LABEL)}
     return sorted(names | stopped - {service.name for service in before.values() if service.is_stopped})
+
+
+def paused_by_chance(outcome: Outcome, snapshot: Snapshot) -> frozenset[str]:
+    """Returns the names of the failed services whose update paused because an engine cancelled a task's start."""
+    return frozenset(
+        service.name
+        for service in map(snapshot.services.get, outcome.failed_services)
+        if service and service.update and service.update.state == "paused"
+        for task in relations(snapshot).tasks_of(service.id)
+        if service.update.message.endswith(f" {task.id}") and CANCELLED in task.error
+    )
 
 
 def stopped_meanwhile(compiled: Compiled, goals: Sequence[Goal], snapshot: Snapshot) -> str:

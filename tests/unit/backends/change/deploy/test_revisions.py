@@ -17,7 +17,9 @@ from backends.change.run.unfinished import abandoned, folder_of
 from backends.change.stack import history, lock
 from backends.change.stack.lock import LockUnavailable, StackLock
 from backends.change.stack.revisions import object_name, revision_of
+from backends.demo.swarm.orchestrator import Orchestrator
 from backends.model.own_configs import LOCK_EXPIRY
+from backends.state.exits import CANCELLED
 from backends.util.errors import ApiError
 from tests.contract.test_recover import Interruption
 from tests.needs import needs_compose
@@ -89,6 +91,35 @@ async def test_a_failed_dependency_stops_the_deploy_and_rolls_it_back(shop):
     assert (image(shop, "db"), image(shop, "web")) == ("nginx", "nginx")
     assert shop.names("service") == ["s_db", "s_old", "s_web"]
     assert "PreviousSpec" not in shop.world.find("service", "s_web")
+
+
+@pytest.mark.parametrize(
+    ("errors", "ending", "rollbacks"),
+    [
+        ([CANCELLED], "s rolled back to revision 1", ["failed", "deployed"]),
+        ([CANCELLED] * 2, "The rollback failed too", ["failed", "failed"]),
+        (["no space left on device"], "The rollback failed too", ["failed"]),
+    ],
+)
+async def test_a_rollback_that_a_cancelled_task_pauses_is_resumed_once(shop, monkeypatch, errors, ending, rollbacks):
+    shop.write({"web": {}})
+    await shop.do()
+    # GIVEN an engine that rejects the first task of each rollback
+    errors, start = [*errors], Orchestrator._start
+
+    def busy(self, task):
+        if errors and task["ID"] in self.watchers and "nginx" in task["Spec"]["ContainerSpec"]["Image"]:
+            return self._fail(task, "rejected", errors.pop())
+        return start(self, task)
+
+    monkeypatch.setattr(Orchestrator, "_start", busy)
+    # WHEN a deploy fails
+    shop.write({"web": BROKEN})
+    result = await shop.apply(await shop.plan(f"{DEPLOY} --rollback-on-failure"))
+    # THEN only a cancelled task gets a second try
+    assert ending in result.text
+    assert [status for _, status, _ in (await shop.history())[2:]] == rollbacks
+    assert (await shop.state()).drift == ()
 
 
 async def test_failed_deploys_do_not_push_out_the_revision_that_worked(shop, monkeypatch):
