@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 import ast
+import asyncio
 import re
 import shutil
 import subprocess
 import sys
 from importlib.resources import files
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 
 from backends.model.node_reports import Hello, read_report
-from backends.nodes.node_program import METRICS, PORT_TEST, PROBE, Part
+from backends.nodes.node_program import METRICS, PORT_TEST, PROBE, NodeProgram, Part
 from backends.on_node.procfs import socket_rows
 from backends.on_node.tables import ipv4_routes, parse_endpoint
+from backends.util.errors import Disconnected
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="nodes run Linux")
 
@@ -31,6 +34,27 @@ def test_part_is_sent_only_what_it_imports_in_old_syntax(part: Part, version: tu
         for module, members in re.findall(r"^from backends\.on_node(?:\.(\w+))? import (.*)", source, re.MULTILINE):
             imported |= {module} if module else set(members.split(", "))
     assert imported == set(names)
+
+
+@pytest.mark.parametrize("seconds", [25, 31])
+async def test_an_overloaded_node_has_30_seconds_to_start_the_probe(seconds: int, monkeypatch) -> None:
+    # GIVEN a probe that has been silent for some time
+    output, loop = asyncio.Queue[bytes](), asyncio.get_running_loop()
+    session, time = AsyncMock(read=output.get), loop.time
+    program = NodeProgram(session, "w1", PROBE)
+    starting = asyncio.create_task(program.start(sudo=False))
+    await asyncio.sleep(0)
+    monkeypatch.setattr(loop, "time", lambda: time() + seconds)
+    await asyncio.wait([starting], timeout=0.05)
+    # WHEN it greets THEN it is accepted only within the limit; otherwise its session is closed
+    output.put_nowait(b'{"hello": {"by": "python"}}\n')
+    if seconds < 30:
+        assert (await starting).by == "python"
+        await program.close()
+    else:
+        with pytest.raises(Disconnected, match="on w1 did not start within 30 s"):
+            await starting
+        session.close.assert_awaited()
 
 
 def test_metrics_load_no_heavy_module() -> None:

@@ -11,7 +11,7 @@ from backends.model import EngineInfo, Node, Snapshot
 from backends.model.relay import HELPER, HUB_LABEL, NAME_PREFIX, RUN_LABEL
 from backends.model.swarm import SwarmMembership
 from backends.nodes.probe import helper
-from backends.nodes.relay.leftovers import remove_runs, sweep
+from backends.nodes.relay.leftovers import remove_orphans, remove_runs, sweep
 
 NOW, HOUR = 1_800_000_000, 3600
 MANAGERS = Snapshot(nodes={id: Node(id=id) for id in ("here", "there")})
@@ -21,7 +21,7 @@ class Listings:
     """The engine of the node ``here``. It lists the given ``(collection, object)`` pairs, and records deletions."""
 
     def __init__(self, *objects):
-        self.objects, self.deleted = objects, []
+        self.objects, self.deleted, self.lists = objects, [], 0
 
     async def info(self):
         return EngineInfo(system_time=NOW, swarm=SwarmMembership(node_id="here"))
@@ -29,6 +29,7 @@ class Listings:
     async def call(self, method, path, params=None):
         if method == "DELETE":
             return self.deleted.append(path)
+        self.lists += 1
         states = json.loads(params["filters"]).get("status")
         listed = [item for collection, item in self.objects if collection == path.split("/")[1]]
         return [item for item in listed if not states or item["State"] in states]
@@ -99,3 +100,18 @@ async def test_helper_sweep_removes_only_abandoned_helpers(collection, fields, r
     engine = Listings((collection, item))
     await helper.sweep(engine)
     assert engine.deleted == ([f"/{collection}/x"] if removed else [])
+
+
+@pytest.mark.parametrize("stopped", [0, 1, 50])
+async def test_looking_for_orphans_takes_one_list_and_three_more_if_a_container_has_stopped(stopped):
+    def task(run, state):
+        labels = {RUN_LABEL: run, "com.docker.swarm.service.name": f"{NAME_PREFIX}{run}"}
+        return "containers", {"Id": run, "State": state, "Labels": labels}
+
+    # GIVEN a node with stopped relay containers, of which the first still has its service
+    node = Listings(task("live", "running"), *(task(f"r{n}", "exited") for n in range(stopped)))
+    manager = Listings(service("r0"))
+    # WHEN a relay connects THEN the others are removed, and the manager is asked only if there are any
+    await remove_orphans(node, manager)
+    assert node.deleted == [f"/containers/r{n}" for n in range(1, stopped)]
+    assert (node.lists, manager.lists) == (1, 3 if stopped else 0)
