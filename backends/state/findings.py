@@ -141,7 +141,8 @@ def _data_findings(s: Snapshot) -> Iterator[Finding]:
     for problem in data_problems(s):
         key, name, state = problem.service.key, problem.service.name, problem.state
         severity: Severity = "err" if problem.is_certain else "warn"
-        yield Finding("data", key, name, severity, state, problem.sentence(s), "", problem.since, ("why", "open"))
+        hint = "choose the copy to keep" if problem.is_certain else ""
+        yield Finding("data", key, name, severity, state, problem.sentence(s), "", problem.since, ("why", "open"), hint)
 
 
 def _load_findings(s: Snapshot) -> Iterator[Finding]:

@@ -103,11 +103,13 @@ async def test_only_the_selected_problem_names_keys() -> None:
     async with stage("overview") as s:
         # GIVEN a failing service below the selected problem
         await s.see("▌ ✗ displaced")
+        await s.see("w choose the copy to keep")
         await s.see("suggested: roll back to shop/worker:1.9")
         assert "^l roll back to" not in screen_text(s.app)
         # WHEN it is selected THEN its keys appear
         await s.pilot.press("down")
         await s.see("^l roll back to shop/worker:1.9")
+        await s.see("suggested: choose the copy to keep")
 
 
 async def test_the_restore_picker_marks_live_backups(tmp_path: Path) -> None:

@@ -80,10 +80,10 @@ def _under(row: FindingRow, ctx: RenderContext, cells: int, *, is_selected: bool
     rows = wrapped(reason or f.message, cells)
     if cells >= _ROOMY:
         rows += wrapped(f.message if reason else f.error, cells, "muted")
-    if not {"rollback", "nodes"} & {*f.suggestions}:
+    if not (f.hint or "nodes" in f.suggestions):
         return rows
     keys = wrap_line(suggestion_line(f, ctx), cells)
-    advice = wrapped(f"suggested: {f.hint if 'rollback' in f.suggestions else 'check the nodes'}", cells, "muted")
+    advice = wrapped(f"suggested: {f.hint or 'check the nodes'}", cells, "muted")
     return rows + (keys if is_selected else [*advice, *[()] * len(keys)][: len(keys)])
 
 
@@ -105,7 +105,7 @@ def suggestion_line(finding: Finding, ctx: RenderContext) -> Line:
     keys = {
         "logs": ("l", "logs"),
         "open": ("enter", opens),
-        "why": ("w", "why"),
+        "why": ("w", finding.hint if finding.hint and "rollback" not in finding.suggestions else "why"),
         "nodes": ("2", "nodes"),
         "doctor": ("enter", "evidence and fix"),
         "rollback": ("^l", finding.hint),
