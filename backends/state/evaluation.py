@@ -5,7 +5,9 @@ A service's health is recomputed when that service, its tasks or the nodes that 
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Mapping
+from copy import copy
 from math import inf
 from operator import is_
 from typing import NamedTuple, cast
@@ -56,33 +58,47 @@ class _HealthInputs(NamedTuple):
 
 
 class _ServiceHealthCache:
-    """Caches each service's health together with the inputs it was computed from."""
+    """Keeps the evaluations of a few snapshots, because the screen asks about an older one than the feed does."""
 
     def __init__(self) -> None:
-        self._seen = _HealthInputs.of(EMPTY)
-        self._all: Mapping[str, ServiceHealth] = {}
-        self._inputs: dict[str, tuple[Service, tuple[Task, ...] | None, bool]] = {}
-        self._tasks: dict[str, tuple[Task, ...]] = {}
-        self._expiry: dict[str, float] = {}
-        self._until = inf
-        self._results: list[tuple[_HealthInputs, float, Mapping[str, ServiceHealth]]] = []
-        """The last ones that were used. The screen asks about an older snapshot than the alarms do."""
+        self._last = _Evaluation()
+        self._reused: deque[_Evaluation] = deque(maxlen=3)
+        """Those that were asked for more than once, most recent first."""
 
     def of(self, snapshot: Snapshot, now: float) -> Mapping[str, ServiceHealth]:
         sources = _HealthInputs.of(snapshot)
-        for at, (seen, until, health) in enumerate(self._results):
+        for known in (*self._reused, self._last):
             # Every container event changes ``as_of``, so that alone is no reason to look.
-            if all(map(is_, sources[:-1], seen)) and now < until:
-                self._results.insert(0, self._results.pop(at))
-                return health
-        self._update(snapshot, sources, now)
-        self._results = [(sources, self._until, self._all), *self._results[:2]]
-        return self._all
+            if all(map(is_, sources[:-1], known.seen)):
+                if known in self._reused:
+                    self._reused.remove(known)
+                self._reused.appendleft(known)
+                return known.health if now < known.until else known.update(snapshot, sources, now)
+        if self._last in self._reused:
+            self._last = self._last.copy()
+        return self._last.update(snapshot, sources, now)
 
-    def _update(self, s: Snapshot, sources: _HealthInputs, now: float) -> None:
-        old = self._seen
+
+class _Evaluation:
+    """Each service's health in one snapshot, together with the inputs it was computed from."""
+
+    def __init__(self) -> None:
+        self.seen = _HealthInputs.of(EMPTY)
+        self.health: Mapping[str, ServiceHealth] = {}
+        self.until = inf
+        self._inputs: dict[str, tuple[Service, tuple[Task, ...] | None, bool]] = {}
+        self._tasks: dict[str, tuple[Task, ...]] = {}
+        self._expiry: dict[str, float] = {}
+
+    def copy(self) -> _Evaluation:
+        new = copy(self)
+        new._inputs, new._tasks, new._expiry = self._inputs.copy(), self._tasks.copy(), self._expiry.copy()
+        return new
+
+    def update(self, s: Snapshot, sources: _HealthInputs, now: float) -> Mapping[str, ServiceHealth]:
+        old = self.seen
         outdated = self._on_changed_nodes(s) if s.nodes is not old.nodes else set()
-        if now >= self._until:
+        if now >= self.until:
             outdated.update(id for id, until in self._expiry.items() if now >= until)
         new: dict[str, ServiceHealth] = {}
         # Shared values are looked up once, outside the loop, which may run over thousands of services.
@@ -103,35 +119,36 @@ class _ServiceHealthCache:
                 self._tasks[id] = tasks
                 newer = service.has_counts and (all_counts > read or as_of.get((Kind.SERVICE, id), 0.0) > read)
                 newer = newer and not counts_agree(service, tasks)
-            inputs = (service, tasks, newer)
-            if id in self._inputs and id not in outdated and all(map(is_, inputs, self._inputs[id])):
+            before, self._inputs[id] = self._inputs.get(id), (service, tasks, newer)
+            if id not in outdated and before == self._inputs[id]:
                 continue
-            self._inputs[id], health = inputs, service_health(service, tasks, s.nodes, now, counts_newer=newer)
-            if health != self._all.get(id):
+            health = service_health(service, tasks, s.nodes, now, counts_newer=newer)
+            if health != self.health.get(id):
                 new[id] = health
             if health.until is None:
                 self._expiry.pop(id, None)
             else:
                 self._expiry[id] = health.until
-        if new or len(self._all) != len(services):
-            merged = {**self._all, **new}
-            has_same_ids = len(merged) == len(self._all) == len(services)
-            self._all = merged if has_same_ids else {id: merged[id] for id in services}
+        if new or len(self.health) != len(services):
+            merged = {**self.health, **new}
+            has_same_ids = len(merged) == len(self.health) == len(services)
+            self.health = merged if has_same_ids else {id: merged[id] for id in services}
         if suspects:
-            self._until = min(self._expiry.values(), default=inf)
-        self._seen = sources
+            self.until = min(self._expiry.values(), default=inf)
+        self.seen = sources
+        return self.health
 
     def _on_changed_nodes(self, s: Snapshot) -> set[str]:
         """Returns the services that may depend on a changed node.
 
         Only a global service, or a restart that a node's drain could explain, looks beyond the nodes of its own tasks.
         """
-        nodes = differing(self._seen.nodes, s.nodes)
+        nodes = differing(self.seen.nodes, s.nodes)
         if not nodes <= s.nodes.keys():
             return set(self._inputs)
         return {task.service_id for id in nodes for task in relations(s).tasks_on(id)}.union(
             id
-            for id, health in self._all.items()
+            for id, health in self.health.items()
             if self._inputs[id][0].mode.is_global or Problem.RESTARTING in [slot.problem for slot in health.slots]
         )
 

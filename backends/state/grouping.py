@@ -41,22 +41,21 @@ class Grouping(Generic[V]):
         ``names`` returns the groups that an object belongs to, such as a task's service ID. ``order`` returns an
         object's sort key within a group. The indexed mapping must never be modified in place.
         """
-        self._source, self._order = attrgetter(field), order
-        self._key = partial(_Index, names)
+        self._source = attrgetter(field)
+        self._key = partial(_Index, names, order)
 
     def of(self, snapshot: Snapshot, name: str) -> tuple[V, ...]:
         """Returns the sorted members of the group ``name``, such as the tasks of one service.
 
         Repeated calls return the same tuple object until the group changes.
         """
-        index = self._index(snapshot)
-        members = index.resolved.get(name)
-        if members is None:
-            if name not in index.ids:
-                return ()
-            source = index.source
-            members = index.resolved[name] = tuple(sorted([source[i] for i in index.ids[name]], key=self._order))
-        return members
+        index: _Index[V] = snapshot.caches[self._key]
+        if (source := self._source(snapshot)) is not index.source:
+            if source is not index.other:
+                index.advance(source)
+            elif name in index.other_groups:
+                return index.other_groups[name]
+        return index.resolved.get(name) or index.members(name)
 
     def ids(self, snapshot: Snapshot, name: str) -> Collection[str]:
         """Returns the IDs of the objects that belong to the group ``name``, unsorted.
@@ -85,8 +84,8 @@ class _Index(Generic[V]):
     snapshot being queried.
     """
 
-    def __init__(self, names: Callable[[V], Iterable[str]]) -> None:
-        self._names = names
+    def __init__(self, names: Callable[[V], Iterable[str]], order: Callable[[V], Any]) -> None:
+        self._names, self._order = names, order
         self._reset()
 
     def _reset(self) -> None:
@@ -96,23 +95,32 @@ class _Index(Generic[V]):
         self._newest: Mapping[str, V] = self.source
         self._written: set[str] = set()
         """IDs of the objects that may differ between ``source`` and ``_newest``."""
-        self._other: Mapping[str, V] | None = None
+        self._keep_other(None)
+
+    def _keep_other(self, source: Mapping[str, V] | None) -> None:
+        self.other = source
         """The last mapping that was asked for although it was not the newest, such as the one on screen."""
+        self.other_groups: dict[str, tuple[V, ...]] = {}
+        """The members in ``other`` of the groups that have changed since."""
         self._since_other: set[str] = set()
+
+    def members(self, name: str) -> tuple[V, ...]:
+        if name in self.ids and name not in self.resolved:
+            self.resolved[name] = tuple(sorted(map(self.source.__getitem__, self.ids[name]), key=self._order))
+        return self.resolved.get(name, ())
 
     def advance(self, source: Mapping[str, V]) -> None:
         old = self.source
         if source is self._newest:
             written, self._written = self._written, set()
-            self._since_other |= written
-            if self._other is None or len(self._since_other) * 2 > len(source):
-                self._other, self._since_other = None, set()
+            if self.other is not None:
+                self._save_groups(written, source)
         else:
-            written = self._since_other if source is self._other else differing(old, source) if old else set()
-            self._other, self._since_other = source, set()
+            written = self._since_other if source is self.other else differing(old, source) if old else set()
             self._written |= written
-            if not old or len(self._written) > len(source) + 64:
-                self._newest, self._written, self._other = source, set(), None
+            if not old or len(self._written) > max(len(old), len(source)) + 64:
+                self._newest, self._written = source, set()
+            self._keep_other(None if source is self._newest else source)
         if not old or len(written) * 2 > len(source):
             self.ids.clear()
             self.resolved.clear()
@@ -123,6 +131,15 @@ class _Index(Generic[V]):
             for key in written:
                 self._move(key, old.get(key), source.get(key))
         self.source = source
+
+    def _save_groups(self, written: set[str], new: Mapping[str, V]) -> None:
+        self._since_other |= written
+        if len(self._since_other) > len(new) + 64:
+            self._keep_other(None)
+            return
+        values = (value for key in written for value in (self.source.get(key), new.get(key)) if value is not None)
+        for name in {name for value in values for name in self._names(value)}.difference(self.other_groups):
+            self.other_groups[name] = self.members(name)
 
     def _move(self, key: str, old: V | None, new: V | None) -> None:
         if old is new:

@@ -27,6 +27,7 @@ from tui.config.saving import mute_alarm
 from tui.terminal.notice import notification_sequence
 from tui.text.ago import stamp
 from tui.text.clean import clean
+from tui.views.bridge import COSTLY
 from tui.views.details.objects import get
 from tui.views.locations import Location
 
@@ -35,11 +36,9 @@ if TYPE_CHECKING:
 
 #: Seconds between evaluations, so that changes are handled in batches.
 CHECK_INTERVAL = 1.0
-#: After a batch of more than ``FLOOD_EVENTS`` Docker events, the interval grows to ``FLOOD_CHECK_INTERVAL`` seconds.
+#: After a costly check, or over ``FLOOD_EVENTS`` Docker events, the interval is ``FLOOD_CHECK_INTERVAL`` seconds.
 #: More than ``MAX_PENDING_EVENTS`` unchecked events are evaluated at once, before the event history drops them.
 FLOOD_CHECK_INTERVAL, FLOOD_EVENTS, MAX_PENDING_EVENTS = 3.0, 600, 3000
-#: So does it after a check that took this many seconds, as with thousands of problems.
-SLOW_CHECK = 0.04
 #: Timeout of the user's command in seconds, and how many may run concurrently.
 COMMAND_TIMEOUT, MAX_COMMANDS = 10.0, 4
 #: Maximum number of alarms listed in one message.
@@ -110,7 +109,7 @@ class AlarmWatcher:
         events, self._seen = cluster.events.after(self._seen), cluster.events.total
         started = time.thread_time()
         self.state = advance(self.state, cluster.snapshot, events, now)
-        is_flood = len(events) > FLOOD_EVENTS or time.thread_time() - started > SLOW_CHECK
+        is_flood = len(events) > FLOOD_EVENTS or time.thread_time() - started > COSTLY
         self._interval = FLOOD_CHECK_INTERVAL if is_flood else CHECK_INTERVAL
         if self.state.fired:
             from tui.views.tables.alarms import ALARMS

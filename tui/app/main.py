@@ -164,6 +164,7 @@ class MainScreen(SteadyScreen):
         event.prevent_default()
         workspace, guard, keymap, key = self.workspace, self.input_guard, self.keymap, event.key
         workspace.cluster.on_key()
+        workspace.bridge.on_key()
         self.dnet.clusters.heap.on_key()
         if self._to_shell(event):
             return

@@ -4,7 +4,8 @@ A change on an idle screen is shown immediately. Further redraws are limited, to
 
 - By default, there are at most ten per second, or two per second over a slow connection.
 - While changes keep arriving faster than they are drawn, that default limit is halved.
-- In a large swarm, costly redraws are spaced so that they take a twentieth of the time.
+- In a large swarm, costly redraws are spaced so that they take a twentieth of the time, and wait for a pause in
+  the keys.
 - Above ``STEADY_RATE`` Docker events per second, there are at most three per second.
 - Above ``STORM_RATE`` Docker events per second, there is one every two seconds.
 
@@ -40,6 +41,9 @@ STEADY_INTERVAL = 1 / 3
 STORM_RATE, STORM_INTERVAL = 600, 2.0
 #: With more than ``LARGE`` services, tasks and containers, frames are ``COST_FACTOR`` times their CPU time apart.
 LARGE, COST_FACTOR, MAX_COST_INTERVAL = 3000, 20, 3.0
+#: There, work that takes ``COSTLY`` seconds waits until no key was pressed for ``KEY_PAUSE`` seconds, but not beyond
+#: ``MAX_COST_INTERVAL``.
+COSTLY, KEY_PAUSE = 0.015, 0.2
 #: Seconds to wait after a first change for related ones.
 DEBOUNCE = 0.01
 #: Minimum and maximum number of seconds between updates of displayed ages, such as ``5s``.
@@ -89,7 +93,8 @@ class Bridge:
         self._rate = self._flushed = 0.0
         """The recent rate of Docker events per second, and the time of the last screen update."""
         self._costs = (0.0, 0.0)
-        """The CPU time of the last two frames, in seconds."""
+        """The CPU time of the last two frames in a large swarm, in seconds."""
+        self._keys_until = 0.0
         self._storm_kinds: frozenset[Kind] = frozenset()
         """The types of object, such as tasks, that have changed since the event rate rose above ``STORM_RATE``.
 
@@ -136,6 +141,16 @@ class Bridge:
         self._paused = False
         self.flush(whole=True)
 
+    def on_key(self) -> None:
+        self._keys_until = asyncio.get_running_loop().time() + KEY_PAUSE
+
+    def _flush_between_keys(self) -> None:
+        loop, due = asyncio.get_running_loop(), min(self._keys_until, self._flushed + MAX_COST_INTERVAL)
+        if max(self._costs) > COSTLY and loop.time() < due:
+            self._next = loop.call_at(due, self._flush_between_keys)
+        else:
+            self.flush()
+
     def flush(self, *, whole: bool = False) -> None:
         """Delivers the pending cluster changes to the screen now; ``whole`` forces a full redraw."""
         if self._next is not None:
@@ -159,14 +174,14 @@ class Bridge:
         if self._busy_frames >= FLOOD:
             step = max(step * FLOOD_SLOWDOWN, STEADY_INTERVAL if self._rate > STEADY_RATE else 0.0)
         started, cpu, ctx = time.perf_counter(), time.thread_time(), self._get_context()
-        if len(ctx.snapshot.services) + len(ctx.snapshot.tasks) + len(ctx.snapshot.containers) > LARGE:
-            step = max(step, min(MAX_COST_INTERVAL, COST_FACTOR * min(self._costs)))
+        step = max(step, min(MAX_COST_INTERVAL, COST_FACTOR * min(self._costs)))
         self._next_allowed = max(self._next_allowed, now - burst_credit) + step
         self.frames += 1
         if not storm:
             self._reset_tick()
         self._deliver(Frame(ctx, changes))
-        self._costs = (self._costs[1], time.thread_time() - cpu)
+        is_large = len(ctx.snapshot.services) + len(ctx.snapshot.tasks) + len(ctx.snapshot.containers) > LARGE
+        self._costs = (self._costs[1], time.thread_time() - cpu if is_large else 0.0)
         if _log.isEnabledFor(logging.DEBUG):
             changed = "everything" if changes is None else f"{len(changes.keys)} objects, {changes.events} events"
             _log.debug("frame %d: %s in %.0f ms", self.frames, changed, (time.perf_counter() - started) * 1000)
@@ -182,7 +197,7 @@ class Bridge:
         if self._next is None or due < self._due:
             if self._next is not None:
                 self._next.cancel()
-            self._next, self._due = loop.call_at(due, self.flush), due
+            self._next, self._due = loop.call_at(due, self._flush_between_keys), due
 
     def _schedule_tick(self) -> None:
         self._tick_next = asyncio.get_running_loop().call_later(self._tick_delay, self._on_tick)

@@ -346,6 +346,7 @@ class Collectors:
         images, looked_up = "", False
         with contextlib.suppress(BackendError):
             while True:
+                await self._turns.wait(len(self._tasks))  # nodes that are asked together keep reporting together
                 request, changed = self._sent[node_id] = self._request_to(node_id), asyncio.Event()
                 info = self._info(node_id)
                 if info is None or not info.containerd_store:

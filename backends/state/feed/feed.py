@@ -73,14 +73,14 @@ class Feed:
         engine_count: Callable[[], int] = lambda: 1,
         link: Link | None = None,
         engine_at: Callable[[str], Awaitable[Engine]] | None = None,
-        turn: Callable[[], Awaitable[None]] | None = None,
+        turn: Callable[[bool], Awaitable[None]] | None = None,
     ) -> None:
         """Prepares to monitor one Docker engine. Call ``start`` to connect.
 
         ``engine_count`` returns how many engines dnet-tui monitors; the more there are, the less often each is polled.
         If this engine was already being monitored, as after a failover, pass the last state of its connection as
         ``link``. ``engine_at`` returns a node's engine, which is needed to examine completed tasks. ``turn`` is
-        awaited before each attempt to connect.
+        awaited before each attempt to connect, with ``True``, and before each query that is not urgent.
         """
         self.engine = engine
         self._store, self._clock, self._rand, self._turn = store, clock, rand, turn
@@ -195,7 +195,7 @@ class Feed:
         """Connects to the engine and keeps the snapshot up to date. Raises an error when the connection is lost."""
         self._up_since = None
         if self._turn is not None:
-            await self._turn()
+            await self._turn(True)
         await self.engine.connect()
         info = await self.engine.info()
         self._fetcher.reset()
@@ -243,6 +243,8 @@ class Feed:
 
     async def _run_query(self, query: EngineQuery, broken: asyncio.Future[None]) -> None:
         try:
+            if self._turn is not None and not self.schedule.is_urgent(query):
+                await self._turn(False)
             failure = await self._fetcher.fetch(query)
             if failure is not None:
                 if await self._watchdog.ping():

@@ -268,6 +268,10 @@ class QuerySchedule:
         kind.maybe_urgent = {id for id in kind.maybe_urgent if id not in known or id[:ID_LENGTH] in shown}
         return {*islice(kind.dirty, MAX_IDS_IN_FLOOD), *kind.maybe_urgent}
 
+    def is_urgent(self, query: EngineQuery) -> bool:
+        """Returns whether the user is probably waiting for it. All screens ask for networks, but few list them."""
+        return query.kind is not Kind.NETWORK and self._kinds[query.kind].full_at == NEVER
+
     @property
     def is_one_of_many(self) -> bool:
         return not self.primary and self._engine_count() >= MANY_NODES

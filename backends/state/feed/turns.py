@@ -7,8 +7,10 @@ import time
 
 from backends.state.feed.queries import MANY_NODES
 
-#: Seconds within which an iteration of the event loop counts as idle, and how many busy ones a turn waits for.
-_IDLE_ITERATION, _MAX_SKIPPED = 0.0005, 4
+#: Seconds within which an iteration of the event loop counts as idle.
+_IDLE_ITERATION = 0.0005
+#: How many busy iterations a turn waits for, by whether the work is urgent.
+_MAX_SKIPPED = {True: 4, False: 64}
 
 
 class Turns:
@@ -18,14 +20,14 @@ class Turns:
     """
 
     def __init__(self) -> None:
-        self._lock = asyncio.Lock()
+        self._queues = {is_urgent: asyncio.Lock() for is_urgent in _MAX_SKIPPED}
 
-    async def wait(self, nodes: int) -> None:
+    async def wait(self, nodes: int, is_urgent: bool = True) -> None:
         """Returns at once unless there are many ``nodes``."""
         if nodes < MANY_NODES:
             return
-        async with self._lock:
-            for _ in range(_MAX_SKIPPED):
+        async with self._queues[is_urgent]:
+            for _ in range(_MAX_SKIPPED[is_urgent]):
                 started = time.perf_counter()
                 await asyncio.sleep(0)
                 if time.perf_counter() - started < _IDLE_ITERATION:

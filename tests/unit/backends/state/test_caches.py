@@ -87,6 +87,30 @@ def test_two_clusters_in_turn_rebuild_nothing(rebuilds: list[str]) -> None:
     assert rebuilds == []
 
 
+def test_the_snapshot_on_screen_stays_cached_while_the_feed_moves_on(rebuilds: list[str]) -> None:
+    # GIVEN a snapshot on screen, which the feed has left behind
+    store = cluster()
+    shown = store.snapshot
+
+    def look() -> object:
+        return dict(evaluation.services_health(shown, NOW)), list(map(relations(shown).tasks_of, shown.services))
+
+    def lose_task(number: int) -> None:
+        store.apply([Listing(Kind.TASK, list(store.snapshot.tasks.values())[1:], NOW + number)])
+        evaluation.services_health(store.snapshot, NOW)
+
+    before, _ = look(), look()
+    lose_task(1)
+    look()
+    # WHEN more changes are evaluated
+    for number in range(2, 8):
+        lose_task(number)
+    assert evaluation.services_health(store.snapshot, NOW) != before[0]
+    rebuilds.clear()
+    # THEN the screen gets the same answers, without any work
+    assert (look(), rebuilds) == (before, [])
+
+
 def test_a_change_regroups_only_its_object_while_another_cluster_is_in_use(monkeypatch: pytest.MonkeyPatch) -> None:
     # GIVEN two indexed clusters, and no way to scan a mapping for changes
     stores = cluster(), cluster()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace as snapshot_with
 from types import MappingProxyType
 from typing import Any
@@ -39,7 +40,7 @@ from backends.model import (
 from backends.state.addresses import pool_size
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Listing
-from backends.state.grouping import Grouping, Memo
+from backends.state.grouping import Grouping, Memo, replaced
 from backends.state.relations import relations
 
 N = "node-1"
@@ -303,6 +304,22 @@ def test_groupings_follow_any_map(sources: list[dict[str, tuple[str, int]]]) -> 
         for name in "xyz":
             assert grouping.of(s, name) == tuple(sorted(v for v in source.values() if v[0] == name))
             assert len(grouping.ids(s, name)) == sum(1 for v in source.values() if v[0] == name)
+
+
+@given(st.lists(maps | st.integers(0, 8), max_size=25))
+def test_groupings_answer_for_older_snapshots_in_any_order(steps: list[dict[str, tuple[str, int]] | int]) -> None:
+    grouping: Grouping[tuple[str, int]] = Grouping("tasks", lambda v: (v[0],), lambda v: v)
+    history = [Snapshot()]
+    for step in steps:
+        if isinstance(step, dict):  # the feed applies a change
+            old = history[-1]
+            history.append(new := snapshot_with(old, tasks={**dict(list(old.tasks.items())[1:]), **step}))
+            replaced(old, old.tasks, new.tasks, {*list(old.tasks)[:1], *step})
+            continue
+        for s in (history[step % len(history)], history[-1], history[step % len(history)]):
+            for name in "xyz":
+                assert grouping.of(s, name) == tuple(sorted(v for v in s.tasks.values() if v[0] == name))
+        assert grouping.sizes(s) == Counter(v[0] for v in s.tasks.values())
 
 
 def test_a_memo_is_built_again_when_an_input_or_the_tick_changes() -> None:

@@ -10,7 +10,7 @@ import pytest
 
 from backends.model import EMPTY, Changes, Key, Kind
 from backends.nodes.cluster_api import Cluster
-from tui.views.bridge import BURST, DEBOUNCE, FLOOD, INTERVAL, STORM_INTERVAL, Bridge, Frame
+from tui.views.bridge import BURST, DEBOUNCE, FLOOD, INTERVAL, KEY_PAUSE, STORM_INTERVAL, Bridge, Frame
 from tui.views.render import RenderContext
 
 
@@ -184,3 +184,18 @@ def test_costly_frames_are_spaced_out_only_in_a_large_swarm(harness: Harness, mo
         harness.change()
         harness.loop.advance(0.01)
     assert len(harness.frames) in frames
+
+
+@pytest.mark.parametrize(("large", "frames"), [(-1, range(4, 7)), (0, range(50, 60))])
+def test_costly_frames_wait_for_a_pause_in_the_keys(harness: Harness, monkeypatch, large, frames) -> None:
+    # GIVEN frames that take 20 ms each, and a held key
+    monkeypatch.setattr("tui.views.bridge.LARGE", large)
+    monkeypatch.setattr("tui.views.bridge.time.thread_time", lambda: 0.02 * len(harness.frames))
+    for _ in range(1000):
+        harness.bridge.on_key()
+        harness.change()
+        harness.loop.advance(0.01)
+    assert len(harness.frames) in frames
+    # WHEN the key is released, THEN the last changes follow
+    harness.loop.advance(KEY_PAUSE)
+    assert not harness.bridge._pending
