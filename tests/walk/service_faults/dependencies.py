@@ -154,7 +154,8 @@ FAULTS = {
     ),
     "second-alias": ServiceFault(
         f"{NET} {XDB} --network name=xnet,alias=store $BOX; "
-        "app --network xnet $BOX sh -c 'wget -qO- store $(echo bbdx | rev) && sleep 999'",
+        # With `store` first, a task could reach for the server that the fix is stopping, and hang as if it were well.
+        "app --network xnet $BOX sh -c 'wget -qO- $(echo bbdx | rev) store && sleep 999'",
         "unknown-name",
         "alias=store,alias=xdbb",
     ),
