@@ -1,6 +1,7 @@
 """``python -m screenshots.make [NAME …]``: saves each screen as SVG and, if DejaVu is installed, as PNG.
 
-The demo cluster is frozen at 14:32:07, so ages are reproducible. Metrics and measured durations vary between runs.
+The demo cluster is frozen at 14:32:07, so ages and metrics are reproducible. What still varies: measured durations,
+traffic counts, and the order of events that several nodes report at the same instant.
 """
 
 from __future__ import annotations
@@ -19,7 +20,12 @@ time.tzset()
 from backends.demo.ip_routes import DemoRoutes  # noqa: E402
 from backends.demo.joining import FakeHostConnector  # noqa: E402
 from backends.demo.launch import DemoCluster, DemoTransport  # noqa: E402
+from backends.demo.metrics import FakeCollector, load_report  # noqa: E402
+from backends.demo.world import World  # noqa: E402
 from backends.engine.client import SdkEngine  # noqa: E402 - the time zone must be set first
+from backends.model.api import ExecSession  # noqa: E402
+from backends.model.node_reports import LoadReport  # noqa: E402
+from backends.state.data.problems import with_data  # noqa: E402
 from backends.state.feed.clock import SystemClock  # noqa: E402
 from screenshots.cells import fonts, save_png  # noqa: E402
 from tests.fake import ThreadedFakeServer  # noqa: E402
@@ -146,12 +152,31 @@ class Contexts:
         return ColorMode()
 
 
+class SteadyCollector(FakeCollector):
+    """Sends the same samples in every run, all at once. Later ones repeat the last time, and so are ignored."""
+
+    SAMPLES, _sent = 14, 0
+
+    async def read(self) -> bytes:
+        if self._sent < self.SAMPLES and self._request.load:
+            self._round = 0  # the first round has no pause
+        return await super().read()
+
+    def _load(self, world: World) -> LoadReport:
+        self._sent = min(self._sent + 1, self.SAMPLES)
+        return load_report(world, self._node_id, 2.0 * self._sent, self._request.load, self._cpu_times)
+
+
 class SharedTransport(DemoTransport):
     """Connects to a demo server that all screenshots share."""
 
     def __init__(self, server: ThreadedFakeServer) -> None:
         super().__init__(SCENE)
         self._server = server
+
+    def program(self, node_id: str, command: str) -> ExecSession:
+        program = super().program(node_id, command)
+        return SteadyCollector(program._server, node_id) if isinstance(program, FakeCollector) else program
 
     async def close(self) -> None:
         """Leaves the server running."""
@@ -188,7 +213,7 @@ async def take(shot: Shot, server: ThreadedFakeServer, now: float) -> None:
 
     *others, first = shot.contexts
     app = DnetApp(
-        session(first),
+        shown := session(first),
         Contexts(session, shot.name.startswith("dock")),
         Keymap(ACTIONS),
         start=Location(shot.view),
@@ -197,6 +222,9 @@ async def take(shot: Shot, server: ThreadedFakeServer, now: float) -> None:
     )
     async with app.run_test(size=shot.size) as pilot:
         await _settle(app, pilot)
+        # The cluster reads this by itself, but on a timer that a screenshot may or may not outlast.
+        writers = [service.id for service in with_data(shown.cluster.snapshot)]
+        await shown.cluster.read_storage(shown.cluster.snapshot.nodes, writers, connects=False)
         for key in shot.keys:
             await pilot.press(key)
         await _settle(app, pilot)
