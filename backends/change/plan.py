@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import dataclass, field, fields, replace
 from enum import IntEnum
-from typing import Any, Self
+from functools import partial
+from typing import Any, Self, TypeVar
 
 from backends.change.check_values import check_values
 from backends.change.cli.environment import CommandEnvironment
@@ -41,6 +42,8 @@ from backends.model.ip_routes import SubnetRoute
 from backends.model.spec import Spec, as_object
 from backends.util.quoting import command_line
 from backends.util.redaction import HIDDEN, NO_SECRETS, masked, secrets_of
+
+_Summary = TypeVar("_Summary", bound=PlanSummary)
 
 
 class ConfirmationLevel(IntEnum):
@@ -303,6 +306,16 @@ async def plan_of(
     return preview(compiled.request, inspector.snapshot, compiled, env=env, undo=undo)
 
 
+def with_warnings(
+    plan: _Summary, effects: Sequence[PredictedEffect], *, moves: bool = True, from_file: bool = False
+) -> _Summary:
+    """Puts the warnings about ``effects`` before a plan's own losses and cautions."""
+    lost = [effect for effect in effects if effect.risk_level is RiskLevel.LOSES]
+    rest = [effect for effect in effects if effect.risk_level is not RiskLevel.LOSES]
+    worded = partial(summary.warnings, moves=moves, from_file=from_file)
+    return replace(plan, losses=(*worded(lost), *plan.losses), cautions=(*worded(rest, lost), *plan.cautions))
+
+
 def preview(
     request: Request,
     snapshot: Snapshot,
@@ -355,7 +368,7 @@ def preview(
     cautions = (*description.cautions, *(text for pair in pairs for text in unregistered_aliases(*pair, snapshot)))
     description = replace(description, facts=tuple(facts), cautions=cautions, asides=asides)
     return Plan.of(
-        summary.with_warnings(description, effects, moves=not has_table, from_file=isinstance(request, StackDeploy)),
+        with_warnings(description, effects, moves=not has_table, from_file=isinstance(request, StackDeploy)),
         request=request,
         command=" ".join((render(request), *description.script_flags)),
         findings=tuple(dict.fromkeys(findings)),

@@ -4,16 +4,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
-from functools import partial
-from typing import TypeVar
 
-from backends.change.effects import Action, PredictedEffect, RiskLevel
-from backends.change.plan_summary import PlanSummary
+from backends.change.effects import Action, PredictedEffect
 from backends.change.predict.data_warnings import data_warnings
 from backends.util.wording import listing, plural
 
-_Summary = TypeVar("_Summary", bound=PlanSummary)
 _TASK_VERBS = {
     Action.STOP: "stop",
     Action.REPLACE: "restart",
@@ -72,16 +67,6 @@ def when_deleted(volume: PredictedEffect) -> str:
     if volume.delayed:
         return "Swarm deletes it later"
     return "deleted" if volume.certain else "may be deleted"
-
-
-def with_warnings(
-    plan: _Summary, effects: Sequence[PredictedEffect], *, moves: bool = True, from_file: bool = False
-) -> _Summary:
-    """Puts the ``warnings`` about ``effects`` before a plan's own losses and cautions."""
-    lost = [effect for effect in effects if effect.risk_level is RiskLevel.LOSES]
-    rest = [effect for effect in effects if effect.risk_level is not RiskLevel.LOSES]
-    worded = partial(warnings, moves=moves, from_file=from_file)
-    return replace(plan, losses=(*worded(lost), *plan.losses), cautions=(*worded(rest, lost), *plan.cautions))
 
 
 def warnings(

@@ -10,9 +10,8 @@ from backends.change.cli.flag_error import FlagError
 from backends.change.cli.flags import OptionSet
 from backends.change.diagnostic import format_diagnostic
 from backends.change.network.requests import NetworkRemove
-from backends.change.plan import Plan
+from backends.change.plan import Plan, with_warnings
 from backends.change.plan_summary import AtomicSequence
-from backends.change.predict.summary import with_warnings
 from backends.change.request import Request, render
 from backends.change.run.batch import Batch, apply_part, prepare_all, with_step_prefix
 from backends.change.run.bound import Prepared

@@ -10,9 +10,8 @@ from backends.change.cli.flag_error import BadCommand, FlagError
 from backends.change.data.verbs import DataCreate
 from backends.change.effects import Action
 from backends.change.network_survey import survey
-from backends.change.plan import Plan
+from backends.change.plan import Plan, with_warnings
 from backends.change.predict.drain import Drain
-from backends.change.predict.summary import with_warnings
 from backends.change.prediction import predicted
 from backends.change.request import Request, RequestSequence, knowing
 from backends.change.run.bound import Bound, Prepared

@@ -17,8 +17,7 @@ from backends.change.cli.credentials import ANONYMOUS
 from backends.change.cli.flag_error import BadCommand
 from backends.change.diagnostic import DiagnosticLevel, format_diagnostic
 from backends.change.effects import Action
-from backends.change.plan import ConfirmationLevel, Plan
-from backends.change.predict.summary import with_warnings
+from backends.change.plan import ConfirmationLevel, Plan, with_warnings
 from backends.change.run.bound import Prepared, removed_message
 from backends.change.run.changer import Changer, ProgressCallback
 from backends.change.run.journal import ChangeStatus, JournalEntry, new_entry
