@@ -13,6 +13,7 @@ from backends.nodes.cluster_api import Cluster
 from backends.nodes.unprompted import unprompted_engine
 from backends.state.data.problems import data_problems, with_data
 from backends.state.data.uses import SERVICES
+from backends.state.evaluation import tasks_read
 from backends.state.feed.task_polls import MAX_SERVICES
 from backends.state.fold.inputs import Listing, Scope
 from backends.state.fresh_tasks import fetch_tasks
@@ -98,7 +99,7 @@ async def watch_data(cluster: Cluster) -> None:
             continue
         # No event tells of a crash on a node that is not connected. Large swarms rely on the replica counts for that.
         oldest = now - _MAX_AGE if len(writers) <= MAX_SERVICES else 0.0
-        due = [w.id for w in writers if max(s.tasks_of.get(w.id, 0.0), s.listed.get(Kind.TASK, 0.0)) <= oldest]
+        due = [w.id for w in writers if tasks_read(w.id, s) <= oldest]
         connected, read = _connected(s), {key: at for key, at in read.items() if at > now - _MAX_AGE}
         wanted = {(id, problem.subject) for problem in data_problems(s) for id in problem.nodes_to_ask(s) & connected}
         if (new := wanted - read.keys()) or due:

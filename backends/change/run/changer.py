@@ -173,8 +173,8 @@ class Changer:
             snapshot = await self._with_aliases(request, await self._seen_from_node(snapshot))
         else:
             snapshot = await self._relist(request)
-        changes_tasks = Kind.TASK in verb_of(request).needs and snapshot.is_manager
-        return await _with_history_limit(snapshot, self.engine) if changes_tasks else snapshot
+        needs_settings = snapshot.is_manager and not verb_of(request).needs.isdisjoint((Kind.TASK, Kind.SWARM))
+        return await _with_swarm_settings(snapshot, self.engine) if needs_settings else snapshot
 
     async def _relist(self, request: Request) -> Snapshot:
         """Returns a snapshot with fresh copies of the objects that a docker command needs.
@@ -196,7 +196,7 @@ class Changer:
         # A swarm that is being initialized, or reinitialized without quorum, cannot be queried.
         is_init = verb_of(request).name == "swarm init"
         kinds = [Kind.NETWORK] + ([Kind.NODE, Kind.SERVICE] if snapshot.is_manager and not is_init else [])
-        more = {kind for kind, _ in named_objects(request)} | verb_of(request).needs
+        more = {kind for kind, _ in named_objects(request)} | verb_of(request).needs - {Kind.SWARM}
         of_services = Kind.SERVICE in more
         more -= {Kind.TASK} if of_services else set()
         kinds += [kind for kind in sorted(more) if kind not in kinds and (snapshot.is_manager or kind in LOCAL_KINDS)]
@@ -230,7 +230,7 @@ class Changer:
         manager = self.cluster.engine
         services = {s.id: s for s in await manager.list(Kind.SERVICE, {"id": ids}) if isinstance(s, Service)}
         snapshot = replace(snapshot, services={**snapshot.services, **services})
-        return await _with_history_limit(await with_fresh_tasks(manager, snapshot, ids), manager)
+        return await _with_swarm_settings(await with_fresh_tasks(manager, snapshot, ids), manager)
 
     async def _with_other_tasks(self, snapshot: Snapshot) -> Snapshot:
         """Returns a copy of ``snapshot`` with the current tasks of all services that reserve CPU, memory or host ports.
@@ -249,7 +249,7 @@ class Changer:
                 services={s.id: s for s in services if isinstance(s, Service) and not is_relay(s.name, s.labels)},
             )
         ids = affected_services(snapshot)
-        return await _with_history_limit(await with_fresh_tasks(manager, snapshot, ids), manager) if ids else snapshot
+        return await _with_swarm_settings(await with_fresh_tasks(manager, snapshot, ids), manager) if ids else snapshot
 
     async def _with_tasks(self, request: Request, snapshot: Snapshot, at: float) -> Snapshot:
         """Returns ``snapshot`` plus the current tasks of the services that the docker command ``request`` changes."""
@@ -673,11 +673,8 @@ class Changer:
             self.journal.append(entry.ended(result.status, result.message, result.seconds))
 
 
-async def _with_history_limit(snapshot: Snapshot, manager: Engine) -> Snapshot:
-    """Returns the snapshot with freshly fetched swarm settings, to get the current ``--task-history-limit``.
-
-    The limit is needed to predict which old tasks Swarm deletes when it creates a new one.
-    """
+async def _with_swarm_settings(snapshot: Snapshot, manager: Engine) -> Snapshot:
+    """Fetches the swarm's settings. Its ``--task-history-limit`` decides which old tasks a new one deletes."""
     return replace(snapshot, swarm=await manager.swarm())
 
 

@@ -65,7 +65,15 @@ VERBS = (
         **_OWN,
         done="left",
     ),
-    Verb(SwarmUpdate, compile.update, plan.update, check=check.settings, fetch_output=output.update, done="updated"),
+    Verb(
+        SwarmUpdate,
+        compile.update,
+        plan.update,
+        check=check.settings,
+        needs=frozenset({Kind.SWARM}),
+        fetch_output=output.update,
+        done="updated",
+    ),
     Verb(
         SwarmJoinToken,
         compile.join_token,

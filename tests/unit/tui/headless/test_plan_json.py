@@ -161,3 +161,12 @@ def test_do_prints_json_if_nothing_was_sent(line: str, code: int) -> None:
 def test_json_flag_of_a_container_command_is_not_ours() -> None:
     done = on_demo("--readonly do -- docker service create nginx serve --json")
     assert (done.returncode != 0, done.stdout) == (True, "")
+
+
+@pytest.mark.parametrize(
+    ("flag", "expected"), [("false", "no longer need the unlock key"), ("true", "no task restarts")]
+)
+def test_a_plan_knows_that_autolock_is_on(flag: str, expected: str) -> None:
+    argv = [sys.executable, "-m", "tui", "--demo", "plan", "--", "swarm", "update", f"--autolock={flag}"]
+    done = subprocess.run(argv, capture_output=True, text=True, timeout=120, cwd=Path(__file__).parents[4])
+    assert expected in done.stdout
