@@ -160,6 +160,8 @@ def _cleaned(row: Line) -> tuple[Line, int]:
 
 
 def _cut(spans: Line, cells: int, truncate: Truncation) -> Line:
+    if not spans:  # ``cells`` is negative
+        return ()
     if len(spans) == 1:
         return ((cut_text(spans[0][0], cells, truncate), spans[0][1]),)
     whole = "".join([text for text, _ in spans])
@@ -285,7 +287,7 @@ def wrapped(text: str, cells: int, style: str = "", *, limit: int = 0) -> list[L
 
 def chop_line(row: Line, cells: int) -> list[Line]:
     """Splits a clean line every ``cells`` columns. Unlike ``wrap_line``, it keeps all spaces, such as a cursor."""
-    ends = accumulate(map(len, chop_cells("".join(text for text, _ in row), cells)), initial=0)
+    ends = accumulate(map(len, chop_cells("".join(text for text, _ in row), max(cells, 1))), initial=0)
     return [_slice(row, start, end) for start, end in pairwise(ends)]
 
 

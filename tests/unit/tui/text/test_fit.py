@@ -7,7 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tui.text.clean import clean, is_simple
-from tui.text.fit import cut_line, fit, image_text, line_width, width, without_head, wrap, wrap_line
+from tui.text.fit import chop_line, cut_line, fit, image_text, line_width, width, without_head, wrap, wrap_line
 from tui.text.names import shorten_name
 from tui.text.span import Line
 
@@ -27,6 +27,16 @@ def test_fitted_text_takes_exactly_its_cells(text: str, cells: int, align: str, 
 def test_fitted_lines_take_exactly_their_cells(row: Line, cells: int, align: str, cut: str) -> None:
     # WHEN any line is fitted THEN it takes the cells it was given
     assert line_width(fit(row, cells, align, cut)) == cells  # type: ignore[call-overload]
+
+
+@settings(deadline=None)
+@given(LINES, st.integers(-9, 0), st.sampled_from("rlmw"))
+def test_no_room_is_no_error(row: Line, cells: int, cut: str) -> None:
+    # WHEN borders and margins take more cells than the terminal has THEN nothing is left of a line
+    assert line_width(fit(row, cells, "l", cut)) == line_width(cut_line(row, cells, cut)) == 0  # type: ignore[call-overload]
+    # AND wrapping ends
+    text = "".join(text for text, _ in row)
+    assert max(map(len, (chop_line(row, cells), wrap_line(row, cells), wrap(text, cells)))) <= len(clean(text)) + 1
 
 
 @pytest.mark.parametrize(
