@@ -14,7 +14,7 @@ from tui.actions.line.context import LineContext, ParsedCommand, kinds_of, refus
 from tui.actions.line.docker_lines import NOUNS, separate
 from tui.actions.line.own_lines import OWN_LINE, spelled_out, without_script_flags
 from tui.actions.spec import ActionSpec, ChangeLines
-from tui.views.details.objects import MaybeElsewhere, find, message_of
+from tui.views.details.objects import MaybeElsewhere, find, message_of, services_shortened_to
 
 #: Start of a line that may be a docker command; others are not parsed as one.
 _DOCKER = re.compile(rf"(?:[$#]\s+)?(?:sudo\b|docker\b|(?:{'|'.join(NOUNS)})\s+[a-z])")
@@ -58,12 +58,26 @@ def change_line(line: str, line_ctx: LineContext) -> ParsedCommand | str | None:
     context = line_ctx.context(change.targets, (*change.lines, typed))
     if refused := refusal(action, context):
         return refused
+    if short := _short_service_name(line, line_ctx):
+        return f"No service named {short}."  # ``parse`` then tries its full name
     previews = [changing.preview_line(command, line_ctx.snapshot) for command in change.lines]
     invalid = next((preview for preview in previews if preview.invalid), None)
     if invalid is not None:
         return invalid.text
     text = " ".join(preview.text for preview in previews)
     return ParsedCommand(action, context, text if action is changing.LINE else f"Dry run: {text}")
+
+
+def _short_service_name(line: str, line_ctx: LineContext) -> str:
+    """Finds ``api`` for ``shop_api`` in a command like ``move``, whose preview does not look up its services."""
+    if not OWN_LINE.match(line) or isinstance(request := changing.request_of(line), tuple):
+        return ""
+    from backends.change.run.bound import named_objects
+
+    objects, snapshot = named_objects(request), line_ctx.snapshot
+    if any(service.stack in request.arguments[:1] for service in snapshot.services.values()):
+        return ""  # its services are named within that stack
+    return next((name for kind, name in objects if kind is Kind.SERVICE and services_shortened_to(snapshot, name)), "")
 
 
 def _revisions(name: str, line_ctx: LineContext) -> ParsedCommand | str | None:

@@ -467,6 +467,9 @@ def with_stacks(scope: str = "") -> LineContext:
         ("live", "scale api=2 redis=3", "scale live_api=2 live_redis=3"),
         ("", "image redis redis:7", "image live_redis redis:7"),
         ("live", "logs web", ""),
+        ("", "move redis worker-1", "move live_redis worker-1"),
+        ("test", "rebalance api", "rebalance test_api"),
+        ("", "dnet-tui update-images live redis", ""),
     ],
 )
 def test_short_names_are_completed_unless_a_service_has_that_name(scope: str, text: str, full: str) -> None:
