@@ -211,7 +211,7 @@ async def test_logs_unreachable_for_the_manager_are_read_from_the_node() -> None
         await pilot.press("up", "l")
         # THEN its lines are there, under the name of the task, and the log says where they come from
         await until(pilot, shows(app, "web.2 worker-1   from its engine"))
-        assert "worker-1: reading directly from its engine, the manager cannot reach it" in screen_text(app)
+        assert "worker-1: reading directly from its engine, the service log lacks this node" in screen_text(app)
         assert "● following" in screen_text(app)
 
 

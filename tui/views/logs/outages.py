@@ -80,7 +80,7 @@ class Outages:
             self._closed.append(gap)
         if direct and node_id not in self._direct:
             self._direct.add(node_id)
-            self._buffer.add_note(f"{name}: reading directly from its engine, the manager cannot reach it")
+            self._buffer.add_note(f"{name}: reading directly from its engine, the service log lacks this node")
         elif not direct:
             self._direct.discard(node_id)
 

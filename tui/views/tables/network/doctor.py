@@ -69,7 +69,9 @@ class DoctorResult(Value, frozen=True, kw_only=True):
         if checks := report.port_checks:
             passed = sum(result == "ok" for result in checks.values())
             text = f"{passed} of {plural(len(checks), 'port check')} passed"
-            rows.append(DoctorRow("ports", text, "check" if passed == len(checks) else "fail"))
+            symbol = "check" if passed == len(checks) else "fail" if report.faults else "look"
+            text += "; the failures were not confirmed" * (symbol == "look")
+            rows.append(DoctorRow("ports", text, symbol))
         if report.passed:
             rows.append(DoctorRow("passed", f"{plural(len(report.passed), 'check')} passed", "check"))
         rows.append(DoctorRow("history", self._history_summary(), "ended"))
