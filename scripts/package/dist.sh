@@ -77,8 +77,10 @@ make_deb() {
   cp -a "$folder/dnet-tui" "$folder/python" $root/usr/lib/dnet-tui/
   cp -a "$folder/share" $root/usr/
   ln -s ../lib/dnet-tui/dnet-tui $root/usr/bin/dnet-tui
-  # No maintainer script enables it.
   install -D -m 644 -t $root/usr/lib/systemd/system $here/dnet-tui-record@.service
+  # systemd must reread the unit, but nothing enables or restarts it.
+  printf '#!/bin/sh\n[ ! -d /run/systemd/system ] || systemctl daemon-reload || true\n' | install /dev/stdin $root/DEBIAN/postinst
+  cp $root/DEBIAN/postinst $root/DEBIAN/postrm
   gzip -9n $root/usr/share/man/man1/dnet-tui.1
   # Slim systems drop all of /usr/share/doc but this file.
   (cd $root/usr/share/doc/dnet-tui && cat LICENSE licenses.txt >copyright && rm LICENSE licenses.txt)
