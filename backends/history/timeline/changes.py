@@ -250,4 +250,6 @@ def _applied(past: Past) -> Iterator[JournalEntry]:
     for entry in past.sources.journal:
         is_applied = entry.partial or entry.outcome not in _NOT_APPLIED
         if is_applied and not entry.is_relay and entry.belongs_to(past.snapshot):
+            if entry.outcome == ChangeStatus.ACCEPTED:
+                entry = dataclasses.replace(entry, detail="in progress", seconds=max(0.0, past.now - entry.time))
             yield entry

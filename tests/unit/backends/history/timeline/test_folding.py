@@ -338,6 +338,17 @@ def test_the_journal_counts_only_what_was_applied_to_this_swarm() -> None:
     ]
 
 
+def test_a_command_that_is_still_watched_is_not_listed_beside_its_update() -> None:
+    entry = JournalEntry(
+        1995, "default", "docker service update db", "taken", "Done.", swarm="swarm", objects=("service/db",)
+    )
+    update = event(2000, "service", "update", "db", image_old="db:1", image_new="db:2")
+
+    (incident,) = fold(services=(replace(DB, updated=2000),), manager=node(update), journal=(entry,)).incidents
+
+    assert "docker service update db (in progress)" in [seen.text for seen in incident.evidence]
+
+
 def test_a_restart_of_the_only_manager_is_no_change_of_the_leader() -> None:
     logged = {
         2000: "msg=\"Processing signal 'terminated'\"",
