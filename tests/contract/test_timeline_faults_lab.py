@@ -137,6 +137,7 @@ def test_a_deploy_with_dnet_tui_is_one_incident_with_its_revision_and_command(sw
 @slow
 def test_an_engine_restart_and_a_cut_cable(swarm: Lab) -> None:
     # GIVEN
+    time.sleep(FIRST_START)  # so that the restart is not taken for the first start
     started, worker = time.time(), swarm.nodes["worker"]
     worker.restart_engine()
     until(lambda: states(swarm, "db")[1:] and states(swarm, "db")[-1] == "running", "db again")

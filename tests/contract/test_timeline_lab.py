@@ -22,6 +22,8 @@ from tests.lab.relay import as_ops, slow
 from tests.lab.spec import REPOSITORY
 
 pytestmark = pytest.mark.lab
+#: Keeps journalctl from inheriting the capability that ``as_ops`` may add for Python (PR_CAP_AMBIENT_CLEAR_ALL).
+_UNPRIVILEGED = "import ctypes, sys, tui.app.cli; ctypes.CDLL(None).prctl(47, 4, 0, 0, 0); sys.exit(tui.app.cli.main())"
 
 
 @dataclass
@@ -64,6 +66,8 @@ def timeline(node: LabNode, since: float, *args: str, user: str = "root") -> Rep
         argv = [
             word.replace("ops", user) if word == "ops" or word.endswith(("=ops", "/ops")) else word for word in argv
         ]
+        at = argv.index("tui.app.cli")
+        argv[at - 1 : at + 1] = ["-c", _UNPRIVILEGED]
     done = subprocess.run(argv, capture_output=True, text=True, timeout=150)
     assert done.returncode in (0, 3), done.stderr
     return Report(done.stdout, done.returncode)

@@ -338,8 +338,6 @@ def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
     """
     sources, node, name = past.read[node_id], past.nodes.get(node_id), past.node_name(node_id)
     joined = (past.swarm_time(node.created) if node is not None else None) or -math.inf
-    if sources.first_start is not None:
-        joined = max(joined, past.local_time(sources.first_start, node_id) + FIRST_START)
     boots = [line.observation for line in past.logged_on(Topic.BOOT, node_id)]
     if (host := past.host(node_id)) is not None and host.boot is not None:
         at = past.local_time(host.boot, node_id)
@@ -356,6 +354,9 @@ def _restarts(past: Past, node_id: str) -> Iterator[Episode]:
     starts += _unlogged_starts(past, node_id, stops, starts)
     steps = [(run[0].at, "boot", run) for run in _distinct_boots(boots, starts)]
     steps += [(seen.at, step, [seen]) for step, group in (("start", starts), ("stop", stops)) for seen in group]
+    if sources.first_start is not None:
+        first = past.local_time(sources.first_start, node_id)
+        joined = max(joined, first, *(at for at, step, _ in steps if step != "stop" and at <= first + FIRST_START))
     current: Episode | None = None
     for at, step, evidence in sorted((step for step in steps if step[0] > joined), key=lambda step: step[0]):
         is_booting = current is not None and current.kind is IncidentKind.NODE_REBOOTED

@@ -349,6 +349,14 @@ def test_a_command_that_is_still_watched_is_not_listed_beside_its_update() -> No
     assert "docker service update db (in progress)" in [seen.text for seen in incident.evidence]
 
 
+def test_a_shutdown_soon_after_the_first_start_is_clean() -> None:
+    logged = {2000: 'msg="Starting up"', 2004: "msg=\"Processing signal 'terminated'\"", 2008: 'msg="Starting up"'}
+
+    (incident,) = fold(worker=node(engine=logged, first_start=2000.5, engine_start=2008.5)).incidents
+
+    assert incident.cause == "it was told to shut down"
+
+
 def test_a_restart_of_the_only_manager_is_no_change_of_the_leader() -> None:
     logged = {
         2000: "msg=\"Processing signal 'terminated'\"",
