@@ -31,3 +31,27 @@ async def test_frozen_objects_are_swept_only_when_no_key_was_pressed(monkeypatch
     assert calls[2:] == ["unfreeze", "freeze"]
     objects.stop()
     assert not collector.callbacks
+
+
+async def test_keys_cannot_put_off_the_sweep_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
+    collected = asyncio.Event()
+    idle = dict.fromkeys(("unfreeze", "freeze", "enable"), lambda: None)
+    collector = SimpleNamespace(**idle, collect=collected.set, callbacks=[])
+    for name, value in {
+        "gc": collector,
+        "SLOW": -1.0,
+        "SWEEP_DELAY": 0.0,
+        "_IDLE": 600.0,
+        "_LONGEST_WAIT": 0.0,
+    }.items():
+        monkeypatch.setattr(heap, name, value)
+    objects = heap.Heap()
+    objects.start()
+    # WHEN objects are frozen, and the user never pauses
+    objects.on_key()
+    for phase in ("start", "stop"):
+        collector.callbacks[0](phase, {})
+    # THEN they are scanned all the same
+    async with asyncio.timeout(30):
+        await collected.wait()
+    objects.stop()

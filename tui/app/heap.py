@@ -12,13 +12,15 @@ RELEASE_DELAY = 2.0
 SLOW = 0.01
 #: Frozen objects may become garbage, so all are scanned this many seconds later, once no key was pressed for a while.
 SWEEP_DELAY, _IDLE = 600.0, 10.0
+#: Seconds for which keys can put off that scan. Using the app is what makes the garbage.
+_LONGEST_WAIT = 300.0
 
 
 class Heap:
     def __init__(self) -> None:
         self._sweep_timer: asyncio.TimerHandle | None = None
         self._may_freeze = True
-        self._started = self._last_key = 0.0
+        self._started = self._last_key = self._sweep_by = 0.0
 
     def start(self) -> None:
         """Freezes the objects of start-up, and enables the collector."""
@@ -56,6 +58,7 @@ class Heap:
         if self._may_freeze:
             gc.freeze()
             if self._sweep_timer is None:
+                self._sweep_by = time.monotonic() + SWEEP_DELAY + _LONGEST_WAIT
                 self._sweep_in(SWEEP_DELAY)
 
     def _sweep_in(self, seconds: float) -> None:
@@ -64,7 +67,8 @@ class Heap:
         self._sweep_timer = asyncio.get_running_loop().call_later(seconds, self._sweep)
 
     def _sweep(self) -> None:
-        if self._may_freeze and time.monotonic() - self._last_key < _IDLE:
+        now = time.monotonic()
+        if self._may_freeze and now - self._last_key < _IDLE and now < self._sweep_by:
             self._sweep_in(_IDLE)
             return
         if self._may_freeze:
