@@ -21,7 +21,10 @@ import yaml
 
 from backends.change.cli.image_reference import with_tag
 from backends.change.cli.numbers import show_cpus, show_duration, show_size
+from backends.change.stack.holding import holder, released
 from backends.change.stack.interpolation import escaped
+from backends.change.stack.stopping import started
+from backends.change.stack.surging import own_spec
 from backends.change.steps import Recorder, segment
 from backends.model import STACK_LABEL
 from backends.model.base import PINNED_LABEL
@@ -117,7 +120,8 @@ def export_stack(
     writer = _Writer(stack, {network["Id"]: network for network in networks}, objects, swarm or {})
     # Services that have the stack's prefix come first, and so keep their keys.
     for spec in sorted(specs, key=lambda spec: (not spec["Name"].startswith(f"{stack}_"), spec["Name"])):
-        writer.add_service(copy.deepcopy(spec))
+        # Without what a running drain, move or backup has changed for a moment.
+        writer.add_service(copy.deepcopy(own_spec(started(released(spec)) if holder(spec) else spec)))
     file = escaped({"version": f"3.{writer.version}", **_without_empty(writer.sections)})
     comments = [
         command_line("docker stack deploy --resolve-image changed -c FILE", stack),

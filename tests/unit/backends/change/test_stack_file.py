@@ -20,9 +20,11 @@ from backends.change.stack.compose_file import (
     variable_warnings,
 )
 from backends.change.stack.export import ExportedStack, export_stack
+from backends.change.stack.holding import held
 from backends.change.stack.last_deploy import deploy_record, load_deploy, save_deploy
 from backends.change.stack.reconcile import reconciled_spec
 from backends.change.stack.stopping import stopped
+from backends.change.stack.surging import confined, surged
 
 FILE = ComposeFile(
     "/srv/shop/compose.yaml",
@@ -358,6 +360,12 @@ def test_failed_export_leaves_no_file(tmp_path):
 def _export_with(**fields: Any) -> ExportedStack:
     spec = _with(STORED, Configs=None, **fields)
     return export_stack("shop", [spec], [{"Id": "n1", "Name": "front"}], [])
+
+
+def test_an_export_leaves_out_temporary_changes() -> None:
+    spec, networks = _with(STORED, Configs=None), [{"Id": "n1", "Name": "front"}]
+    for changed in (surged(spec, 1), confined(spec, ["a"], ["a", "b"], 1), held(spec, "backup", ["a"], ["a", "b"])):
+        assert export_stack("shop", [changed], networks, []) == _export_with()
 
 
 def test_volumes_get_distinct_plain_keys() -> None:
