@@ -110,7 +110,7 @@ def did_you_mean(name: str, candidates: Iterable[str]) -> str:
     Returns an empty string if there are no candidates.
     """
     names = sorted(set(candidates))
-    near = closest(name, names)
+    near = next((full for full in names if full.endswith(f"_{name}")), "") or closest(name, names)
     return f"did you mean {near}?" if near else f"available: {listing(names, 6)}" if names else ""
 
 

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field, replace
 from types import MappingProxyType
 from typing import Any
 
+from backends.change.cli.flag_error import did_you_mean
 from backends.change.cli.flags import Source
 from backends.change.effects import Action
 from backends.change.names import find
@@ -101,6 +102,14 @@ def bind(request: Request, snapshot: Snapshot) -> Bound:
     """Maps each object that a docker command names, such as the service ``web``, to its current ID."""
     ids = {target: bind_one(target, snapshot) for target in named_objects(request)}
     return MappingProxyType({target: id for target, id in ids.items() if id})
+
+
+def similar_name(request: Request, snapshot: Snapshot) -> str:
+    """Returns a hint for the first object that a docker command names but that does not exist."""
+    for kind, name in named_objects(request):
+        if find(snapshot, kind, name) is None:
+            return did_you_mean(name, (each.name for each in getattr(snapshot, f"{kind}s").values()))
+    return ""
 
 
 def stale_target_message(request: Request, snapshot: Snapshot, expected: Collection[Key]) -> str:

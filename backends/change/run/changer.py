@@ -37,6 +37,7 @@ from backends.change.run.bound import (
     bind,
     named_objects,
     removed_message,
+    similar_name,
     stale_target_message,
 )
 from backends.change.run.journal import ChangeStatus, Journal, cluster_ids, new_entry
@@ -344,7 +345,7 @@ class Changer:
         except BadCommand as refused:
             return refused.errors
         except NotFound as error:
-            return (FlagError(str(error), suggestion=error.hint),)
+            return (FlagError(str(error), suggestion=error.hint or similar_name(request, snapshot)),)
         if not isinstance(result, Plan):
             return result
         prepared = self._prepared(result, snapshot)

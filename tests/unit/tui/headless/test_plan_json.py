@@ -170,3 +170,9 @@ def test_a_plan_knows_that_autolock_is_on(flag: str, expected: str) -> None:
     argv = [sys.executable, "-m", "tui", "--demo", "plan", "--", "swarm", "update", f"--autolock={flag}"]
     done = subprocess.run(argv, capture_output=True, text=True, timeout=120, cwd=Path(__file__).parents[4])
     assert expected in done.stdout
+
+
+def test_a_short_service_name_gets_the_full_one_suggested() -> None:
+    argv = [sys.executable, "-m", "tui", "--demo", "plan", "--", "service", "scale", "api=5"]
+    done = subprocess.run(argv, capture_output=True, text=True, timeout=120, cwd=Path(__file__).parents[4])
+    assert (done.returncode, "did you mean shop_api?" in done.stderr) == (2, True)
