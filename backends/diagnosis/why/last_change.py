@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -89,7 +90,17 @@ def last_change(case: Case) -> LastChange:
     rollback = Fix.of(FixEffect.REPLACE_TASKS, "docker service rollback", case.service.name) if may_help else NO_FIX
     old, new = ({**one, **one.get("ContainerSpec", {})} for one in (previous or {}, template))
     fields = frozenset(name for name in old | new if (old.get(name) or None) != (new.get(name) or None))
+    if _ran_until_stopped(case, tasks, template):
+        return LastChange((), False, rollback, fields)
     return LastChange(_differences(case, worked, template) if worked else undone, worked is not None, rollback, fields)
+
+
+def _ran_until_stopped(case: Case, tasks: Sequence[Spec], template: Spec) -> bool:
+    """Returns whether this spec worked until Swarm stopped its task, as in a drain, and only lacks a node since."""
+    placed = [task for task in tasks if nested(task, "Status", "State") != "pending"]
+    last = max(placed, key=lambda task: task.get("CreatedAt", ""), default={})
+    is_stopped = nested(last, "Status", "State") == "shutdown" and nested(last, "Status", "ContainerStatus")
+    return bool(case.task.is_unschedulable and is_stopped) and not _differences(case, last.get("Spec") or {}, template)
 
 
 def as_attempted(case: Case) -> Case:

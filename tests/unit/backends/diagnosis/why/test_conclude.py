@@ -9,6 +9,7 @@ from backends.diagnosis.fix import Fix, FixEffect
 from backends.diagnosis.why.causes import ServiceCause
 from backends.diagnosis.why.conclude import diagnose
 from backends.diagnosis.why.diagnosis import Explanation
+from backends.diagnosis.why.last_change import last_change
 from backends.diagnosis.why.queries import InspectQuery, TaskHistoryQuery
 from backends.model import Kind
 from backends.state.service_health import Problem
@@ -56,6 +57,14 @@ def test_changes_are_those_since_the_spec_that_worked():
     result = diagnose(updated(worse, previous=bad, history=[(good, "shutdown"), (bad, "shutdown"), (bad, "failed")]))
     assert (len(result.changes), result.changes_since_working) == (2, True)
     assert not result.explanation.fix, "the previous spec failed too"
+
+
+def test_no_change_is_shown_for_a_spec_that_ran_until_it_lost_its_node():
+    new, old = template("A=2"), template("A=1")
+    case = updated(new, previous=old, history=[(new, "shutdown"), (old, "shutdown")])
+    pending = structs.replace(case.task, state="pending", error="no suitable node (1 node not available for new tasks)")
+    assert last_change(case).lines == ("env A: 1 → 2",)
+    assert last_change(replace(case, task=pending)).lines == ()
 
 
 def test_the_previous_spec_stands_in_for_expired_tasks():
