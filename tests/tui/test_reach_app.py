@@ -263,6 +263,10 @@ async def test_ssh_asks_about_all_host_keys_together_and_then_for_the_password()
         keys = [fake.ask(node_id, world.HOST_KEY) for node_id in ("n1", "n2")]
         await pilot.pause()
         assert "pending login" not in await fake.shows(pilot, CONSENT)
+        await pilot.press("escape")
+        assert not fake.app.workspace.prompts.any_unanswered  # which marks a cluster in the background
+        await pilot.press("x")
+        await fake.shows(pilot, CONSENT)
         await pilot.press("s")
         # THEN a user without a key gets the missing step first, and can go back
         text = await fake.shows(pilot, "SSH needs a key", NO_KEY.fix, "y use a password")

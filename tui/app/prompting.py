@@ -61,7 +61,8 @@ class PromptScheduler:
     @property
     def any_unanswered(self) -> bool:
         """Whether a dialog or prompt is open or queued."""
-        return bool(self.deferred or self.waiting or self.workspace.dialog.content or self.workspace.prompt_pane.prompt)
+        asked = self.waiting and not held_questions(self.workspace.render_context()).issuperset(self.waiting)
+        return bool(self.deferred or asked or self.workspace.dialog.content or self.workspace.prompt_pane.prompt)
 
     @property
     def ctx(self) -> RenderContext:
