@@ -22,12 +22,12 @@ ViaSwarmSetting = Literal["never", "ask", "always"]
 #: Settings that block changes: where each belongs in the file, and other names that users might try.
 GUARDS = {
     "readonly": (
-        '"readonly" at the top level or in [contexts.NAME]',
+        '"readonly" in [swarms.ID], in [contexts.NAME] or at the top level',
         {"ro", "rdonly", "rw", "writable", "writeable", "protected"},
     ),
-    "mark": ('"mark" in [contexts.NAME] to label a context', {"production", "prod", "staging"}),
+    "mark": ('"mark" in [swarms.ID] or [contexts.NAME]', {"production", "prod", "staging"}),
     "via_swarm": (
-        '"via_swarm" at the top level or in [contexts.NAME]',
+        '"via_swarm" in [swarms.ID], in [contexts.NAME] or at the top level',
         {"swarmlink", "relayservice", "useswarm", "relay", "viarelay"},
     ),
 }

@@ -112,7 +112,7 @@ def test_all_settings_are_read(tmp_path: Path) -> None:
         ),
         (
             "[contexts.a]\nmarks = 1",
-            'line 3: contexts.a.marks: Unknown setting; use "mark" in [contexts.NAME] to label a context.',
+            'line 3: contexts.a.marks: Unknown setting; use "mark" in [swarms.ID] or [contexts.NAME].',
         ),
         (
             '[contexts.a]\nlabel = "a\\nb"',
@@ -149,8 +149,8 @@ def test_unknown_setting_lists_the_valid_ones(tmp_path: Path) -> None:
 NO_VALUE = (
     "Invalid TOML: Invalid value; strings need quotes, and booleans are true or false. The whole file is ignored."
 )
-NOT_READONLY = 'Unknown setting; use "readonly" at the top level or in [contexts.NAME].'
-NOT_MARK = 'Unknown setting; use "mark" in [contexts.NAME] to label a context.'
+NOT_READONLY = 'Unknown setting; use "readonly" in [swarms.ID], in [contexts.NAME] or at the top level.'
+NOT_MARK = 'Unknown setting; use "mark" in [swarms.ID] or [contexts.NAME].'
 #: Misspelled guards, each with the place that the error names.
 MISTYPED_GUARDS = [
     (
