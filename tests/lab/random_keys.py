@@ -121,7 +121,7 @@ class Monkey:
             yield "wait"
         if re.search(r"press enter to return.*\s*\Z", screen):
             yield "enter"
-        elif re.search(r"to return$|IN SHELL", screen, re.M):
+        elif re.search(r"to return$|IN SHELL|SHELL ENDED", screen, re.M):
             yield from (*pick(_WORDS[:-1]), pick(("left", "up", "home")), "ctrl+]")
             yield from ("ctrl+]", "wait", "W", "wait", "y") if rng.random() < 0.7 else ("ctrl+]", "ctrl+]")
         elif (word := re.search(r"Type (\S+) to continue", screen)) and chance < 0.5:
@@ -344,6 +344,8 @@ def check_targets(folder: Path, counts: Counter[str]) -> Iterator[str]:
         before = [one for one in screens if one[0] <= at]
         # A change without a confirmation is sent some keys after the one that asked for it.
         seen = "\n".join(_selection(one[2]) for one in before if one[0] > at - 2 or one is before[-1])
+        if re.search(r"◆ \d+ marked", before[-1][2]):  # marked rows may have scrolled away
+            seen += "".join(f"\n{row[2:]}" for one in before[-50:] for row in one[2].splitlines() if row[1:2] == "◆")
         header = before[-1][2].partition("\n")[0]
         titles = [(one[0], _QUESTION.findall(one[2])) for one in before[-60:]]
         asked = (
