@@ -356,7 +356,7 @@ class Orchestrator:
         past.sort(key=lambda t: t["Status"]["Timestamp"])
         for task in past[: max(0, len(past) - limit)]:
             if located := world.container_of(task):
-                container_ops.remove(world, *located)
+                container_ops.remove(world, *located, force=True)  # a user may have started it again
             world.drop_task(task["ID"])
 
 
