@@ -352,6 +352,9 @@ def check_targets(folder: Path, counts: Counter[str]) -> Iterator[str]:
             max((now for (_, old), (now, new) in pairwise(titles) if old != new), default=at) if titles[-1][1] else at
         )
         for id in ids or entry["name"].split()[:1]:  # a stack has only a name
+            if ids and not names[id]:  # no event names it, as with the default networks
+                counts["objects not checked"] += 1
+                continue
             counts["objects checked"] += 1
             stacks = {name.partition("_")[0] for name in names[id]} if entry["noun"] == "stack" else set()
             scoped = {name.partition("_")[2] for name in names[id] if f"stack: {name.partition('_')[0]} " in header}
@@ -368,6 +371,11 @@ def check_targets(folder: Path, counts: Counter[str]) -> Iterator[str]:
         by_client = re.match(_CLIENT_EVENTS, what) and (event["Type"] != "network" or event["scope"] == "swarm")
         if by_client and screens[0][0] < at < screens[-1][0] and id not in own:
             counts["events checked"] += 1
+            if event["Type"] == "image" and names[id] <= {
+                id,
+                "DELETE /images/",
+            }:  # containerd's image store reports no tags
+                names[id].add("DELETE /images/")
             if not any(
                 start <= at <= end and any(one in text for one in (id, *names[id])) for start, end, text in touched
             ):
