@@ -27,7 +27,8 @@ async def run(connection: ConnectedCluster, args: ComposeCommand) -> int:
     try:
         compose.write(path)
     except FileExistsError as error:
-        raise UsageError(f"{error.filename} already exists; choose another file") from None
+        other = "file" if error.filename == str(path) else "directory"
+        raise UsageError(f"{error.filename} already exists; choose another {other}") from None
     except OSError as error:
         plain.print_message(f"{error.filename or path} cannot be written: {error.strerror}.")
         return 1

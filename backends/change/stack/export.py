@@ -69,10 +69,14 @@ class ExportedStack:
     def write(self, path: Path) -> None:
         """Writes the compose file to ``path``, and the stack's configs as files next to it.
 
-        Only the current user can read the files. Raises ``OSError`` on failure, including if a file already exists. A
-        failure leaves no new files behind.
+        Only the current user can read the files. Raises ``OSError`` on failure, including if a file already exists,
+        except for a config with the same content. A failure leaves no new files behind.
         """
-        files = {path: self.text.encode()} | {path.parent / name: data for name, data in self.files.items()}
+        configs = {path.parent / name: data for name, data in self.files.items()}
+        files = {path: self.text.encode()}
+        files |= {
+            target: data for target, data in configs.items() if not target.is_file() or target.read_bytes() != data
+        }
         for target in files:
             if target.exists():
                 raise FileExistsError(17, "File exists", str(target))

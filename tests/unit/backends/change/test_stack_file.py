@@ -345,9 +345,19 @@ def test_stack_is_exported_as_a_compose_file(tmp_path: Path) -> None:
     # and nothing is overwritten
     exported.write(tmp_path / "a.yaml")
     assert (tmp_path / "shop_x.config").read_bytes() == b"hi"
+    (tmp_path / "shop_x.config").write_text("edited")
     with pytest.raises(FileExistsError):
         exported.write(tmp_path / "b.yaml")
     assert not (tmp_path / "b.yaml").exists()
+
+
+def test_a_second_export_shares_only_identical_configs(tmp_path):
+    exported = replace(_export_with(), files={"x.config": b"hi"})
+    exported.write(tmp_path / "a.yaml")
+    exported.write(tmp_path / "b.yaml")
+    with pytest.raises(FileExistsError):
+        replace(exported, files={"x.config": b"other"}).write(tmp_path / "c.yaml")
+    assert sorted(path.name for path in tmp_path.iterdir()) == ["a.yaml", "b.yaml", "x.config"]
 
 
 def test_failed_export_leaves_no_file(tmp_path):
