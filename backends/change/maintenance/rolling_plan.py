@@ -260,8 +260,10 @@ def remaining(state: MaintainState, undo: bool) -> Remaining | str:
         return Remaining((text, *helpers), effects)
     if state.has_secret and (state.left[1:] or state.step in (NodeStep.WAITING, NodeStep.DRAINING, NodeStep.RUNNING)):
         return "The command has a sensitive value, which is never stored. Undo this, and maintain the other nodes anew."
-    lines = (f"Goes on with {listing(state.left, 8)}.", *[f"Runs as root: {state.command}"] * bool(state.command))
-    return Remaining((*lines, *helpers), effects)
+    has_run = state.step in (NodeStep.REBOOTING, NodeStep.ACTIVATING, NodeStep.CHECKING)
+    runs = [f"Runs as root{f', but not again on {name}' * has_run}: {state.command}"]
+    runs *= bool(state.command and state.left[has_run:])
+    return Remaining((f"Goes on with {listing(state.left, 8)}.", *helpers, *runs), effects)
 
 
 MAINTAIN = ProcedureVerb(

@@ -12,9 +12,9 @@ import pytest
 
 from backends.change.effects import RiskLevel
 from backends.change.line import parse_line
-from backends.change.maintenance import rolling, steps
+from backends.change.maintenance import rolling, rolling_plan, steps
 from backends.change.maintenance.overlays import OverlayCheck, OverlayFault
-from backends.change.maintenance.rolling_state import MaintenanceProgress, NodeStep
+from backends.change.maintenance.rolling_state import MaintainState, MaintenanceProgress, NodeStep, QueuedNode
 from backends.change.plan import ConfirmationLevel
 from backends.change.run import shutdown
 from backends.change.run.bound import Prepared
@@ -464,3 +464,17 @@ def test_a_count_that_someone_else_has_set_is_kept():
 def test_a_check_without_a_working_network_says_why():
     assert "no peer" in OverlayCheck().summary
     assert OverlayCheck(faults=[OverlayFault("It carries no traffic.", "n1")]).summary == "known overlay faults remain"
+
+
+@pytest.mark.parametrize(
+    ("at", "step", "last"),
+    [
+        (1, NodeStep.DRAINING, "Runs as root: patch"),
+        (0, NodeStep.REBOOTING, "Runs as root, but not again on a: patch"),
+        (1, NodeStep.REBOOTING, "Goes on with b."),
+    ],
+)
+def test_the_plan_to_finish_lists_the_command_only_where_it_will_run(at, step, last) -> None:
+    queue = tuple(QueuedNode(id=name, name=name, availability="active") for name in "ab")
+    state = MaintainState(queue=queue, at=at, step=step, command="patch")
+    assert rolling_plan.remaining(state, undo=False).lines[-1] == last
