@@ -48,9 +48,9 @@ def fold_stacks(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
         stack = stack_of(past, incident.lanes[0])
         (by_stack[stack] if stack else result).append(incident)
     commands: dict[str, list[tuple[float, float]]] = defaultdict(list)
-    for entry in _applied(past):
-        if entry.noun == Kind.STACK:
-            commands[entry.name].append((entry.time, entry.time + entry.seconds))
+    entries = [entry for entry in _applied(past) if entry.noun == Kind.STACK]
+    for entry in entries:
+        commands[entry.name].append((entry.time, entry.time + entry.seconds))
     for revision in sorted(past.sources.revisions, key=lambda revision: revision.created):
         created = past.swarm_time(revision.created) or 0.0
         earlier = [each for each in by_stack[revision.stack] if each.start <= created + TOLERANCE]
@@ -70,7 +70,7 @@ def fold_stacks(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
             if (count := len({incident.lanes[0] for incident in run})) == 1:
                 result += run
                 continue
-            verb = "removed" if all(incident.is_removal for incident in run) else "deployed"
+            verb = "removed" if all(incident.is_removal for incident in run) else _verb(stack, run[0], entries)
             deploy = Incident(
                 id=run[0].id,
                 kind=IncidentKind.DEPLOY,
@@ -83,6 +83,18 @@ def fold_stacks(past: Past, incidents: Sequence[Incident]) -> list[Incident]:
             )
             result.append(_with_updates(past, deploy, run))
     return result
+
+
+def _verb(stack: str, first: Incident, entries: Sequence[JournalEntry]) -> str:
+    """Returns what was done to a stack's services, according to the journal."""
+    for entry in reversed(entries):
+        if entry.name == stack and entry.time - TOLERANCE <= first.start <= entry.time + entry.seconds + TOLERANCE:
+            from backends.change.deploy.requests import StackRestart, StackStart, StackStop
+            from backends.change.line import parse_line
+
+            verbs: dict[type, str] = {StackStop: "stopped", StackStart: "started", StackRestart: "restarted"}
+            return verbs.get(type(parse_line(entry.line)), "deployed")
+    return "deployed"
 
 
 def _deploys(updates: Sequence[Incident], commands: Sequence[tuple[float, float]]) -> list[list[Incident]]:

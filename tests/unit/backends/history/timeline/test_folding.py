@@ -15,6 +15,7 @@ from backends.history.timeline.past_change import PastChange, of_image, of_repli
 from backends.history.timeline.sources import NodeSources, Recorded, Sources, Unread
 from backends.history.timeline.spec_changes import describe_changes
 from backends.model import (
+    STACK_LABEL,
     ClockOffset,
     Container,
     ContainerDetail,
@@ -347,6 +348,16 @@ def test_a_command_that_is_still_watched_is_not_listed_beside_its_update() -> No
     (incident,) = fold(services=(replace(DB, updated=2000),), manager=node(update), journal=(entry,)).incidents
 
     assert "docker service update db (in progress)" in [seen.text for seen in incident.evidence]
+
+
+def test_a_stack_that_was_stopped_is_not_called_deployed() -> None:
+    services = tuple(replace(DB, id=name, name=name, updated=2000, labels={STACK_LABEL: "shop"}) for name in ("a", "b"))
+    events = (event(2000, "service", "update", name, replicas_old="1", replicas_new="0") for name in ("a", "b"))
+    entry = JournalEntry(2000, "default", "dnet-tui stop shop", "done", noun="stack", name="shop", swarm="swarm")
+
+    (incident,) = fold(services=services, manager=node(*events), journal=(entry,)).incidents
+
+    assert incident.title == "2 services of stack shop were stopped"
 
 
 def test_a_shutdown_soon_after_the_first_start_is_clean() -> None:
