@@ -32,7 +32,7 @@ from backends.change.transfer.marking import mark_step
 from backends.change.transfer.requests import Restore
 from backends.change.transfer.users import Place, ServiceUser, helper_step, planned_steps, write_effects
 from backends.model import Snapshot
-from backends.model.api import Engine
+from backends.model.api import Engine, Json
 from backends.model.spec import Spec, as_object, nested, replicas
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.volumes.data import NodeData
@@ -185,7 +185,7 @@ def plan(request: Restore, snapshot: Snapshot, compiled: Compiled | None) -> Pla
         title,
         tuple(main),
         action="Restore",
-        cautions=(*manifest.cautions, *_cautions(manifest, state, snapshot)),
+        cautions=(*manifest.cautions, *_cautions(manifest, state, snapshot), *_undone_rotations(compiled)),
         losses=losses,
         facts=tuple(_facts(manifest, compiled, snapshot)),
         services=tuple(services),
@@ -217,6 +217,18 @@ def _cautions(manifest: Manifest, state: RestoreState, snapshot: Snapshot) -> It
     for name in sorted({target.place.name for target in state.targets if not target.shared}):
         if others := [s.name for s in store(snapshot, name).services if s.name not in stopped and not s.is_job]:
             yield f"{listing(others)} may use another node's copy of {name}, which is not replaced."
+
+
+def _undone_rotations(compiled: Compiled) -> Iterator[str]:
+    def secrets(spec: Json) -> dict[str, str]:
+        attached = nested(as_object(spec), "TaskTemplate", "ContainerSpec", "Secrets") or ()
+        return {nested(each, "File", "Name"): each["SecretName"] for each in attached}
+
+    for target in compiled.targets:
+        before = secrets(target.before)
+        for path, name in secrets(target.after).items():
+            if before.get(path, name) != name:
+                yield f"{target.name} returns to the secret {name}, which {before[path]} has replaced since the backup."
 
 
 def undo(request: Restore, compiled: Compiled, snapshot: Snapshot) -> Undo:

@@ -61,6 +61,19 @@ async def test_a_restore_replaces_the_data_where_it_is_now(swarm, file):
     await swarm.assert_on(TARGET)
 
 
+async def test_a_restore_warns_that_it_undoes_a_rotation(swarm, file):
+    # GIVEN a backup, and a rotation after it
+    for name in ("key", "key_v2"):
+        await swarm.do(f"docker secret create {name} {__file__}")
+    await update(swarm, "--secret-add key")
+    await run(swarm, f"backup db {file}")
+    assert "secret" not in str((await swarm.prepare(f"dnet-tui restore {file}")).plan.all_warnings)
+    await update(swarm, "--secret-rm key --secret-add source=key_v2,target=key")
+    # WHEN its restore is planned, THEN it warns
+    warnings = (await swarm.prepare(f"dnet-tui restore {file}")).plan.all_warnings
+    assert "db returns to the secret key, which key_v2 has replaced since the backup." in warnings
+
+
 async def test_a_cut_backup_stops_and_replaces_nothing(swarm, file):
     # GIVEN a live backup that lacks its last byte
     before = copy.deepcopy(swarm.server.world.find("service", "db"))
