@@ -60,6 +60,7 @@ def program() -> int:
     from backends.model import Kind
     from backends.util.errors import BackendError
     from tui.actions.registry import ACTIONS
+    from tui.app.clusters import OpenClusters
     from tui.app.dock import shell
     from tui.screens.change import fix
 
@@ -88,6 +89,7 @@ def program() -> int:
         Path("census.json").write_text(json.dumps(dict(Counter(counts).most_common()), indent=0))
 
     shell._start, HijackedExec.write, SdkEngine.call, fix.run_fix = starts, writes, calls, refuse
+    OpenClusters.open_demo = lambda *_, **__: None  # the keys would stay there, away from the real swarm
     for action in ACTIONS:
         if action.id in _DISABLED:
             object.__setattr__(action, "run", lambda *_: None)
