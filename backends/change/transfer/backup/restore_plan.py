@@ -20,6 +20,7 @@ from backends.change.service.edit import network_names
 from backends.change.service.images import check_images, warned
 from backends.change.service.pinning import constraints_of, pin_of
 from backends.change.stack.history import plan_revision
+from backends.change.stack.revisions import reference_key, references
 from backends.change.stack.stopping import is_job
 from backends.change.steps import ApiCall, Compiled, Recorder
 from backends.change.transfer.archive.files import PIPE, reading, resolved
@@ -221,8 +222,8 @@ def _cautions(manifest: Manifest, state: RestoreState, snapshot: Snapshot) -> It
 
 def _undone_rotations(compiled: Compiled) -> Iterator[str]:
     def secrets(spec: Json) -> dict[str, str]:
-        attached = nested(as_object(spec), "TaskTemplate", "ContainerSpec", "Secrets") or ()
-        return {nested(each, "File", "Name"): each["SecretName"] for each in attached}
+        attached = references(as_object(spec))
+        return {reference_key("", noun, each): each["SecretName"] for noun, each in attached if noun == "Secret"}
 
     for target in compiled.targets:
         before = secrets(target.before)
