@@ -426,3 +426,52 @@ def test_changes_are_refused_while_the_screen_lags(tmp_path: Path) -> None:
         # WHEN its row is to be removed THEN that is refused, which frees the link here
         program.send(b"\x04")
         assert program.when(lambda data: "the list was not shown yet" in screen(data))
+
+
+def test_changes_typed_at_a_frozen_screen_are_refused(tmp_path: Path) -> None:
+    go, typed = tmp_path / "go", tmp_path / "typed"
+    code = (
+        "import os, time; from tui.app.cli import main; from tui.app.workspace import Workspace\n"
+        "from tui.terminal import busy; busy._FROZEN = 0\n"
+        "press, on_key = Workspace.press, busy.BusyIndicator.on_key\n"
+        "def slow(self, key):\n"
+        f"    while not os.path.exists({str(go)!r}): time.sleep(0.01)\n"
+        "    press(self, key)\n"
+        "def noted(self, arrival):\n"
+        "    on_key(self, arrival)\n"
+        f"    if self._shown: open({str(typed)!r}, 'w').close()\n"
+        f"Workspace.press, busy.BusyIndicator.on_key = slow, noted; main({_RUN[3:]!r})"
+    )
+    with TerminalProgram([sys.executable, "-c", code]) as program:
+        assert program.when(lambda data: "? help" in screen(data) and shown(data))
+        # GIVEN a move of the cursor that the program has not got round to
+        program.send(b"j")
+        assert program.when(lambda data: b"working..." in data)
+        # WHEN a row is to be removed meanwhile
+        program.send(b"\x04")
+        deadline = time.monotonic() + 60
+        while not typed.exists():
+            assert time.monotonic() < deadline
+            time.sleep(0.01)
+        go.touch()
+        # THEN that is refused
+        assert program.when(lambda data: "the list was not shown yet" in screen(data))
+
+
+def test_the_old_page_stays_until_the_new_one_is_mounted() -> None:
+    # GIVEN a page that takes long to mount
+    code = (
+        "import asyncio; from tui.app.cli import main; from tui.app.pages import PageHost\n"
+        "mount = PageHost.mount\n"
+        "def late(self, *pages, **rest):\n"
+        "    if self.nav.location.view != 'networks': return mount(self, *pages, **rest)\n"
+        "    asyncio.get_running_loop().call_later(0.5, lambda: mount(self, *pages))\n"
+        f"PageHost.mount = late; main({_RUN[3:]!r})"
+    )
+    with TerminalProgram([sys.executable, "-c", code]) as program:
+        assert program.when(lambda data: "? help" in screen(data) and shown(data))
+        # WHEN it is opened THEN it directly replaces the list
+        screens = []
+        program.send(b"5")
+        assert program.when(lambda data: screens.append(screen(data)) or "SUBNET" in screens[-1])
+        assert all("prometheus" in text for text in screens[:-1])

@@ -210,7 +210,7 @@ class PageHost(PlannedWidget):
     def _show_location(self) -> None:
         """Displays the page for the current entry of the navigation history, and hides the other pages."""
         page = self._page_of(self.nav.location)
-        self._workspace.app.gather_frames()
+        self._workspace.app.gather_frames(lambda: not page.ready)
         with self._workspace.app.batch_update():
             for other in self.by_id.values():
                 if other is not page and other.display:

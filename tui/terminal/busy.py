@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import math
 import threading
+import time
 from collections.abc import Callable
 
 _LABEL = " working... "
+#: Seconds of ``working...`` without a redraw, after which the user may take the old screen for the current one.
+_FROZEN = 0.5
 
 
 class BusyIndicator:
@@ -15,15 +19,24 @@ class BusyIndicator:
         self._write = write
         self._lock = threading.Lock()
         self._pending = self._shown = False
+        self._drawn = 0.0
+        self.typed_blind = -math.inf
+        """When the last key arrived that was typed at a frozen screen."""
 
-    def on_key(self) -> None:
+    def on_key(self, arrival: float) -> None:
         """Records that the app is about to handle a key press. Call ``key_done`` once it is handled."""
         self._pending = True
+        if self._shown and time.monotonic() - self._drawn > _FROZEN:
+            self.typed_blind = arrival
+
+    def on_frame(self) -> None:
+        self._drawn = time.monotonic()
 
     def show_if_due(self, width: int) -> bool:
         """Shows ``working...`` if the app is still handling a key press. Returns whether that label is shown."""
         with self._lock:
             if self._pending and not self._shown:
+                self.on_frame()
                 self._shown = True
                 self._write(f"\x1b[1;{max(1, width - len(_LABEL) + 1)}H\x1b[7m{_LABEL}\x1b[m")
             return self._shown

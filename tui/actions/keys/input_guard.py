@@ -89,6 +89,11 @@ class InputGuard:
         ignored.
         """
 
+    @property
+    def arrival(self) -> float:
+        """When the key that is being handled came from the terminal; infinity before the first key."""
+        return self._last[1] if self.count else math.inf
+
     def interrupt(self) -> None:
         """Starts ignoring input, so that keys the user meant for something else do not trigger actions.
 

@@ -46,17 +46,14 @@ class TerminalApp(App[object], inherit_bindings=False):
         self.app_focus = True
         target._forward_event(event)
 
-    def gather_frames(self) -> None:
+    def gather_frames(self, is_loading: Callable[[], bool] | None = None) -> None:
         """Merges the next few repaints into one, so that a newly opened page does not appear half drawn."""
         if isinstance(self._driver, FrameDriver):
-            self._driver.batch_frames()
+            self._driver.batch_frames(is_loading)
 
-    @property
-    def behind(self) -> bool:
-        """Whether the user's screen is out of date, because earlier output is still in transit over a slow SSH
-        connection.
-        """
-        return isinstance(self._driver, FrameDriver) and self._driver.behind
+    def was_stale(self, arrival: float) -> bool:
+        """Whether the key that came at ``arrival`` was typed at an outdated screen, on a slow link or machine."""
+        return isinstance(self._driver, FrameDriver) and self._driver.was_stale(arrival)
 
     @property
     def left_alternate_screen(self) -> bool:

@@ -9,6 +9,7 @@ import asyncio
 import os
 import re
 import signal
+from collections.abc import Callable
 from functools import cached_property, partial
 from types import FrameType
 
@@ -29,6 +30,7 @@ _SYNC_START, _SYNC_END = "\x1b[?2026h", "\x1b[?2026l"
 _KEY_CHECK_DELAY = 0.005
 #: Maximum seconds for which a new page's frames are batched, and the interval for polling whether it is complete.
 _MAX_BATCH_TIME, _BATCH_POLL = 0.08, 0.002
+_MAX_LOADING_TIME = 10.0
 #: Seconds of output that may be in flight on a slow connection. That is about one page, so the next key is not delayed
 #: if the connection is faster than ``rate``.
 _MAX_IN_FLIGHT = 1.0
@@ -68,6 +70,7 @@ class FrameDriver(HandoverDriver):
     of a newly opened page.
     """
     _next: asyncio.TimerHandle | None = None
+    _is_loading: Callable[[], bool] = bool
 
     @cached_property
     def memory(self) -> ScreenMemory:
@@ -89,10 +92,14 @@ class FrameDriver(HandoverDriver):
         reports key presses and pastes to the busy indicator. The indicator appears if the app is slow to handle them.
         """
         if isinstance(message, (Key, Paste)) and not (self.held or isinstance(message, RawKeys)):
-            self._working.on_key()
+            self._working.on_key(message.time)
             self._loop.call_soon_threadsafe(self._post_input, message)
         else:
             self._loop.call_soon_threadsafe(self._app.post_message, message)
+
+    def was_stale(self, arrival: float) -> bool:
+        """Whether the key that came at ``arrival`` was typed at a screen that lagged or was frozen."""
+        return self.behind or arrival <= self._working.typed_blind
 
     def _post_input(self, message: Message) -> None:
         self._app.post_message(message)
@@ -117,11 +124,15 @@ class FrameDriver(HandoverDriver):
         """
         self.held, self._revealing = False, over_first_paint
 
-    def batch_frames(self) -> None:
+    def batch_frames(self, is_loading: Callable[[], bool] | None = None) -> None:
         """Briefly holds back screen output, so that the next few frames are written as one.
 
-        Textual paints a new page up to four times before its layout is final.
+        Textual paints a new page up to four times before its layout is final. While the page ``is_loading``, the old
+        one stays on screen instead of a blank.
         """
+        if is_loading is not None:
+            deadline = self._loop.time() + _MAX_LOADING_TIME
+            self._is_loading = lambda: is_loading() and self._loop.time() < deadline
         if self._next is None:
             self._batch_until = self._loop.time() + _MAX_BATCH_TIME
 
@@ -160,13 +171,16 @@ class FrameDriver(HandoverDriver):
         self.behind = self._backlog.is_long()
         if self.behind:
             self._free_at = max(self._free_at, now + _BACKLOG_POLL)
-        if now < self._free_at or (now < self._batch_until and not is_painted(self._app.screen)):
+        if is_loading := self._is_loading():
+            self._batch_until = now + _MAX_BATCH_TIME
+        if is_loading or now < self._free_at or (now < self._batch_until and not is_painted(self._app.screen)):
             self._next = self._loop.call_at(max(self._free_at, now + _BATCH_POLL), self._send)
             return
-        self._batch_until = 0.0
+        self._batch_until, self._is_loading = 0.0, bool
         if new := self.memory.changes():
             size = len(new.encode(errors="replace"))
             self._backlog.add(size)
+            self._working.on_frame()
             self._free_at = max(self._free_at, now - _MAX_IN_FLIGHT) + size / self.rate
             super().write(_SYNC_START + new + _SYNC_END if self._supports_sync else new)
 
