@@ -195,7 +195,7 @@ def _objects(plan: Plan, snapshot: Snapshot) -> Iterator[Row]:
     for effect in {(e.kind, e.name, e.node, e.owner, e.path): e for e in effects}.values():
         name, now, after = effect.name, sizes.get(effect.id, "exists"), _AFTER[effect.action]
         moves = plan.drain and effect.kind == "container" and effect.recoverable and not effect.certain
-        is_warning = effect.replaced or (effect.kind == "previous spec" and effect.note)
+        is_warning = effect.replaced or effect.kind == "previous spec"
         if moves or is_warning or (effect.kind == "service" and effect.action is Action.STOP):
             continue
         if effect.kind == "service" and effect.id in snapshot.services:

@@ -323,11 +323,17 @@ class _RemedyFinder:
             yield Remedy(node, "port", problem, "publish through the routing mesh", tuple(flags), warning=warning)
 
     def _plugin(self, node: Node) -> Remedy:
-        kind, name = missing_plugins(node, required_plugins(self.service, self.index))[-1]
+        required = required_plugins(self.service, self.index)
+        kind, name = missing_plugins(node, required)[-1]
         near = get_close_matches(name, [one.name for one in node.plugins if one.type.lower() == kind], 1)
-        problem = f"the {kind} driver {name} is not installed or not enabled on {node.name}"
-        problem += f", which has {near[0]}" if near else ""
-        install = f"run {command_line('docker plugin install', name)} (or enable) on {node.name}"
+        nodes = self.snapshot.nodes.values()
+        everywhere = len(nodes) > 1 and all((kind, name) in missing_plugins(one, required) for one in nodes)
+        problem = (
+            f"the {kind} driver {name} is not installed or not enabled on {'any node' if everywhere else node.name}"
+        )
+        problem += f"{f'; {node.name}' if everywhere else ', which'} has {near[0]}" if near else ""
+        where = "each node that may run it" if everywhere and len(self.nodes) > 1 and not self.written else node.name
+        install = f"run {command_line('docker plugin install', name)} (or enable) on {where}"
         if kind == "log":
             flags = ("--log-driver", near[0] if near else "json-file")
             warning, advice = "This drops the log options.", f"To keep the driver, {install}."

@@ -10,18 +10,24 @@ import pytest
 from tui.app import heap
 
 
-async def test_frozen_objects_are_swept_only_when_no_key_was_pressed(monkeypatch: pytest.MonkeyPatch) -> None:
-    calls, collected = [], asyncio.Event()
+def frozen_after_a_key(monkeypatch, calls, collected, **limits):
+    """Returns a heap that has seen a key and then a slow collection, and the stand-in for ``gc``."""
     spy = {name: lambda name=name: calls.append(name) for name in ("unfreeze", "freeze")}
     collector = SimpleNamespace(**spy, collect=collected.set, callbacks=[], enable=lambda: None)
-    for name, value in {"gc": collector, "SLOW": -1.0, "SWEEP_DELAY": 0.0, "_IDLE": 600.0}.items():
+    for name, value in {"gc": collector, "SLOW": -1.0, "SWEEP_DELAY": 0.0, "_IDLE": 600.0, **limits}.items():
         monkeypatch.setattr(heap, name, value)
     objects = heap.Heap()
     objects.start()
     objects.on_key()
-    # WHEN a collection is slow THEN its survivors are frozen, and stay so
     for phase in ("start", "stop"):
         collector.callbacks[0](phase, {})
+    return objects, collector
+
+
+async def test_frozen_objects_are_swept_only_when_no_key_was_pressed(monkeypatch: pytest.MonkeyPatch) -> None:
+    calls, collected = [], asyncio.Event()
+    # WHEN a collection is slow THEN its survivors are frozen, and stay so
+    objects, collector = frozen_after_a_key(monkeypatch, calls, collected)
     await asyncio.sleep(0.01)
     assert calls == ["freeze", "freeze"]
     # WHEN the user has been away for long enough
@@ -35,22 +41,8 @@ async def test_frozen_objects_are_swept_only_when_no_key_was_pressed(monkeypatch
 
 async def test_keys_cannot_put_off_the_sweep_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
     collected = asyncio.Event()
-    idle = dict.fromkeys(("unfreeze", "freeze", "enable"), lambda: None)
-    collector = SimpleNamespace(**idle, collect=collected.set, callbacks=[])
-    for name, value in {
-        "gc": collector,
-        "SLOW": -1.0,
-        "SWEEP_DELAY": 0.0,
-        "_IDLE": 600.0,
-        "_LONGEST_WAIT": 0.0,
-    }.items():
-        monkeypatch.setattr(heap, name, value)
-    objects = heap.Heap()
-    objects.start()
     # WHEN objects are frozen, and the user never pauses
-    objects.on_key()
-    for phase in ("start", "stop"):
-        collector.callbacks[0](phase, {})
+    objects, _ = frozen_after_a_key(monkeypatch, [], collected, _LONGEST_WAIT=0.0)
     # THEN they are scanned all the same
     async with asyncio.timeout(30):
         await collected.wait()

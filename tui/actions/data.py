@@ -52,7 +52,6 @@ DATA: tuple[ActionSpec, ...] = (
         title="back up",
         help="Saves the data of the stack, service or volume in a tar file on this machine.",
         kinds=frozenset({Kind.STACK, Kind.SERVICE, Kind.VOLUME}),
-        section="Copy",
         verb="backup",
         arguments="[STACK|SERVICE|VOLUME FILE]",
         synonyms="archive dump export save snapshot tar data",

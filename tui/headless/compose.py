@@ -27,8 +27,7 @@ async def run(connection: ConnectedCluster, args: ComposeCommand) -> int:
     try:
         compose.write(path)
     except FileExistsError as error:
-        other = "file" if error.filename == str(path) else "directory"
-        raise UsageError(f"{error.filename} already exists; choose another {other}") from None
+        raise UsageError(str(error)) from None
     except OSError as error:
         plain.print_message(f"{error.filename or path} cannot be written: {error.strerror}.")
         return 1

@@ -240,7 +240,7 @@ def _breaks(text: str, first: int, cells: int) -> list[tuple[int, int]]:
                 end = start + joint + 1
             elif ":" in piece[1:] and width(text[start + piece.rfind(":") + 1 :].partition(" ")[0]) <= cells:
                 end = start + piece.rfind(":") + 1  # keeps an image's tag whole
-            elif (joint := piece.rfind("-")) > len(piece) * 2 // 3:
+            elif (joint := piece.rfind("-")) > len(piece) // 3:
                 end = start + joint + 1
         if _UNIT.match(text, end) and (space := text.rfind(" ", start, end)) > start and text[start:space].strip():
             end = space

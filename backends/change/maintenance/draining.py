@@ -46,6 +46,8 @@ class DrainState(steps.EmptyingState):
     moves: dict[str, str] = field(default_factory=dict)
     """The destination of each service that has yet to move with its data, by IDs."""
     rows: tuple[ServiceRow, ...] = ()
+    ready: tuple[str, ...] = ()
+    """IDs of the nodes that were ready when the drain was planned."""
 
 
 async def draft(request: NodeDrain, inspector: Inspector, cluster: Cluster, env: CommandEnvironment) -> Compiled:
@@ -83,6 +85,7 @@ async def draft(request: NodeDrain, inspector: Inspector, cluster: Cluster, env:
         failing=planning.failing_services(snapshot),
         moves=moves,
         rows=tuple(rows.values()),
+        ready=tuple(id for id, other in snapshot.nodes.items() if other.state == "ready"),
     )
     warnings += await planning.emptying_warnings(plans, inspector)
     return Compiled(request, tuple(calls), tuple(warnings), procedure=state)
@@ -140,6 +143,8 @@ async def forward(run: ProcedureRun[DrainState]) -> str:
     await steps.set_availability(run, state.node, "drain", is_out=False)
     snapshot = await steps.read_swarm(run.cluster)
     text = f"{state.name} is drained"
+    if down := [other.name for id, other in snapshot.nodes.items() if id in state.ready and other.state != "ready"]:
+        text += f". Went down meanwhile: {listing(down, 8)}"
     if waiting := [service.name for service in steps.waiting_for(snapshot.nodes[state.node], snapshot)]:
         text += f". Waiting for it: {listing(waiting, 8)}"
     if waiting or any(CONFINED_LABEL in service.labels for service in snapshot.services.values()):

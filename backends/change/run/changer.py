@@ -619,7 +619,10 @@ class Changer:
         if request.forced or not (paused := paused_by_chance(result.outcome, self.cluster.snapshot)):
             return result
         on_progress(f"An engine cancelled a task of {listing(sorted(paused))}. Resuming the rollback.")
-        return await self._roll_back(replace(request, forced=paused), back, result.outcome, on_progress, on_accepted)
+        again = await self._roll_back(replace(request, forced=paused), back, result.outcome, on_progress, on_accepted)
+        if isinstance(again, str):
+            return replace(result, message=f"{result.message.rstrip('.')}. It was not resumed: {again.rstrip('.')}.")
+        return again
 
     async def recheck(
         self,

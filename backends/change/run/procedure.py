@@ -120,12 +120,15 @@ class RootNeeded(NodesNeeded):
 def offering(cluster: Cluster, image: str, node_ids: Iterable[str]) -> Iterator[None]:
     """Lets the relay service fall back on ``image`` for these nodes, if there is one."""
     spare = cluster.nodes.relay_service.spare_images if image and cluster.nodes else {}
-    spare.update(offers := dict.fromkeys(node_ids, image))
+    offers = dict.fromkeys(node_ids, image)
+    outer = {id: spare[id] for id in offers if id in spare}
+    spare.update(offers)
     try:
         yield
     finally:
         for id in offers:
             spare.pop(id, None)
+        spare.update(outer)
 
 
 async def reach(cluster: Cluster, node_ids: Iterable[str], spare_image: str = "") -> dict[str, Engine]:

@@ -6,6 +6,7 @@ It reacts to new snapshots, and does no polling of its own.
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import AsyncGenerator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
@@ -184,6 +185,8 @@ class ChangeWatcher:
         self._started = clock.monotonic()
         self._since: dict[str, float] = {}
         """Maps the name of each timed condition, such as ``disconnected``, to the time at which it became true."""
+        self._overdue_list = math.inf
+        """When the tasks had last been read as one of them became overdue."""
         self._ended: Convergence | None = None
         self._freshness = _Freshness(target)
         self._rollouts: set[float] = set()
@@ -281,7 +284,8 @@ class ChangeWatcher:
         """
         waits = status.progress is ConvergenceState.WORKING and bool(status.waiting)
         left = _PENDING_TIMEOUT - self._duration("waits", waits, now)
-        is_confirmed = self._duration("overdue", left <= 0, read) > 0  # timed by the lists, not by our clock
+        self._overdue_list = min(self._overdue_list, read) if left <= 0 else math.inf
+        is_confirmed = read > self._overdue_list
         if not waits or self._wait_forever:
             return status
         if left > 0:

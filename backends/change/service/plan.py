@@ -106,7 +106,9 @@ def update(request: ServiceUpdate, snapshot: Snapshot, compiled: Compiled | None
         lines.append(_scaled(request.name, replicas(target.before), count, rolls_out))
     facts = _failure_facts(checked_service(as_object(target.after)).service.update_config) if rolls_out else ()
     if service is not None and service.stack and request.options.items and not only_restarts:
-        facts += (("stack", f"the next deploy of {service.stack} can revert this: edit its Compose file too"),)
+        is_rotation = set(request.options) in ({"secret-rm", "secret-add"}, {"config-rm", "config-add"})
+        deploy = "docker stack deploy" if is_rotation else "the next deploy"
+        facts += (("stack", f"{deploy} of {service.stack} can revert this: edit its Compose file too"),)
     values = changed_values(field_changes, network_names(snapshot))
     values += reordered_values(as_object(target.before), as_object(target.after))
     return PlanSummary(f"{action} {request.name}", tuple(lines), facts=facts, values=values, action=action)

@@ -79,7 +79,9 @@ class ExportedStack:
         }
         for target in files:
             if target.exists():
-                raise FileExistsError(17, "File exists", str(target))
+                raise FileExistsError(
+                    f"{target} already exists; choose another {'file' if target == path else 'directory'}"
+                )
         with ExitStack() as cleanup:
             for target, data in files.items():
                 target.touch(0o600, exist_ok=False)

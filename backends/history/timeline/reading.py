@@ -183,8 +183,8 @@ async def _with_swarm(sources: Sources, engine: Engine, journal: Path | None, ti
         return tasks, await attempt("task specs", read_task_changes(engine, snapshot, tasks, since), {})
 
     if journal is not None:
-        entries = await asyncio.to_thread(Journal(journal).tail, _MAX_JOURNAL)
-        sources = replace(sources, journal=[entry.as_of_now() for entry in entries])
+        entries = await asyncio.to_thread(lambda: [one.as_of_now() for one in Journal(journal).tail(_MAX_JOURNAL)])
+        sources = replace(sources, journal=entries)
     if snapshot.in_swarm and snapshot.manager_problem:
         unread["swarm"] = Unread(snapshot.manager_problem.rstrip("."))
         return replace(sources, tasks=tuple(snapshot.tasks.values()), unread=unread)

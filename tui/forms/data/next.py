@@ -126,7 +126,7 @@ def _side(view: FormView, cells: int) -> Sequence[Line]:
         back = f"Press {key} in Services to roll a service back to {stored.name}, as long as that version exists."
         rows += [BLANK, heading("Undo", (), cells), *wrapped(back, cells)]
     if stored.stack:
-        back = f"The compose file of stack {stored.stack} still references {stored.name}: the next deploy reverts this."
+        back = f"The compose file of stack {stored.stack} still has {stored.name}: docker stack deploy reverts this."
         rows += [BLANK, caution("Before you continue"), *wrapped(back, cells)]
     return rows
 

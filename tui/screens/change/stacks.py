@@ -73,8 +73,7 @@ async def write_compose(ui: ChangeUi, name: str, file: str) -> None:
     except BackendError as error:
         ui.show_message(error.with_hint, bad=True)
     except FileExistsError as error:
-        other = "file" if error.filename == str(path) else "directory"
-        ui.show_message(f"{error.filename} already exists; choose another {other} with :compose FILE.", bad=True)
+        ui.show_message(f"{error} with :compose FILE.", bad=True)
     except OSError as error:
         ui.show_message(f"Cannot write {error.filename or path}: {error.strerror}.", bad=True)
     else:

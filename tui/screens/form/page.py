@@ -424,7 +424,7 @@ class FormPage(OwnKeysPage):
             self.ui.hint("the text is unchanged")
             return
         current.set(field.name, (edited.decode("utf-8", "surrogateescape"),))
-        current.go(field.name)
+        current.go(current.spec.essentials[0] if secret else field.name)  # the mask would hide a stray key
         self.after_key()
 
     # Docker commands

@@ -49,7 +49,7 @@ async def forward(run: ProcedureRun[MoveState]) -> str:
 
 async def _copy(run: ProcedureRun[MoveState]) -> None:
     state, name_of = run.state, run.cluster.snapshot.node_name
-    engines = await reach(run.cluster, state.nodes)
+    engines = await reach(run.cluster, state.nodes, state.spare_image)
     await _switch_back(run)
     run.save(phase=MovePhase.COPYING)
     await stop(run, state.users)
@@ -129,7 +129,7 @@ async def back(run: ProcedureRun[MoveState]) -> str:
     done = f"{listing([*state.placements])} {'are' if state.movers[1:] else 'is'} as before, on the original data."
     try:
         for store in state.copied:
-            engine = (await reach(run.cluster, [state.destination]))[state.destination]
+            engine = (await reach(run.cluster, [state.destination], state.spare_image))[state.destination]
             await NodeData(engine, store.name, there).abort(run.id, remove=not store.existed)
     except BackendError as error:
         raise BackendError(f"{done} A partial copy may remain on {there}: {error}", hint=error.hint) from error

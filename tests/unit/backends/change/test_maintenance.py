@@ -145,6 +145,14 @@ async def rows(swarm, line=DRAIN):
     return {row.name: (row.after, row.note) for row in (await swarm.plan(line)).plan.rows}
 
 
+async def test_a_drain_names_a_node_that_went_down_meanwhile(swarm):
+    prepared = await swarm.plan(DRAIN)
+    other = next(n for n in swarm.cluster.snapshot.nodes.values() if n.name == "worker-3")
+    swarm.world(lambda world: world.nodes[other.id]["Status"].update(State="down"))
+    result = await swarm.changer.apply(prepared, swarm._progress, on_accepted=swarm._watch)
+    assert f"{HOME} is drained. Went down meanwhile: worker-3." in result.text
+
+
 async def test_a_drain_keeps_a_task_running_and_data_waits_for_the_node(swarm):
     counts = []
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import replace
+from dataclasses import fields, replace
 from unittest.mock import AsyncMock
 
 import pytest
@@ -14,7 +14,7 @@ from msgspec.structs import replace as changed
 from backends.change.effects import Action, PredictedEffect, RiskLevel
 from backends.change.network.mesh import replace_ingress
 from backends.change.outline import outline
-from backends.change.plan import ConfirmationLevel, preview
+from backends.change.plan import ConfirmationLevel, Plan, preview
 from backends.change.plan_summary import AtomicSequence, PlanSummary
 from backends.change.predict import containers, tasks
 from backends.change.predict.capacity import with_capacity
@@ -75,6 +75,25 @@ def test_a_loss_stays_a_loss_beside_a_like_one_in_a_batch() -> None:
     # WHEN they are confirmed together THEN neither becomes a mere warning
     shown = outline(merge_plans(parts).plan, world())
     assert [text.count("anonymous volume (/") for text in shown.losses] == [1, 1]
+
+
+def test_a_batch_has_a_rule_for_each_field_of_a_plan() -> None:
+    of_one_command = {"services", "rows", "footnotes", "file_notes", "variables", "script_flags", "undo", "pinned"}
+    merged = {
+        "title",
+        "main",
+        "refusal",
+        "quorum",
+        "drain",
+        "cautions",
+        "facts",
+        "values",
+        "action",
+        "asides",
+        "losses",
+    }
+    merged |= {"request", "command", "findings", "warnings", "compiled"}
+    assert {part.name for part in fields(Plan)} == merged | of_one_command, "decide what merge_plans does with it"
 
 
 def test_a_new_volume_is_not_said_to_have_data() -> None:

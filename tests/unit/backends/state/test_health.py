@@ -430,6 +430,14 @@ def test_why_pending_explains_unmet_constraints() -> None:
     assert [r.command for r in remedies(why, s)][:2] == ["", "docker node update --label-add disk=ssd w0"]
 
 
+def test_a_plugin_that_no_node_has_is_not_blamed_on_one() -> None:
+    wanted = Service(id="s", name="s", mounts=(MountSpec(source="d", driver="rexray"),))
+    s = snapshot(wanted, *(node(name, plugins=(Plugin(type="Volume", name="local"),)) for name in "ab"))
+    (remedy,) = remedies(placement(wanted, s), s)
+    assert remedy.problem == "the volume driver rexray is not installed or not enabled on any node"
+    assert remedy.text.endswith("on each node that may run it")
+
+
 def test_commands_of_remedies_are_quoted() -> None:
     s = snapshot(replace(LOKI, name="x; rm -rf /"), pending(1), node("a b"))
     why = why_pending(s.services["s"], s)

@@ -97,6 +97,7 @@ def test_wrapping_breaks_between_words() -> None:
         "permission denied",
     ]
     assert wrap("word " + "x" * 12, 5) == ["word", "xxxxx", "xxxxx", "xx"]
+    assert wrap("customer-portal-production_api", 24) == ["customer-portal-", "production_api"]
 
 
 def test_wrapping_respects_row_limit() -> None:
