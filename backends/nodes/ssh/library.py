@@ -46,23 +46,28 @@ def _import_and_patch() -> None:
 def _patch() -> None:
     """Applies two process-wide patches that make asyncssh do less work per packet.
 
-    The first patch removes packet logging. Unpatched, asyncssh formats a log line for each packet even when logging is
-    disabled.
+    The first patch removes packet logging and disabled log levels. Unpatched, asyncssh formats those lines anyway.
 
     The second patch stops asyncssh from sending an empty packet before each real packet. Only CBC ciphers need this
     defence (RFC 4251, 9.3.1), so the patch leaves CBC connections unchanged. OpenSSH never sends these empty packets.
     """
     from asyncssh.connection import SSHConnection
     from asyncssh.constants import MSG_IGNORE
+    from asyncssh.logging import SSHLogger
     from asyncssh.packet import SSHPacketLogger
 
-    send = SSHConnection.send_packet
+    send, log = SSHConnection.send_packet, SSHLogger.log
+
+    def log_if_enabled(self: SSHLogger, level: int, *args: Any, **kwargs: Any) -> None:
+        if self.logger.isEnabledFor(level):
+            log(self, level, *args, **kwargs)
 
     def send_packet(self: SSHConnection, pkttype: int, *args: bytes, **kwargs: Any) -> None:
         if pkttype != MSG_IGNORE or "cbc" in self.get_extra_info("send_cipher", "cbc"):
             send(self, pkttype, *args, **kwargs)
 
     SSHConnection.send_packet = send_packet  # type: ignore[method-assign]
+    SSHLogger.log = log_if_enabled  # type: ignore[method-assign,assignment]
     SSHPacketLogger.log_sent_packet = SSHPacketLogger.log_received_packet = lambda *_, **__: None  # type: ignore[method-assign]
 
 
