@@ -28,7 +28,7 @@ from tests.bench.flood import flood
 def main() -> None:
     """Runs all benchmarks and prints each row when it is ready, since a full run takes minutes."""
     parser = argparse.ArgumentParser(prog="python -m tests.bench", description=__doc__)
-    parser.add_argument("--quick", action="store_true", help="1,000 containers only, fewer starts")
+    parser.add_argument("--quick", action="store_true", help="1,000 containers only")
     parser.add_argument("--alone", action="store_true", help="skip the comparison with lazydocker")
     options = parser.parse_args()
     shell, version = measure.help_time()
@@ -63,7 +63,7 @@ def main() -> None:
     print()
     nodes.table([1, 30] if options.quick else [1, 30, 300])
     print()
-    scale.table([100] if options.quick else [100, 1000])
+    scale.table([100, 1000])
     print()
     clusters.table()
     print()

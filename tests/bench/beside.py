@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterable
 
 from tests.bench import measure
-from tests.bench.client import DNET, lazydocker
+from tests.bench.client import DNET, EARLIER, lazydocker
 
 #: Events per second.
 RATES = (0, 100, 1000)
@@ -28,9 +28,11 @@ def table(quick: bool = False, alone: bool = False) -> None:
     cases = [(DNET, 1000), *([(rival, 1000)] if rival else []), *([] if quick else [(DNET, 10_000)])]
     _row("containers, 160x48", (f"{client.name} {count:,}" for client, count in cases))
     print("|--" * (1 + len(cases)) + "|")
-    starts = measure.starts(cases, 3 if quick else 9)
+    starts = measure.starts([*cases, *((client, 1000) for client in EARLIER)], 9)
     for at, name in enumerate(("first output", "first list with data", "first key handled (pressed at that list)")):
-        _row(name, (_ms(result[at]) for result in starts))
+        _row(name, (_ms(result[at]) for result in starts[: len(cases)]))
+        if EARLIER:
+            _row("  the baseline", (_ms(starts[-1][at]),))
     loaded = [(client, count, rate) for rate in RATES for client, count in cases]
     keys = dict(zip(loaded, measure.keys(loaded, 2 if quick else 7), strict=True))
     for rate in RATES:

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from tests.bench.engine import BenchEngine
@@ -50,14 +52,17 @@ def listed(data: bytes) -> bool:
     return visible(data).count(_NAME) >= 3
 
 
-def _dnet(engine: BenchEngine, view: str) -> tuple[Sequence[str], Mapping[str, str]]:
-    script = Path(sys.executable).with_name("dnet-tui")
+def _dnet(engine: BenchEngine, view: str, program: str = "") -> tuple[Sequence[str], Mapping[str, str]]:
+    script = Path(program) if program else Path(sys.executable).with_name("dnet-tui")
     argv = [str(script)] if script.exists() else [sys.executable, "-m", "tui.app.cli"]
     private = {"HOME": "/nonexistent", "XDG_CONFIG_HOME": "/nonexistent", "XDG_STATE_HOME": engine.folder}
     return [*argv, "-H", f"unix://{engine.socket}", "--view", view], {**private, **_COMPILED}
 
 
 DNET = Client("dnet-tui", _dnet, lambda data: _CURSOR in data)
+#: The ``dnet-tui`` command of an earlier version, to measure beside this one.
+BASELINE = os.environ.get("DNET_BASELINE", "")
+EARLIER = [Client("baseline", partial(_dnet, program=BASELINE), DNET.moved)] if BASELINE else []
 
 
 def lazydocker() -> Client | None:

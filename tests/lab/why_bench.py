@@ -9,6 +9,7 @@ import sys
 import time
 
 from backends.cluster import causes
+from tests.bench.client import BASELINE
 from tests.bench.terminal import TerminalProgram, cpu_seconds, screen
 from tests.lab import lab as labs
 from tests.lab.engine_api import TIMEOUT, wait_for
@@ -59,7 +60,7 @@ def _pending(lab: Lab, existing: int, total: int) -> None:
     idle(lab)
 
 
-def idle(lab: Lab) -> None:
+def idle(lab: Lab, program: str = "") -> None:
     """Prints what an open Overview costs, once it has diagnosed every service, and what the manager's dockerd pays."""
 
     def percent(*pids: int) -> list[str]:
@@ -68,12 +69,13 @@ def idle(lab: Lab) -> None:
         return [f"{(cpu_seconds(pid) - old) / _IDLE * 100:.1f} %" for pid, old in zip(pids, before, strict=True)]
 
     dockerd = process_in(lab.manager, "dockerd")
-    (alone,) = percent(dockerd)
-    with TerminalProgram(lab.manager.enter([sys.executable, "-m", "tui.app.cli"], cwd=REPOSITORY)) as app:
+    alone = "" if program else f", or {percent(dockerd)[0]} without it"
+    argv = [program] if program else [sys.executable, "-m", "tui.app.cli"]
+    with TerminalProgram(lab.manager.enter(argv, cwd=REPOSITORY)) as app:
         time.sleep(10 + len(lab.manager.docker("service", "ls", "-q").split()) / causes.BATCH * causes.PAUSE * 1.2)
-        own, engine = percent(process_in(lab.manager, "tui.app.cli"), dockerd)
+        own, engine = percent(process_in(lab.manager, argv[-1]), dockerd)
         assert "Problems" in screen(app.since(0))
-    print(f"idle Overview: {own} of a core; dockerd {engine}, or {alone} without it")
+    print(f"idle Overview{' of the baseline' * bool(program)}: {own} of a core; dockerd {engine}{alone}", flush=True)
 
 
 def process_in(node: LabNode, word: str) -> int:
@@ -90,10 +92,14 @@ def main() -> None:
         print("A healthy swarm")
         for command in ("nodes", "check"):
             measure(lab, f"dnet-tui {command}")
+            if BASELINE:
+                measure(lab, f"{BASELINE} {command}")
         idle(lab)
         _crash_loop(lab)
         _pending(lab, 0, 100)
         _pending(lab, 100, 1000)
+        if BASELINE:
+            idle(lab, BASELINE)
     print(f"load average {os.getloadavg()[0]:.1f} on {os.cpu_count()} cores")
 
 
