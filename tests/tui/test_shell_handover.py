@@ -139,9 +139,21 @@ async def test_failure_restores_the_terminal_and_ends_the_shell(terminal, monkey
         assert not real.handed_over
 
 
-async def test_cancellation_does_not_resume_drawing(terminal) -> None:
+async def test_a_late_escape_returns_the_terminal_to_the_app(terminal) -> None:
+    async with terminal() as real:
+        # WHEN an esc that was typed while the shell was opening is handled after the handover
+        await real.open()
+        real.s.app.workspace.shells.cancel()
+        # THEN the shell is closed, and the app draws again
+        await real.s.until(lambda: real.program.closed, "the end of the shell")
+        assert not real.handed_over
+        assert not real.s.app.workspace.bridge._paused
+
+
+async def test_cancellation_at_exit_does_not_resume_drawing(terminal, monkeypatch: pytest.MonkeyPatch) -> None:
     async with terminal() as real:
         await real.open()
+        monkeypatch.setattr(real.s.app, "_return_code", 0)
         real.s.app.workspace.shells.cancel()
         await real.s.until(lambda: real.program.closed, "the end of the shell")
         assert real.s.app.workspace.bridge._paused

@@ -653,17 +653,18 @@ class Workspace:
     def suspended(self) -> Iterator[None]:
         if not self.on_screen:
             raise SuspendNotSupported("you have switched to another cluster")
-        failure: Exception | None = None
+        failure: BaseException | None = None
         self.bridge.pause()
         try:
             with self.app.suspend():
                 try:
                     yield
-                except Exception as error:
+                except (Exception, asyncio.CancelledError) as error:
+                    if self.app.return_code is not None:
+                        raise  # the app is exiting, and there is nothing to draw on
                     failure = error  # Textual restores the terminal only if this block does not raise
         except SuspendNotSupported:
             failure = SuspendNotSupported("this terminal does not support running other programs")
-        # Skipped on cancellation: the app is exiting and there is nothing to draw on.
         self.input_guard.terminal_returned()
         self.bridge.resume()
         if failure is not None:
