@@ -8,9 +8,11 @@ import time
 
 from backends.change.line import parse_line
 from backends.change.request import Request
+from backends.state.exits import CANCELLED
 from backends.state.slots import SETTLING
 from tests.evidence.plugin import diagnose, recorded
 from tests.lab import lab as labs
+from tests.lab.node import CommandError
 from tests.lab.spec import LabSpec, NodeSpec
 from tests.walk.fix_lab import CLEAN_UP, IPVS_TABLE, run_steps
 from tests.walk.packet_faults import OUT, M, W
@@ -77,6 +79,8 @@ def _clean_up(bench, fault):
 def _check(bench, fault):
     def is_explained(code, report):
         assert not report.get("confirmed") or report["cause"] == fault.cause, json.dumps(report, indent=1)
+        if any("No such container" in text for text in report.get("unchecked", ())):
+            return False  # on a busy machine, Swarm may delete the task before its files are read
         return (code, report.get("cause"), report.get("confirmed")) == (fault.code, fault.cause, fault.confirmed)
 
     # GIVEN a fault WHEN it is diagnosed THEN its cause has a fix
@@ -105,13 +109,24 @@ def _check(bench, fault):
             assert isinstance(parsed := parse_line(command), Request), (command, parsed)
     fix, retry = (line.replace("dnet-tui do ", f"{sys.executable} -m dnet_tui do --yes ") for line in (fix, retry))
     run_steps(bench, fault.by_hand)
-    bench.lab.nodes[node or M].run("sh", "-ec", fix, timeout=_TIMEOUT)
+    _run_fix(bench, node or M, fix)
     run_steps(bench, retry)
     # THEN Docker and ``why`` agree that it is healthy, and it stays so
     working = _await_steady(bench)
     _why(bench, fault.name, lambda code, after: code == 0 and not after.get("cause"), pause=SETTLING / 2 - 2)
     assert _working(bench) == working, "the tasks did not last"
     run_steps(bench, fault.proof or ())
+
+
+def _run_fix(bench, node, fix):
+    """Resumes an update that paused only because a busy engine cancelled the start of a task."""
+    try:
+        bench.lab.nodes[node].run("sh", "-ec", fix, timeout=_TIMEOUT)
+    except CommandError as error:
+        paused = re.search(r"update paused due to .* task (\w+)", str(error))
+        if not paused or CANCELLED not in (task := _get(bench, f"tasks/{paused[1]}"))["Status"].get("Err", ""):
+            raise
+        _run_fix(bench, M, f"docker service update --force {task['ServiceID']}")
 
 
 def _why(bench, name, is_done, *, ssh=True, pause=3):
