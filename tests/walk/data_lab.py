@@ -60,10 +60,16 @@ def running(lab: Lab, service: str) -> tuple[LabNode, str]:
     """Waits until the service has one container, which is that of its running task. Returns its node and ID."""
     found: list[tuple[LabNode, str]] = []
 
+    def containers_on(node: LabNode) -> list[str]:
+        """``docker ps`` omits a container that started while the engine's disk was full."""
+        label = "com.docker.swarm.service.name"
+        ids = [one["Id"] for one in node.api("GET", "/containers/json?all=1") if one["Labels"].get(label) == service]
+        return [id[:12] for id in ids if node.api("GET", f"/containers/{id}/json")["State"]["Running"]]
+
     def is_running() -> bool:
         tasks = lab.manager.api("GET", "/tasks")
         up = [task["Status"] for task in tasks if task["DesiredState"] == task["Status"]["State"] == "running"]
-        found[:] = [(node, id) for node in lab.engines for id in node.containers_of(service)]
+        found[:] = [(node, id) for node in lab.engines for id in containers_on(node)]
         return len(found) == 1 and any(each["ContainerStatus"]["ContainerID"].startswith(found[0][1]) for each in up)
 
     wait_for(is_running, f"one running task of {service}", 180)
