@@ -353,7 +353,7 @@ def check_targets(folder: Path, counts: Counter[str]) -> Iterator[str]:
         asked = (
             max((now for (_, old), (now, new) in pairwise(titles) if old != new), default=at) if titles[-1][1] else at
         )
-        for id in ids or entry["name"].split()[:1]:  # a stack has only a name
+        for id in ids or re.split("[ ,]", entry["name"])[:1]:  # a stack has only a name
             if ids and not names[id]:  # no event names it, as with the default networks
                 counts["objects not checked"] += 1
                 continue

@@ -274,7 +274,8 @@ def lines_of(snapshot: Snapshot, keys: Iterable[Key], *args: str) -> tuple[str, 
 def _tags_to_remove(snapshot: Snapshot, key: Key) -> Sequence[str]:
     """Returns the tags to remove when the user deletes an image.
 
-    Tags that containers use are left out. If that would leave nothing to remove, all tags are returned.
+    If containers use it, the tags of containers and services are left out, because untagging needs no confirmation.
+    If that would leave nothing to remove, all tags are returned.
     """
     from backends.change.cli.image_reference import with_tag
     from backends.change.image.removal import NO_SUCH_IMAGE, image_removal
@@ -282,7 +283,8 @@ def _tags_to_remove(snapshot: Snapshot, key: Key) -> Sequence[str]:
 
     tags: Sequence[str] = getattr(get(snapshot, key), "tags", ())
     containers = relations(snapshot).users(key).containers
-    in_use = {with_tag(short_image(container.image)) for container in containers}
+    users = (*containers, *snapshot.services.values()) if containers else ()
+    in_use = {with_tag(short_image(user.image)) for user in users}
     # A container whose tag now points to another image references only the ID: keep one tag for it.
     tags_to_keep = in_use.intersection(tags) or set(tags[:1] if containers else ())
     removable = [tag for tag in tags if tag not in tags_to_keep] or tags

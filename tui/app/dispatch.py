@@ -61,10 +61,11 @@ def run_action(workspace: Workspace, action: ActionSpec, context: ActionContext)
 def _refusal(workspace: Workspace, action: ActionSpec, context: ActionContext) -> str:
     """Returns why an action cannot run now, or an empty string."""
     allowed = True if action.id == "back" else availability(action, context)
-    blind = workspace.screen.typed_blind or workspace.app.was_stale(workspace.input_guard.arrival)
+    guard = workspace.input_guard
+    blind = workspace.screen.typed_blind or guard.lags or workspace.app.was_stale(guard.arrival)
     if allowed is True and blind and action.changes and action.kinds and context.targets:
         allowed = "ignored because the list was not shown yet; press the key again"
-        workspace.input_guard.interrupt()
+        guard.interrupt()
     if allowed is True:
         return ""
     loading = workspace.ctx.snapshot.listed.keys() - context.snapshot.listed.keys()

@@ -137,12 +137,13 @@ def remove(request: ImageRemove, snapshot: Snapshot, compiled: Compiled | None) 
     removal = _removal(request, snapshot)
     lines = [f"Removes the image only if its platform is {request.platforms[0]}."] if request.platforms else []
     for image in _losing_names(removal, snapshot):
-        lost = listing([name for name in image.tags if name in removal.untagged]) or image.name
+        names = [name for name in image.tags if name in removal.untagged] or [image.name]
+        lost = f"references {listing(names)} are" if names[1:] else f"reference {names[0]} is"
         if reason := removal.kept.get(image.image_id):
-            lines.append(f"Only the reference {lost} is removed, and no space is freed: the image {reason}.")
+            lines.append(f"Only the {lost} removed, and no space is freed: the image {reason}.")
         else:
             rest = [name for name in image.tags if name not in removal.untagged] or image.digests
-            lines.append(f"The image remains as {listing(rest)}: only the reference {lost} is removed.")
+            lines.append(f"The image remains as {listing(rest)}: only the {lost} removed.")
     listed = [image for image in removal.deleted if image.id in snapshot.images]
     specs = service_images(snapshot)
     for image in listed:

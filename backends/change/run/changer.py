@@ -673,7 +673,7 @@ class Changer:
 
     def _close(self, prepared: Prepared, result: ChangeResult) -> None:
         entry = with_outcome(result.outcome.entry or prepared.entry, result.outcome)
-        seconds = result.seconds and max(result.seconds, self.now() - entry.time)  # including the sending
+        seconds = max(result.seconds, self.now() - entry.time)  # including the sending
         with contextlib.suppress(OSError):  # the command is already logged as sent, and it ran regardless
             self.journal.append(entry.ended(result.status, result.message, seconds))
 

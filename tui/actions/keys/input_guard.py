@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import math
 import time
+from collections import deque
 from collections.abc import Callable
 from contextvars import ContextVar
 from dataclasses import dataclass
@@ -25,6 +26,8 @@ IDLE_TIME = 0.5
 REPEAT = 0.15
 #: Seconds after a shell or editor exits, or after the last dropped ``^d``, during which a ``^d`` is ignored.
 EOF_WINDOW = 1.5
+#: Seconds that an earlier key may have been waiting when a key is typed, before the screen counts as outdated.
+MAX_LAG = 1.0
 #: ``^d``, and the NUL that Linux turns it into when it is typed while the terminal is between two programs.
 _EOF_KEYS = ("ctrl+d", "ctrl+@")
 
@@ -83,6 +86,8 @@ class InputGuard:
         self._pause = math.inf
         """Seconds between the last two keys if they were the same key, otherwise infinity."""
         self._pending_call: ScheduledCall | None = None
+        self._queued: deque[tuple[float, float]] = deque()
+        """When the last key, and those that were still waiting when it was typed, arrived and were handled."""
         self._eof_until = -math.inf
         self._rest, self._rest_until = "", -math.inf
         """The remaining letters of ``yes`` or ``no`` after a one-letter answer, and the time until which they are
@@ -93,6 +98,11 @@ class InputGuard:
     def arrival(self) -> float:
         """When the key that is being handled came from the terminal; infinity before the first key."""
         return self._last[1] if self.count else math.inf
+
+    @property
+    def lags(self) -> bool:
+        """Whether the key that is being handled was typed far ahead of the screen."""
+        return bool(self._queued) and self._last[1] - self._queued[0][0] > MAX_LAG
 
     def interrupt(self) -> None:
         """Starts ignoring input, so that keys the user meant for something else do not trigger actions.
@@ -111,6 +121,9 @@ class InputGuard:
         self.count += 1
         self._pause = now - self._last[1] if self._last[0] == key else math.inf
         self._last = (key, now)
+        while self._queued and self._queued[0][1] <= now:
+            self._queued.popleft()
+        self._queued.append((now, self.clock.now()))
         if self._pending_call is not None:
             self._pending_call.cancel()
             self._pending_call = None

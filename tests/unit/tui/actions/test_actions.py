@@ -411,6 +411,13 @@ def test_only_unused_tags_of_an_image_in_use_are_removed(of: tuple[str, ...], re
     assert removal_lines([image.key], snapshot) == (f"docker image rm {removed}",)
 
 
+def test_an_image_in_use_keeps_the_tag_of_a_service() -> None:
+    image = Image(image_id="sha256:77", node_id=MANAGER, tags=("web:1", "web:old", "web:next"))
+    user, service = container("c", "c", image="web:1", image_id=image.image_id), Service(id="s", image="web:next")
+    snapshot = replace(swarm(), images=by_id(image), containers=by_id(user), services=by_id(service))
+    assert removal_lines([image.key], snapshot) == ("docker image rm web:old",)
+
+
 def test_task_name_prefers_the_desired_running_task() -> None:
     # GIVEN a task that still reports "running" on a lost node, and its replacement
     held: Any = {"service_id": "s", "slot": 1, "state": "running"}
