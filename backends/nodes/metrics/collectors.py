@@ -224,7 +224,7 @@ class Collectors:
         is_connecting = arrived > _ARRIVALS and len(readable) < len(snapshot.nodes)
         is_listing = min(listed, len(readable - self._tasks.keys())) > MANY_NODES
         if (is_connecting or is_listing) and not self._on_screen.all_load:
-            readable &= self._in_view
+            readable &= self._in_view if len(self._tasks) < MANY_NODES else set()  # new rows keep scrolling in
             self._sync_later()
         for node_id in readable - self._tasks.keys():
             task = self._loop.create_task(self._follow(node_id), name=f"watch {node_id[:12]}")
