@@ -21,6 +21,10 @@ _CURSOR = "▌".encode()
 _FOLDER = tempfile.TemporaryDirectory(prefix="bench-programs-")
 #: Allows bytecode caching, as for an installed program, even if the environment disables it.
 _COMPILED = {"PYTHONDONTWRITEBYTECODE": ""}
+#: The command to measure: that of a package, or else of this checkout.
+PROGRAM = [os.environ.get("DNET_PROGRAM") or str(Path(sys.executable).with_name("dnet-tui"))]
+#: The ``dnet-tui`` command of an earlier version, to measure beside it.
+BASELINE = os.environ.get("DNET_BASELINE", "")
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,17 +56,13 @@ def listed(data: bytes) -> bool:
     return visible(data).count(_NAME) >= 3
 
 
-def _dnet(engine: BenchEngine, view: str, program: str = "") -> tuple[Sequence[str], Mapping[str, str]]:
-    script = Path(program) if program else Path(sys.executable).with_name("dnet-tui")
-    argv = [str(script)] if script.exists() else [sys.executable, "-m", "tui.app.cli"]
+def _dnet(engine: BenchEngine, view: str, argv: Sequence[str] = PROGRAM) -> tuple[Sequence[str], Mapping[str, str]]:
     private = {"HOME": "/nonexistent", "XDG_CONFIG_HOME": "/nonexistent", "XDG_STATE_HOME": engine.folder}
     return [*argv, "-H", f"unix://{engine.socket}", "--view", view], {**private, **_COMPILED}
 
 
 DNET = Client("dnet-tui", _dnet, lambda data: _CURSOR in data)
-#: The ``dnet-tui`` command of an earlier version, to measure beside this one.
-BASELINE = os.environ.get("DNET_BASELINE", "")
-EARLIER = [Client("baseline", partial(_dnet, program=BASELINE), DNET.moved)] if BASELINE else []
+EARLIER = [Client("baseline", partial(_dnet, argv=[BASELINE]), DNET.moved)] if BASELINE else []
 
 
 def lazydocker() -> Client | None:

@@ -38,6 +38,7 @@ from backends.model.node_reports import CollectorMessage, ContainerCounters, Hel
 from backends.nodes.metrics.collectors import SLOW
 from backends.nodes.metrics.program import TITLE
 from backends.nodes.ssh import library
+from tests.bench.client import PROGRAM
 from tests.bench.terminal import TerminalProgram
 from tests.fake import FakeServer
 from tests.fake.scenario import open_scene
@@ -230,7 +231,7 @@ def start(
     environment["XDG_STATE_HOME"] = str(home / "state")
     environment["PYTHONDONTWRITEBYTECODE"] = ""
     limited = ("/bin/sh", "-c", 'ulimit -Sn 1024; exec "$@"', "sh")
-    return TerminalProgram((*limited, sys.executable, "-m", "tui.app.cli", "-H", host, *args), env=environment)
+    return TerminalProgram((*limited, *PROGRAM, "-H", host, *args), env=environment)
 
 
 if __name__ == "__main__":

@@ -16,6 +16,7 @@ import tempfile
 import time
 from pathlib import Path
 
+from tests.bench.client import PROGRAM
 from tests.lab import lab as labs
 from tests.lab.registry import ADDRESS, registry
 from tests.lab.spec import LabSpec
@@ -46,7 +47,7 @@ def _measure(lab: labs.Lab, folder: Path) -> None:
     env = ("env", f"PYTHONPATH={_ROOT}", f"XDG_STATE_HOME={folder}", "PYTHONDONTWRITEBYTECODE=")
 
     def deploy(*options: str) -> float:
-        line = lab.manager.enter([*env, sys.executable, "-m", "tui.app.cli", "deploy", *options, "bench"], cwd=folder)
+        line = lab.manager.enter([*env, *PROGRAM, "deploy", *options, "bench"], cwd=folder)
         started = time.perf_counter()
         result = subprocess.run(line, capture_output=True, text=True, check=False)
         assert result.returncode == 0, result.stderr

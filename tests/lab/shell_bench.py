@@ -9,10 +9,10 @@ from __future__ import annotations
 import argparse
 import os
 import statistics
-import sys
 import time
 from pathlib import Path
 
+from tests.bench.client import PROGRAM
 from tests.bench.terminal import TerminalProgram, screen
 from tests.lab import images
 from tests.lab import lab as labs
@@ -48,9 +48,7 @@ def _measure(lab: Lab, node: LabNode, shell: str) -> list[float]:
     docker: list[float] = []
     first: list[float] = []
     later: list[float] = []
-    ours = lab.manager.enter(
-        [sys.executable, "-m", "tui.app.cli", "--view", "containers"], cwd=Path(__file__).parents[2]
-    )
+    ours = lab.manager.enter([*PROGRAM, "--view", "containers"], cwd=Path(__file__).parents[2])
     theirs = node.enter(["sh", "-c", f"while read line; do docker exec -it {_NAME} {shell}; echo exited; done"])
     for _ in range(RUNS):
         with TerminalProgram(ours) as app, TerminalProgram(theirs) as cli:

@@ -14,6 +14,7 @@ import subprocess
 import sys
 import time
 
+from tests.bench.client import PROGRAM
 from tests.lab import lab as labs
 from tests.lab.lab import Lab
 from tests.lab.night import night_lab, play
@@ -25,7 +26,7 @@ _RUNS = 7
 def measure(lab: Lab, command: str, exit_code: int = 0) -> None:
     """Prints how long a command takes on the manager."""
     program, *args = command.split()
-    start = [sys.executable, "-m", "tui.app.cli"] if program == "dnet-tui" else [program]
+    start = PROGRAM if program == "dnet-tui" else [program]
     argv = lab.manager.enter([*start, *args], cwd=REPOSITORY)
     seconds, cpu = [], []
     for _ in range(_RUNS):

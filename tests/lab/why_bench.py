@@ -5,11 +5,10 @@ from __future__ import annotations
 import compileall
 import os
 import subprocess
-import sys
 import time
 
 from backends.cluster import causes
-from tests.bench.client import BASELINE
+from tests.bench.client import BASELINE, PROGRAM
 from tests.bench.terminal import TerminalProgram, cpu_seconds, screen
 from tests.lab import lab as labs
 from tests.lab.engine_api import TIMEOUT, wait_for
@@ -70,7 +69,7 @@ def idle(lab: Lab, program: str = "") -> None:
 
     dockerd = process_in(lab.manager, "dockerd")
     alone = "" if program else f", or {percent(dockerd)[0]} without it"
-    argv = [program] if program else [sys.executable, "-m", "tui.app.cli"]
+    argv = [program] if program else PROGRAM
     with TerminalProgram(lab.manager.enter(argv, cwd=REPOSITORY)) as app:
         time.sleep(10 + len(lab.manager.docker("service", "ls", "-q").split()) / causes.BATCH * causes.PAUSE * 1.2)
         own, engine = percent(process_in(lab.manager, argv[-1]), dockerd)
