@@ -40,7 +40,7 @@ test: ## run the checks and all but the slow tests, and list what was skipped; D
 	@$(MAKE) --no-print-directory --keep-going test-simulated test-lab; status=$$?; \
 	  [ ! -d $(REPORTS) ] || $(BIN)/python -m tests.summary $(REPORTS)/*.xml; exit $$status
 
-test-all: ## install what the tests need, build the packages, and run every test (needs root; takes up to an hour)
+test-all: ## install what the tests need, build the packages, and run every test (needs root; about four hours on 2 cores)
 	sh tests/lab/packages.sh all
 	@$(MAKE) --no-print-directory dist
 	@DNET_LAB=require DNET_SLOW=1 $(MAKE) --no-print-directory test

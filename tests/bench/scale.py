@@ -52,16 +52,19 @@ def _rows(folder: Path, nodes: int) -> Iterator[tuple[str, str]]:
     def open_view(view: str) -> TerminalProgram:
         return start(folder, "ops", nodes, f"unix://{folder}/0.sock", ("--view", view))
 
-    firsts = []
+    firsts, all_containers = [], f"━ {sizes['tasks']:,} "
     for _ in range(4):  # the first warms the page cache
         with open_view("services") as app:
             firsts.append(_wait(app, f"━ {services:,} ") - app.started)
     yield "first list (Services)", f"{measure.median(firsts[1:]):.2f} s"
     with open_view("containers") as app:
+        yield "containers of all nodes", f"{_wait(app, all_containers) - app.started:.1f} s"
+    time.sleep(2)  # for the nodes to close their connections
+    with open_view("containers") as app:
         _wait(app, "svc-0000")
         early: list[float] = []
-        everything = _wait(app, f"━ {sizes['tasks']:,} ", lambda: early.extend(measure.press(app, DNET, 20)))
-        yield "containers of all nodes", f"{everything - app.started:.1f} s"
+        everything = _wait(app, all_containers, lambda: early.extend(measure.press(app, DNET, 20)))
+        yield "the same, while keys are pressed", f"{everything - app.started:.1f} s"
         yield "keys until then (median, p95, slowest)", _keys(early)
         times = measure.press(app, DNET, _KEYS)
         for key, title in _LISTS.items():
