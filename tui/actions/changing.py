@@ -283,8 +283,9 @@ def _tags_to_remove(snapshot: Snapshot, key: Key) -> Sequence[str]:
 
     tags: Sequence[str] = getattr(get(snapshot, key), "tags", ())
     containers = relations(snapshot).users(key).containers
-    users = (*containers, *snapshot.services.values()) if containers else ()
-    in_use = {with_tag(short_image(user.image)) for user in users}
+    references = [container.image for container in containers]
+    references += [service.image for service in snapshot.services.values()] if containers else []
+    in_use = {with_tag(short_image(reference)) for reference in references}
     # A container whose tag now points to another image references only the ID: keep one tag for it.
     tags_to_keep = in_use.intersection(tags) or set(tags[:1] if containers else ())
     removable = [tag for tag in tags if tag not in tags_to_keep] or tags

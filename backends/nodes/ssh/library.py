@@ -67,7 +67,7 @@ def _patch() -> None:
             send(self, pkttype, *args, **kwargs)
 
     SSHConnection.send_packet = send_packet  # type: ignore[method-assign]
-    SSHLogger.log = log_if_enabled  # type: ignore[method-assign,assignment]
+    SSHLogger.log = log_if_enabled  # type: ignore[method-assign]
     SSHPacketLogger.log_sent_packet = SSHPacketLogger.log_received_packet = lambda *_, **__: None  # type: ignore[method-assign]
 
 
