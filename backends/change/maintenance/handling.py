@@ -140,7 +140,7 @@ def handlings(node: Node, snapshot: Snapshot, choices: Mapping[str, str]) -> lis
             elsewhere=sum(task.is_up and task.node_id != node.id for task in tasks),
             room=len(nodes),
             no_room="" if len(nodes) == count else _no_room(service, node, filled),
-            homes=tuple(task.node_id for task in tasks),
+            homes=tuple(task.node_id for task in tasks or moved.tasks),  # those may have just failed
         )
         if service.mode is Mode.REPLICATED and not service.is_one_off:
             plan = _chosen(replace(plan, has_data=bool(local_data(service, snapshot))), node, snapshot, choices)
