@@ -158,9 +158,7 @@ def plan_revision(
         recorder.housekeeping.append(ApiCall("POST", "/configs/create", spec, effects=(effect,)))
     dropped = [revision for revision in state.revisions if revision not in kept]
     recorder.housekeeping += [removal("config", revision.id, revision.name) for revision in dropped]
-    text = (
-        f"records revision {number}" if writes else f"records the running services and this file as revision {number}"
-    )
+    text = f"records revision {number}" if writes else f"records the running services as revision {number}"
     text += f", and the current state as revision {undo}" if baseline else ""
     text += f"; removes revision {', '.join(str(revision.number) for revision in dropped)}" if dropped else ""
     recorder.stack = replace(
