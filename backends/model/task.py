@@ -14,6 +14,8 @@ BEFORE_RUNNING = frozenset({"new", "allocated", "pending", "assigned", "accepted
 #: States in which a task holds the resources reserved on its node, even while it is being stopped (swarmkit
 #: ``scheduler.go``).
 HOLDING = frozenset({"assigned", "accepted", "preparing", "ready", "starting", "running"})
+#: Part of the error of a task that Swarm cancelled while it was starting.
+CANCELLED = "context canceled"
 
 
 class TaskAttachment(Value, frozen=True, kw_only=True):
@@ -80,6 +82,11 @@ class Task(Value, frozen=True, kw_only=True):
     @property
     def failed(self) -> bool:
         return self.state in ("failed", "rejected", "orphaned")
+
+    @property
+    def was_cancelled(self) -> bool:
+        """True if the engine gave up starting the task by chance. That says nothing about the service."""
+        return CANCELLED in self.error
 
     @property
     def is_evicted(self) -> bool:

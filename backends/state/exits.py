@@ -23,8 +23,6 @@ _QUICKEST_CHECK = 10.0
 _OUTLIVED = 600.0
 #: A restart delay of at least this many seconds suggests a periodic task, which is meant to exit and run again later.
 SCHEDULE_DELAY = 30.0
-#: The error of a task that Swarm cancelled while it was starting.
-CANCELLED = "context canceled"
 #: A task that ran for this many seconds before it exited is taken for a server that was stopped.
 _LONG_RUN = 3600.0
 #: Exposed ports would be no substitute: backup and migration images inherit them from these.

@@ -258,7 +258,8 @@ def _troubled(
     problem = min((slot.problem for slot in slots if slot.problem), key=list(_PROBLEMS).index)
     slots = [slot for slot in slots if slot.problem is problem]
     culprits = [slot.culprit for slot in slots if slot.culprit]
-    task, (state, template) = max(culprits, key=created_at), _PROBLEMS[problem]
+    task = max(culprits, key=lambda t: (not t.was_cancelled, created_at(t)))
+    state, template = _PROBLEMS[problem]
     if problem is Problem.UNSCHEDULABLE and base.running >= base.desired:
         state, template = "stuck", "its update cannot continue: {error}"
     elif problem is Problem.RESTARTING and is_periodic(service):

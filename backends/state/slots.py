@@ -313,11 +313,17 @@ class _SlotRules(Struct):
     def _crash(self, current: Task, last: Task, ended: Sequence[Task], failed_at: Sequence[float]) -> _Verdict:
         """A failure of any age counts until the replica runs again; repeated ones count for a little longer."""
         if current.state != "running":
-            return (Problem.CRASHING, last, None) if last.failed else _FINE
+            return (Problem.CRASHING, self._culprit(last, ended), None) if last.failed else _FINE
         # A loop is over once a task has clearly outlived its predecessor.
         life = failed_at[0] - failed_at[1] - self.service.restart.delay if len(failed_at) >= LOOP_EXITS else 0.0
         settled = (current.since or 0.0) + max(SETTLING, 1.5 * life)
-        return (Problem.CRASHING, ended[0], settled) if len(failed_at) > 1 and self.now < settled else _FINE
+        is_loop = len(failed_at) > 1 and self.now < settled
+        return (Problem.CRASHING, self._culprit(ended[0], ended), settled) if is_loop else _FINE
+
+    def _culprit(self, last: Task, ended: Sequence[Task]) -> Task:
+        """Looks past a cancelled task to a recent failure that shows the loop's cause."""
+        recent = (t for t in ended if t.failed and (t.since or 0.0) > (last.since or 0.0) - FAILURE_WINDOW)
+        return next((t for t in recent if not t.was_cancelled), last) if last.was_cancelled else last
 
     def _exit_loop(self, current: Task, over: Sequence[Task], ends: Mapping[str, float]) -> _Verdict:
         service, delay = self.service, self.service.restart.delay

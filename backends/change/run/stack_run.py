@@ -34,7 +34,6 @@ from backends.model import STOPPED_LABEL, Snapshot
 from backends.model.spec import as_object, nested, replicas
 from backends.nodes.cluster_api import Cluster
 from backends.state.evaluation import services_health
-from backends.state.exits import CANCELLED
 from backends.state.feed.clock import Clock
 from backends.state.relations import relations
 from backends.util.errors import ApiError, BackendError, NotFound
@@ -280,7 +279,7 @@ def paused_by_chance(outcome: Outcome, snapshot: Snapshot) -> frozenset[str]:
         for service in map(snapshot.services.get, outcome.failed_services)
         if service and service.update and service.update.state == "paused"
         for task in relations(snapshot).tasks_of(service.id)
-        if service.update.message.endswith(f" {task.id}") and CANCELLED in task.error
+        if service.update.message.endswith(f" {task.id}") and task.was_cancelled
     )
 
 

@@ -18,7 +18,7 @@ from backends.nodes.cluster_api import Cluster
 from backends.state.data.advice import advised_update
 from backends.state.data.problems import data_problems
 from backends.state.evaluation import services_health
-from backends.state.exits import CANCELLED, SCHEDULE_DELAY
+from backends.state.exits import SCHEDULE_DELAY
 from backends.state.findings import findings
 from backends.state.health import node_health
 from backends.state.known_causes import has_problem, service_cause
@@ -125,7 +125,7 @@ def _service(snapshot: Snapshot, id: str, now: float) -> WhyEntry:
         elif health.state == "updating":
             status += "; Swarm waits for the update's delay or monitoring period"
     if health.state == "healthy" and not is_problem:
-        failed = (one for one in relations(snapshot).tasks_of(id) if one.failed and CANCELLED not in one.error)
+        failed = (one for one in relations(snapshot).tasks_of(id) if one.failed and not one.was_cancelled)
         last = max(failed, key=lambda one: one.since or 0.0, default=None)
         if last and (age := now - (last.since or 0.0)) < FAILURE_WINDOW:
             status += f"; a task failed {duration(age)} ago: {last.error or last.state}"

@@ -16,8 +16,9 @@ from backends.history.timeline.log_messages import Topic
 from backends.history.timeline.past import RECORDING, TOLERANCE, Logged, Past
 from backends.model import Container, ContainerDetail, Key, Kind, Task
 from backends.model.container import TASK_LABEL
+from backends.model.task import CANCELLED
 from backends.state.describe import exit_code
-from backends.state.exits import CANCELLED, keeps_running
+from backends.state.exits import keeps_running
 from backends.state.slots import Problem
 from backends.util.redaction import redacted_text, secrets_of
 from backends.util.wording import exit_text, size
@@ -151,7 +152,7 @@ class _FailureCollector:
                 continue
             service = past.services.get(task.service_id)
             has_exited = task.state == "complete" and service is not None and not service.is_job
-            if (task.state in ("failed", "rejected") or has_exited) and CANCELLED not in task.error:
+            if (task.state in ("failed", "rejected") or has_exited) and not task.was_cancelled:
                 failure = self._new_of_task(task, past.ended(task))
                 failure.is_expected = has_exited and not self._ended_early(task)
                 failure.exit_code, failure.exited = task.exit_code, not task.is_evicted

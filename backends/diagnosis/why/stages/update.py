@@ -14,7 +14,7 @@ from backends.diagnosis.why.process import rivals
 from backends.diagnosis.why.stages import program
 from backends.model import STOPPED_LABEL, Task
 from backends.model.base import HELD_CONSTRAINTS_LABEL, HELD_LABEL, PINNED_LABEL, STOPPED_CONSTRAINT
-from backends.state.exits import CANCELLED, SCHEDULE_DELAY, keeps_running
+from backends.state.exits import SCHEDULE_DELAY, keeps_running
 from backends.state.health_checks import has_health_check
 from backends.state.placement import placement, taken_ports
 from backends.state.relations import relations
@@ -150,7 +150,7 @@ def _paused(case: Case) -> Explanation | None:
     tasks = relations(case.snapshot).tasks_of(case.service.id)
     if blamed := next((one for one in tasks if update.message.endswith(f" {one.id}")), None):
         later = [one for one in tasks if one.replica == blamed.replica and created_at(one) > created_at(blamed)]
-        is_chance = CANCELLED in blamed.error or created_at(blamed) < (update.started or 0)
+        is_chance = blamed.was_cancelled or created_at(blamed) < (update.started or 0)
         if is_chance and all(one.state == "running" for one in later):
             message = f"Swarm paused its {operation} because of an interrupted or earlier task"
             return Explanation(Cause.UPDATE_PAUSED, message, evidence, case.update("--force"), confirmed=True)

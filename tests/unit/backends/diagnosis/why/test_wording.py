@@ -5,6 +5,7 @@ import pytest
 from backends.diagnosis.why.conclude import diagnose
 from backends.diagnosis.why.report import why_entries
 from backends.model import STACK_LABEL, MountSpec, Task
+from backends.state.evaluation import services_health
 from tests.unit.backends.diagnosis.why.cases import NOW, case_of
 
 
@@ -60,3 +61,15 @@ def test_a_task_that_an_update_cancelled_is_no_recent_failure(error):
     case = case_of(error=error, task={"state": "rejected"}, snapshot={"tasks": {"t2": task}})
     (entry,) = why_entries(case.snapshot, case.service.key, NOW + 5)
     assert (entry.state, "failed" in entry.status) == ("healthy", False)
+
+
+@pytest.mark.parametrize(("age", "slot", "says"), [(20, 1, "exit (3)"), (20, 2, "exit (3)"), (9000, 1, "canceled")])
+def test_a_cancelled_task_does_not_hide_the_cause_of_a_loop(age, slot, says):
+    ended = {"state": "failed", "desired_state": "shutdown", "error": "task: non-zero exit (3)", "exit_code": 3}
+    tasks = {"t0": Task(id="t0", service_id="s1", node_id="n1", slot=slot, created=NOW - age, since=NOW - age, **ended)}
+    if slot == 2:
+        tasks["t3"] = Task(id="t3", service_id="s1", slot=2, state="ready", desired_state="ready", created=NOW - 19)
+    error = "failed to read config content: Canceled: context canceled"
+    rejected = {"state": "rejected", "exit_code": None}
+    snapshot = case_of(error=error, task=rejected, snapshot={"tasks": tasks}, replicas=slot, desired=slot).snapshot
+    assert says in services_health(snapshot, NOW)["s1"].error
