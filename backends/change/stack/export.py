@@ -77,14 +77,13 @@ class ExportedStack:
         files |= {
             target: data for target, data in configs.items() if not target.is_file() or target.read_bytes() != data
         }
-        for target in files:
-            if target.exists():
-                raise FileExistsError(
-                    f"{target} already exists; choose another {'file' if target == path else 'directory'}"
-                )
         with ExitStack() as cleanup:
             for target, data in files.items():
-                target.touch(0o600, exist_ok=False)
+                try:
+                    target.touch(0o600, exist_ok=False)
+                except FileExistsError:
+                    other = "file" if target == path else "directory"
+                    raise FileExistsError(f"{target} already exists; choose another {other}") from None
                 cleanup.callback(target.unlink, missing_ok=True)
                 target.write_bytes(data)
             cleanup.pop_all()
