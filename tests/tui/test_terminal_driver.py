@@ -428,11 +428,12 @@ def test_changes_are_refused_while_the_screen_lags(tmp_path: Path) -> None:
         assert program.when(lambda data: "the list was not shown yet" in screen(data))
 
 
-def test_changes_typed_at_a_frozen_screen_are_refused(tmp_path: Path) -> None:
+@pytest.mark.parametrize(("first", "frozen"), [(b"j", 0), (b"5", 3600)], ids=["frozen", "previous page"])
+def test_changes_typed_at_an_outdated_screen_are_refused(tmp_path: Path, first: bytes, frozen: int) -> None:
     go, typed = tmp_path / "go", tmp_path / "typed"
     code = (
         "import os, time; from tui.app.cli import main; from tui.app.workspace import Workspace\n"
-        "from tui.terminal import busy; busy._FROZEN = 0\n"
+        f"from tui.terminal import busy; busy._FROZEN = {frozen}\n"
         "press, on_key = Workspace.press, busy.BusyIndicator.on_key\n"
         "def slow(self, key):\n"
         f"    while not os.path.exists({str(go)!r}): time.sleep(0.01)\n"
@@ -444,8 +445,8 @@ def test_changes_typed_at_a_frozen_screen_are_refused(tmp_path: Path) -> None:
     )
     with TerminalProgram([sys.executable, "-c", code]) as program:
         assert program.when(lambda data: "? help" in screen(data) and shown(data))
-        # GIVEN a move of the cursor that the program has not got round to
-        program.send(b"j")
+        # GIVEN a key that the program has not got round to
+        program.send(first)
         assert program.when(lambda data: b"working..." in data)
         # WHEN a row is to be removed meanwhile
         program.send(b"\x04")

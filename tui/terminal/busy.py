@@ -20,14 +20,20 @@ class BusyIndicator:
         self._lock = threading.Lock()
         self._pending = self._shown = False
         self._drawn = 0.0
-        self.typed_blind = -math.inf
-        """When the last key arrived that was typed at a frozen screen."""
+        self._typed_busy = self._typed_frozen = -math.inf
+        """When the last key arrived at a screen with the label, and at a frozen one."""
 
     def on_key(self, arrival: float) -> None:
         """Records that the app is about to handle a key press. Call ``key_done`` once it is handled."""
         self._pending = True
-        if self._shown and time.monotonic() - self._drawn > _FROZEN:
-            self.typed_blind = arrival
+        if self._shown:
+            self._typed_busy = arrival
+            if time.monotonic() - self._drawn > _FROZEN:
+                self._typed_frozen = arrival
+
+    def was_stale(self, arrival: float, page_drawn: float) -> bool:
+        """Whether a key was typed at a frozen screen, or at a busy one that still showed the previous page."""
+        return arrival <= max(self._typed_frozen, min(self._typed_busy, page_drawn))
 
     def on_frame(self) -> None:
         self._drawn = time.monotonic()

@@ -6,9 +6,11 @@ It also keeps dnet-tui's loading screen visible until the app's first frame is r
 from __future__ import annotations
 
 import asyncio
+import math
 import os
 import re
 import signal
+import time
 from collections.abc import Callable
 from functools import cached_property, partial
 from types import FrameType
@@ -70,7 +72,9 @@ class FrameDriver(HandoverDriver):
     of a newly opened page.
     """
     _next: asyncio.TimerHandle | None = None
-    _is_loading: Callable[[], bool] = bool
+    _is_loading: Callable[[], bool] | None = None
+    """Set from the opening of a page until its first frame."""
+    _page_drawn = 0.0
 
     @cached_property
     def memory(self) -> ScreenMemory:
@@ -99,7 +103,7 @@ class FrameDriver(HandoverDriver):
 
     def was_stale(self, arrival: float) -> bool:
         """Whether the key that came at ``arrival`` was typed at a screen that lagged or was frozen."""
-        return self.behind or arrival <= self._working.typed_blind
+        return self.behind or self._working.was_stale(arrival, math.inf if self._is_loading else self._page_drawn)
 
     def _post_input(self, message: Message) -> None:
         self._app.post_message(message)
@@ -171,12 +175,14 @@ class FrameDriver(HandoverDriver):
         self.behind = self._backlog.is_long()
         if self.behind:
             self._free_at = max(self._free_at, now + _BACKLOG_POLL)
-        if is_loading := self._is_loading():
+        if is_loading := self._is_loading and self._is_loading():
             self._batch_until = now + _MAX_BATCH_TIME
         if is_loading or now < self._free_at or (now < self._batch_until and not is_painted(self._app.screen)):
             self._next = self._loop.call_at(max(self._free_at, now + _BATCH_POLL), self._send)
             return
-        self._batch_until, self._is_loading = 0.0, bool
+        if self._is_loading:
+            self._page_drawn = time.monotonic()
+        self._batch_until, self._is_loading = 0.0, None
         if new := self.memory.changes():
             size = len(new.encode(errors="replace"))
             self._backlog.add(size)
