@@ -13,7 +13,6 @@ import os
 import random
 import re
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
@@ -21,7 +20,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from tests.bench import measure
-from tests.bench.client import DNET, Client
+from tests.bench.client import DNET, PROGRAM, Client
 from tests.bench.terminal import TerminalProgram, screen, visible
 from tests.lab import images
 from tests.lab import lab as labs
@@ -166,7 +165,7 @@ def _containers(node: LabNode) -> Iterator[None]:
 
 @contextlib.contextmanager
 def _app(node: LabNode, size: tuple[int, int], *, dock: bool = True) -> Iterator[TerminalProgram]:
-    argv = [sys.executable, "-m", "tui.app.cli", "--view", "containers"]
+    argv = [*PROGRAM, "--view", "containers"]
     config = f"/run/dock-{dock}.toml"
     node.run("tee", config, stdin=f"dock = {str(dock).lower()}\n")
     command = node.enter(argv, cwd=_ROOT, environment={"DNET_TUI_CONFIG": config, "LANG": "C.UTF-8"})

@@ -11,15 +11,13 @@ import contextlib
 import os
 import shlex
 import statistics
-import sys
 import time
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from itertools import accumulate
-from pathlib import Path
 
-from tests.bench.client import DNET
+from tests.bench.client import DNET, PROGRAM
 from tests.bench.engine import BenchEngine
 from tests.bench.terminal import TerminalProgram, screen
 from tests.lab import lab as labs
@@ -101,7 +99,7 @@ def _lists(lab: Lab, engine: BenchEngine, method: str, size: tuple[int, int]) ->
 
 
 def _log(lab: Lab, size: tuple[int, int]) -> dict[str, str]:
-    words = ["HOME=/nonexistent", str(Path(sys.executable).with_name("dnet-tui")), "--view", "containers"]
+    words = ["HOME=/nonexistent", *PROGRAM, "--view", "containers"]
     with _logged_in(lab, "plain SSH", words, size) as app:
         _shown(app, b"", "? help")
         app.send(b"/access-log\r")

@@ -20,7 +20,6 @@ import subprocess
 import sys
 import time
 from collections.abc import AsyncIterator
-from pathlib import Path
 
 from backends.cluster.swarm import open_swarm
 from backends.engine.client import SdkEngine
@@ -30,6 +29,7 @@ from backends.model.access.relay_service import RelayPolicy, ViaSwarm
 from backends.model.api import Interest
 from backends.nodes.ssh import library
 from backends.nodes.volumes.data import NodeData
+from tests.bench.client import PROGRAM
 from tests.lab import lab as labs
 from tests.lab.lab import Lab
 from tests.lab.spec import REPOSITORY, LabSpec
@@ -103,7 +103,7 @@ def _archive(way: str, names: list[str]) -> list[float]:
     words = ("--type=volume", f"--from={names[0]}", "bench")
     if way == "restore":
         words = ("--allow-paths", f"--node={'='.join(names)}")
-    command = (str(Path(sys.executable).with_name("dnet-tui")), way, *words, f"{_PATH}/backup.tar")
+    command = (*PROGRAM, way, *words, f"{_PATH}/backup.tar")
     subprocess.run((*command, "--plan"), stdout=sys.stderr, check=False)
     before, began = resource.getrusage(resource.RUSAGE_CHILDREN), time.perf_counter()
     subprocess.run((*command, "--yes"), stdout=sys.stderr, check=True)

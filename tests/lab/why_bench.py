@@ -72,7 +72,7 @@ def idle(lab: Lab, program: str = "") -> None:
     argv = [program] if program else PROGRAM
     with TerminalProgram(lab.manager.enter(argv, cwd=REPOSITORY)) as app:
         time.sleep(10 + len(lab.manager.docker("service", "ls", "-q").split()) / causes.BATCH * causes.PAUSE * 1.2)
-        own, engine = percent(process_in(lab.manager, argv[-1]), dockerd)
+        own, engine = percent(process_in(lab.manager, "dnet-tui"), dockerd)
         assert "Problems" in screen(app.since(0))
     print(f"idle Overview{' of the baseline' * bool(program)}: {own} of a core; dockerd {engine}{alone}", flush=True)
 
