@@ -64,8 +64,7 @@ _KEY_DELAY, _MAX_DELAY = 0.15, 3.0
 #: Maximum number of metrics collectors that are being started at the same time.
 _MAX_CONCURRENT = 16
 #: Starting a metrics collector is delayed by this many seconds per swarm node, up to a limit, so that the nodes'
-#: objects load first. While more than ``_ARRIVALS`` nodes connect in that time, or the containers of many are
-#: still arriving, only those on screen get one.
+#: objects load first. If more than ``_ARRIVALS`` nodes lack one, only those on screen get it until no more connect.
 _WAIT_PER_NODE, _MAX_WAIT, _ARRIVALS = 0.01, 1.0, 8
 #: Reports per second that the nodes on screen may send together, and likewise all others.
 _REPORT_RATE = 32
@@ -97,7 +96,7 @@ class Collectors:
         """The nodes whose metrics, or whose containers' metrics, are on screen."""
         self._sent: dict[str, tuple[WatchRequest, asyncio.Event]] = {}
         """For each running collector, its last request, and an event that has the next one sent."""
-        self._readable = self._containers = 0
+        self._readable = 0
         self._links_changed = asyncio.Event()
         """Wakes up waiting coroutines when any node connects or disconnects. Each time the event is set, a new one
         replaces it.
@@ -220,10 +219,7 @@ class Collectors:
             self._tasks.pop(gone).cancel()
             self.traffic.lost(gone)
             self._put(gone, NodeLoad)
-        listed, self._containers = len(snapshot.containers) - self._containers, len(snapshot.containers)
-        is_connecting = arrived > _ARRIVALS and len(readable) < len(snapshot.nodes)
-        is_listing = min(listed, len(readable - self._tasks.keys())) > MANY_NODES
-        if (is_connecting or is_listing) and not self._on_screen.all_load:
+        if arrived > 0 and len(readable - self._tasks.keys()) > _ARRIVALS and not self._on_screen.all_load:
             readable &= self._in_view if len(self._tasks) < MANY_NODES else set()  # new rows keep scrolling in
             self._sync_later()
         for node_id in readable - self._tasks.keys():

@@ -6,7 +6,7 @@ The cursor and the rows selected for a bulk action are stored as object keys, so
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Collection, Container, Iterable
+from collections.abc import Callable, Collection, Iterable
 from operator import itemgetter
 from typing import Any, Generic, TypeVar
 
@@ -158,7 +158,7 @@ class TableModel(Generic[R]):
                 rows[key] = new
         folded = self.folded and self.folded.intersection(map(self.heading_of, delta.rows))
         if len(delta.rows) > 64 + len(rows) // 8:
-            delta.moved = self._arrange(hold, delta.rows if self.settled else None)
+            delta.moved = self._arrange(hold)
         elif delta.rows:
             delta.moved = self._rearrange(delta.rows, hold)
         if self.folded:
@@ -199,23 +199,18 @@ class TableModel(Generic[R]):
             return False
         return self.predicate is None or self.predicate(row, ctx)
 
-    def _arrange(self, hold: bool = False, changed: Container[Key] | None = None) -> bool:
+    def _arrange(self, hold: bool = False) -> bool:
         """Filters and sorts the rows. Returns whether the order changed.
 
         With ``hold``, rows that are already shown keep their order, even if the values that they are sorted by have
-        changed. Given ``changed``, the other rows keep their ranks.
+        changed.
         """
         ctx = self.ctx
         if ctx is None:
             return False
         rank = self._rank
-        kept = {} if changed is None else {key: old for key, old in self._rank_of.items() if key not in changed}
         unfiltered = self.predicate is None and not self.faults and not self.stack_scope
-        ranks = [
-            kept.get(key) or rank(key, row, ctx)
-            for key, row in self.rows.items()
-            if unfiltered or self._shows(row, ctx)
-        ]
+        ranks = [rank(key, row, ctx) for key, row in self.rows.items() if unfiltered or self._shows(row, ctx)]
         self.settled = True
         if hold:
             previous = self._rank_of
@@ -224,7 +219,7 @@ class TableModel(Generic[R]):
                 if old is not None and old != new:
                     ranks[index] = old
                     self.settled = False
-        if self.settled and not kept:
+        if self.settled:
             self.sorted_ctx = ctx
         ranks.sort()
         return self._set_order(ranks)

@@ -301,3 +301,16 @@ async def test_in_a_large_swarm_only_the_nodes_on_screen_report_often() -> None:
     pool.watch(Interest(load=True, all_load=True))
     await until(lambda: intervals("n3") == [8.0, 2.0])
     await pool.aclose()
+
+
+async def test_nodes_off_screen_wait_until_no_more_connect() -> None:
+    nodes, ids = Nodes(), [f"n{number}" for number in range(30)]
+    pool, started = nodes.collectors(), []
+    pool.watch(Interest(load=True, nodes=frozenset({"n1"})))
+    for connected in (10, 20, 21, 21):
+        links = dict.fromkeys(ids[:connected], Link(endpoint="", state=LinkState.LIVE))
+        nodes.store.snapshot = replace(nodes.store.snapshot, links=links, nodes={id: Node(id=id) for id in ids})
+        pool._sync_nodes()
+        started.append(len(pool._tasks.keys() & ids))
+    assert started == [1, 1, 1, 21]
+    await pool.aclose()
