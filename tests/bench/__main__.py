@@ -1,10 +1,9 @@
-"""``python -m tests.bench [--quick]``: prints the table. Nothing here passes or fails."""
+"""``python -m tests.bench [--quick] [--lab]``: prints the table. Nothing here passes or fails."""
 
 from __future__ import annotations
 
 import argparse
 import asyncio
-import os
 import subprocess
 import sys
 
@@ -24,12 +23,26 @@ from tests.bench import (
 )
 from tests.bench.flood import flood
 
+#: The modules of ``tests.lab`` that ``--lab`` runs, with their arguments.
+_LAB = (
+    "why_bench",
+    "shell_bench",
+    "relay_bench --runs=1",
+    "volume_bench --data 500MB --ways tar ssh --runs=1",
+    "dock_bench echo cat",
+    "trace_bench",
+    "deploy_bench",
+    "metrics_bench",
+    "link_bench",
+)
+
 
 def main() -> None:
     """Runs all benchmarks and prints each row when it is ready, since a full run takes minutes."""
     parser = argparse.ArgumentParser(prog="python -m tests.bench", description=__doc__)
     parser.add_argument("--quick", action="store_true", help="1,000 containers only")
     parser.add_argument("--alone", action="store_true", help="skip the comparison with lazydocker")
+    parser.add_argument("--lab", action="store_true", help="add the benchmarks on real engines; needs root")
     options = parser.parse_args()
     shell, version = measure.help_time()
     print(f"--help {shell:.0f} ms, --version {version:.0f} ms (whole process, shell included)\n")
@@ -74,11 +87,9 @@ def main() -> None:
         asyncio.run(timeline.table(containers))
     if not options.quick:
         print(f"\n{profile.profile()}\n\n{soak.soak()}", flush=True)
-    if os.geteuid() == 0 and not options.quick:
-        print("\ncost of collecting metrics on a node, compared with docker stats", flush=True)
-        subprocess.run([sys.executable, "-m", "tests.lab.metrics_bench"], check=False)
-        print("\ncopying a volume between two workers, compared with ssh tar | ssh tar", flush=True)
-        subprocess.run([sys.executable, "-m", "tests.lab.volume_bench", "--runs=1"], check=False)
+    for line in _LAB if options.lab else ():
+        print(f"\n{line}", flush=True)
+        subprocess.run([sys.executable, "-m", *f"tests.lab.{line}".split()], check=False)
 
 
 def _idle(tasks: int, requests: float, kilobytes: float, paths: dict[str, int]) -> None:
