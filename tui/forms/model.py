@@ -187,8 +187,11 @@ class Form:
         fresh = self.fetched.original is None
         typed_into = bool(self._raw) and (self.ready or bool(self.draft_since))
         self.fetched, self.ready = fetched, not fetched.problem
-        if fetched.original is not None and fresh and not self._raw:
-            self._raw = dict(fetched.original.values)
+        if fetched.original is not None and fresh:
+            typed, self._raw = cleaned(self._raw), dict(fetched.original.values)
+            for name, texts in typed.items():
+                is_list = all_fields(self.spec)[name].input_type is InputType.LIST
+                self._raw[name] = tuple(dict.fromkeys((*self._raw.get(name, ()), *texts))) if is_list else texts
         if fetched.values is not None and not typed_into:
             self._raw = {**cleaned(fetched.values), **self._raw}
         self._enter()

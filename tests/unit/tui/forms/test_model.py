@@ -20,6 +20,7 @@ from tui.actions.line.paths import paths
 from tui.forms.draw import command_rows, field_rows, find_rows, section_rows
 from tui.forms.fields import InputType, ListSyntax, all_fields, groups_of
 from tui.forms.registry import FORMS, form
+from tui.forms.spec import FormData, Original
 from tui.forms.values import pasted_line, values_of
 from tui.text.fit import line_width
 from tui.text.span import joined
@@ -547,3 +548,12 @@ def test_request_round_trips_through_form_values() -> None:
 )
 def test_empty_form_shows_argument_placeholders(form_id: str, line: str) -> None:
     assert make(form_id).validation.line == line
+
+
+def test_typing_before_the_edited_service_has_loaded_keeps_its_other_values() -> None:
+    edit = make("service-edit")
+    edit.paste("web:2")
+    edit.go("env")
+    type_in(edit, "B=2")
+    edit.load(FormData(original=Original("web", {"IMAGE": ("web:1",), "name": ("web",), "env": ("A=1",)})))
+    assert edit.values == {"IMAGE": ("web:2",), "name": ("web",), "env": ("A=1", "B=2")}
