@@ -295,9 +295,11 @@ class Churn:
 
 
 def _selection(screen: str) -> str:
-    """The text that says what a key acts on: selected rows, titles, dialogs, prompts and the command line."""
+    """The text that says what a key acts on: selected rows, titles, dialogs, prompts and command lines."""
     rows, stack, found = screen.splitlines(), "", []
-    prompt = max((at for at, row in enumerate(rows) if at > 3 and row.startswith("━━")), default=len(rows))
+    prompt = max(
+        (at for at, row in enumerate(rows) if at > 3 and row.startswith(("━━", "── Equivalent"))), default=len(rows)
+    )
     for at, row in enumerate(rows):
         if heading := re.match(r"..[▾▸] (\S+)", row):
             stack = heading[1]
