@@ -350,7 +350,8 @@ def check_targets(folder: Path, counts: Counter[str]) -> Iterator[str]:
         seen = "\n".join(_selection(one[2]) for one in before if one[0] > at - 2 or one is before[-1])
         if re.search(r"◆ \d+ marked", before[-1][2]):  # marked rows may have scrolled away
             seen += "".join(f"\n{row[2:]}" for one in before[-50:] for row in one[2].splitlines() if row[1:2] == "◆")
-        if re.search(r" \w+s: \d+ of \d+: ", before[-1][2]):  # a later step of a batch, whose dialog has named it
+        # A later step of a batch was named in the batch's dialog.
+        if any(re.search(r" \w+s: \d+ of \d+: ", one[2]) for one in before[-10:]):
             seen += next((_selection(one[2]) for one in before[::-1] if re.search(r"╭─.* \d+ \w+s\?", one[2])), "")
         header = before[-1][2].partition("\n")[0]
         titles = [(one[0], _QUESTION.findall(one[2])) for one in before[-60:]]
