@@ -21,7 +21,7 @@ import math
 import zlib
 from collections.abc import AsyncGenerator, AsyncIterator, Callable
 from dataclasses import dataclass
-from importlib.resources import files
+from pathlib import Path
 from typing import Any, Literal, Protocol, TypeVar
 
 import msgspec
@@ -139,7 +139,7 @@ PROBE = Part(
 
 
 def _file(name: str) -> bytes:
-    return files("backends.on_node").joinpath(name).read_bytes()
+    return (Path(__file__).parents[1] / "on_node" / name).read_bytes()
 
 
 @functools.cache

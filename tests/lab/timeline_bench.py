@@ -23,20 +23,21 @@ from tests.lab.spec import REPOSITORY
 _RUNS = 7
 
 
-def measure(lab: Lab, command: str, exit_code: int = 0) -> None:
-    """Prints how long a command takes on the manager."""
-    program, *args = command.split()
-    start = PROGRAM if program == "dnet-tui" else [program]
-    argv = lab.manager.enter([*start, *args], cwd=REPOSITORY)
-    seconds, cpu = [], []
-    for _ in range(_RUNS):
+def measure(lab: Lab, *commands: str, exit_code: int = 0) -> None:
+    """Prints how long commands take on the manager. They take turns."""
+    results: dict[str, list[tuple[float, float]]] = {command: [] for command in commands}
+    for command in commands * _RUNS:
+        program, *args = command.split()
+        argv = lab.manager.enter([*(PROGRAM if program == "dnet-tui" else [program]), *args], cwd=REPOSITORY)
         started, before = time.monotonic(), sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
         result = subprocess.run(argv, check=False, capture_output=True)
         assert result.returncode == exit_code, result
-        seconds.append(time.monotonic() - started)
-        cpu.append(sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before)
-    times = f"median {statistics.median(seconds):.2f} s, shortest {min(seconds):.2f} s, longest {max(seconds):.2f} s"
-    print(f"{command}: {times}; CPU {statistics.median(cpu):.2f} s")
+        used = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
+        results[command].append((time.monotonic() - started, used))
+    for command, runs in results.items():
+        wall, cpu = zip(*runs, strict=True)
+        times = f"median {statistics.median(wall):.2f} s, shortest {min(wall):.2f} s, longest {max(wall):.2f} s"
+        print(f"{command}: {times}; CPU {statistics.median(cpu):.2f} s")
 
 
 def main() -> None:

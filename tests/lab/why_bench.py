@@ -89,10 +89,8 @@ def main() -> None:
     nodes = (NodeSpec("manager1", "manager", "current"), NodeSpec("worker1", engine="current"))
     with labs.borrowed(LabSpec(f"why-{os.getpid()}", nodes, sample=False)) as lab:
         print("A healthy swarm")
-        for command in ("nodes", "check"):
-            measure(lab, f"dnet-tui {command}")
-            if BASELINE:
-                measure(lab, f"{BASELINE} {command}")
+        programs = filter(None, ("dnet-tui", BASELINE))
+        measure(lab, *(f"{program} {command}" for program in programs for command in ("nodes", "check")))
         idle(lab)
         _crash_loop(lab)
         _pending(lab, 0, 100)

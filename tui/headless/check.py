@@ -20,8 +20,14 @@ from backends.util.wording import listing
 from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.commands.monitoring import CheckCommand
-from tui.headless.load import wait_for_metrics
-from tui.headless.settle import ConnectedCluster, RequiredData, settle, starting_links, wait_for_change
+from tui.headless.settle import (
+    ConnectedCluster,
+    RequiredData,
+    settle,
+    starting_links,
+    wait_for_change,
+    wait_for_metrics,
+)
 from tui.text.ago import stamp
 from tui.text.clean import clean
 from tui.views.tables.interest import MAX_SERVICES

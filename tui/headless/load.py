@@ -6,12 +6,9 @@ import asyncio
 import time
 from collections.abc import Collection, Sequence
 from dataclasses import replace
-from functools import partial
 
-from backends.model import Container, Key, Kind, LinkState, Snapshot, Task
+from backends.model import Container, Key, Kind, Snapshot, Task
 from backends.model.api import Interest
-from backends.nodes.cluster_api import Cluster
-from backends.state.load import monitored_nodes
 from backends.state.relations import relations
 from backends.util.wording import listing
 from tui.config.options import UsageError
@@ -21,10 +18,9 @@ from tui.headless.commands.monitoring import LoadCommand, StatsCommand, TopComma
 from tui.headless.find_container import needed_nodes, node_id, on_node, resolve_name
 from tui.headless.lists import filter_of, ordered
 from tui.headless.plain import SkippedNode
-from tui.headless.settle import ConnectedCluster, RequiredData, settle, wait_for_change
+from tui.headless.settle import ConnectedCluster, RequiredData, settle, wait_for_metrics
 from tui.views.details.load import HIDDEN
 from tui.views.details.needed_nodes import nodes_of
-from tui.views.details.objects import get
 from tui.views.locations import Location
 from tui.views.render import RenderContext
 from tui.views.tables.top import TOP
@@ -81,45 +77,6 @@ async def _measure(connection: ConnectedCluster, args: LoadCommand, *, filter_te
         if only is not None and not node and (new := (nodes_of(cluster.snapshot, args.positionals) or only) - only):
             only |= new  # a replica has moved
             missing = (*missing, *(await settle(cluster, replace(_NEED, only=new), args.timeout)).skipped)
-
-
-async def wait_for_metrics(
-    cluster: Cluster, limit: float, seen: float = 0.0, named: Collection[Key] | None = None
-) -> tuple[SkippedNode, ...]:
-    """Waits for new metrics from each node. Returns the nodes that failed or timed out.
-
-    ``limit`` is the timeout in seconds. ``seen`` is a timestamp: only later metrics count as new. ``named``, if given,
-    restricts the wait to the nodes of those containers and tasks.
-
-    Nodes that denied access are left out of the result, because they are reported separately.
-    """
-    deadline = time.monotonic() + limit
-    while True:
-        snapshot = cluster.snapshot
-        node_ids = monitored_nodes(snapshot)
-        if named is not None:
-            node_ids &= {
-                obj.node_id for obj in map(partial(get, snapshot), named) if isinstance(obj, (Container, Task))
-            }
-        late = [id for id in node_ids if id not in snapshot.load or not _new(snapshot, id, seen)]
-        left = deadline - time.monotonic()
-        if not late or left <= 0 or not await wait_for_change(cluster, left):
-            break
-    bad = {id: snapshot.load[id].problem for id in node_ids - set(late) if snapshot.load[id].problem}
-    bad |= dict.fromkeys(late, f"no metrics within {limit:g} s")
-    refused = {id for id, link in snapshot.links.items() if link.state is LinkState.DENIED}
-    longer = "Use --timeout SECONDS to wait longer."
-    skipped = (
-        SkippedNode(snapshot.node_name(id), id, why, longer if id in late else "")
-        for id, why in bad.items()
-        if id not in refused
-    )
-    return tuple(sorted(skipped, key=lambda node: node.node))
-
-
-def _new(snapshot: Snapshot, node_id: str, seen: float) -> bool:
-    node = snapshot.load[node_id]
-    return bool(node.problem) or node.at > seen
 
 
 def _resolve_targets(

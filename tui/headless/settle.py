@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections.abc import Collection
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from backends.model import Kind, LinkState, Node, Snapshot
+from backends.model import Key, Kind, LinkState, Node, Snapshot
 from backends.model.api import Interest
 from backends.nodes.cluster_api import Cluster
 from backends.state.fold.inputs import LOCAL_KINDS, SWARM_KINDS
+from backends.state.load import monitored_nodes
 from backends.util import folders
 from backends.util.errors import BackendError, NotManager, TimedOut, Unreachable
 from backends.util.quoting import command_line
@@ -280,3 +282,41 @@ async def manager_snapshot(cluster: Cluster, limit: float) -> Snapshot:
     need = RequiredData(frozenset({Kind.NODE, Kind.SERVICE, Kind.CONTAINER, Kind.TASK}), frozenset({Kind.CONTAINER}))
     cluster.watch(Interest(kinds=need.kinds))
     return (await settle(cluster, need, limit)).snapshot
+
+
+async def wait_for_metrics(
+    cluster: Cluster, limit: float, seen: float = 0.0, named: Collection[Key] | None = None
+) -> tuple[SkippedNode, ...]:
+    """Waits for new metrics from each node. Returns the nodes that failed or timed out.
+
+    ``limit`` is the timeout in seconds. ``seen`` is a timestamp: only later metrics count as new. ``named``, if given,
+    restricts the wait to the nodes of those containers and tasks.
+
+    Nodes that denied access are left out of the result, because they are reported separately.
+    """
+    deadline = time.monotonic() + limit
+    while True:
+        snapshot = cluster.snapshot
+        node_ids = monitored_nodes(snapshot)
+        if named is not None:
+            found = (snapshot.containers.get(key.id) or snapshot.tasks.get(key.id) for key in named)
+            node_ids &= {obj.node_id for obj in found if obj is not None}
+        late = [id for id in node_ids if id not in snapshot.load or not _has_new_metrics(snapshot, id, seen)]
+        left = deadline - time.monotonic()
+        if not late or left <= 0 or not await wait_for_change(cluster, left):
+            break
+    bad = {id: snapshot.load[id].problem for id in node_ids - set(late) if snapshot.load[id].problem}
+    bad |= dict.fromkeys(late, f"no metrics within {limit:g} s")
+    refused = {id for id, link in snapshot.links.items() if link.state is LinkState.DENIED}
+    longer = "Use --timeout SECONDS to wait longer."
+    skipped = (
+        SkippedNode(snapshot.node_name(id), id, why, longer if id in late else "")
+        for id, why in bad.items()
+        if id not in refused
+    )
+    return tuple(sorted(skipped, key=lambda node: node.node))
+
+
+def _has_new_metrics(snapshot: Snapshot, node_id: str, seen: float) -> bool:
+    node = snapshot.load[node_id]
+    return bool(node.problem) or node.at > seen

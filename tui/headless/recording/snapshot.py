@@ -26,9 +26,8 @@ from tui.config.options import UsageError
 from tui.headless import arguments, plain
 from tui.headless.commands.history import SnapshotCommand
 from tui.headless.events import wait_for_replay
-from tui.headless.load import wait_for_metrics
 from tui.headless.plain import SkippedNode
-from tui.headless.settle import ConnectedCluster, RequiredData, settle
+from tui.headless.settle import ConnectedCluster, RequiredData, settle, wait_for_metrics
 from tui.text.ago import moment, plural, size
 
 #: The user is told that the export is partial if more than this many seconds are missing at its start or end.

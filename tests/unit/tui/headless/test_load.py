@@ -9,7 +9,8 @@ from typing import Any, cast
 from backends.model import Key, Kind, Link, LinkState
 from tests.unit.backends.state.test_load import swarm
 from tests.unit.tui.headless.test_settle import StubCluster
-from tui.headless.load import _resolve_targets, wait_for_metrics
+from tui.headless.load import _resolve_targets
+from tui.headless.settle import wait_for_metrics
 
 
 def test_replicas_known_only_as_tasks_are_measured() -> None:
