@@ -30,13 +30,14 @@ def _create(lab: Lab, name: str, constraint: str, script: str, replicas: int = 1
     lab.manager.api("POST", "/services/create", spec | {"Mode": {"Replicated": {"Replicas": replicas}}})
 
 
-def _wait_for_error(lab: Lab, name: str, error: str) -> None:
-    wait_for(lambda: error in lab.manager.docker("service", "ps", "--no-trunc", name), f"{name}: {error}", TIMEOUT)
+def _wait_for_error(lab: Lab, name: str, error: str, times: int = 1) -> None:
+    tasks = ("service", "ps", "--no-trunc", name)
+    wait_for(lambda: lab.manager.docker(*tasks).count(error) >= times, f"{name}: {error}", TIMEOUT)
 
 
 def _crash_loop(lab: Lab) -> None:
     _create(lab, "crashing", "node.role==worker", "cat /etc/app.conf")
-    _wait_for_error(lab, "crashing", "non-zero exit")
+    _wait_for_error(lab, "crashing", "non-zero exit", times=2)  # one failure is not a loop
     print("One service in a restart loop on a worker")
     measure(lab, "dnet-tui why", exit_code=1)
     drop = ("OUTPUT", "-p", "tcp", "--dport", "22", "-j", "DROP")
