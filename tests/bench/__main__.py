@@ -30,10 +30,6 @@ _LAB = (
     "relay_bench --runs=1",
     "volume_bench --data 500MB --ways tar ssh --runs=1",
     "dock_bench echo cat",
-    "trace_bench",
-    "deploy_bench",
-    "metrics_bench",
-    "link_bench",
 )
 
 
