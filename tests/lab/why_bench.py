@@ -74,7 +74,7 @@ def idle(lab: Lab, program: str = "") -> None:
     with TerminalProgram(lab.manager.enter(argv, cwd=REPOSITORY)) as app:
         time.sleep(10 + len(lab.manager.docker("service", "ls", "-q").split()) / causes.BATCH * causes.PAUSE * 1.2)
         own, engine = percent(process_in(lab.manager, "dnet-tui"), dockerd)
-        assert "Problems" in screen(app.since(0))
+        assert ("pending" if program else "Problems") in screen(app.since(0))  # 0.16.1 has another title
     print(f"idle Overview{' of the baseline' * bool(program)}: {own} of a core; dockerd {engine}{alone}", flush=True)
 
 
