@@ -8,7 +8,7 @@ import time
 
 from backends.change.line import parse_line
 from backends.change.request import Request
-from backends.state.exits import CANCELLED
+from backends.model.task import CANCELLED
 from backends.state.slots import SETTLING
 from tests.evidence.plugin import diagnose, recorded
 from tests.lab import lab as labs

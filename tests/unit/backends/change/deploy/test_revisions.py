@@ -19,7 +19,7 @@ from backends.change.stack.lock import LockUnavailable, StackLock
 from backends.change.stack.revisions import object_name, revision_of
 from backends.demo.swarm.orchestrator import Orchestrator
 from backends.model.own_configs import LOCK_EXPIRY
-from backends.state.exits import CANCELLED
+from backends.model.task import CANCELLED
 from backends.util.errors import ApiError
 from tests.contract.test_recover import Interruption
 from tests.needs import needs_compose
