@@ -2,7 +2,7 @@
 
 Needs root, and a checkout and a Python that other users can read. ``sh SCRIPT NODE`` runs on each node, the manager
 last, and fills the swarm; the default is the lab's sample. Reports tracebacks, exits, freezes, changes to objects that
-were not selected or named, and the memory in use. The screens, events and log stay in the folder that it prints.
+were not selected or named, and the memory in use. The folder that it prints keeps the screens, events, log and sweeps.
 """
 
 from __future__ import annotations
@@ -62,9 +62,10 @@ def program() -> int:
     from tui.actions.registry import ACTIONS
     from tui.app.clusters import OpenClusters
     from tui.app.dock import shell
+    from tui.app.heap import Heap
     from tui.screens.change import fix
 
-    start, write, call = shell._start, HijackedExec.write, SdkEngine.call
+    start, write, call, sweep = shell._start, HijackedExec.write, SdkEngine.call, Heap._sweep
 
     async def refuse(*_: Any) -> Any:
         raise BackendError("Not allowed in this test.")
@@ -82,6 +83,16 @@ def program() -> int:
         too_much = r"^/swarm/(leave|init)|^/services.*('(Replicas|MaxConcurrent)': \d\d|'Type': 'bind')"
         return await (refuse() if re.search(too_much, f"{path} {rest}") else call(engine, method, path, **rest))
 
+    def sweeps(heap: Heap) -> None:
+        began, blocks = time.thread_time(), sys.getallocatedblocks()
+        sweep(heap)
+        if heap._sweep_timer is None:
+            with Path("sweeps").open("a") as file:
+                seconds = time.thread_time() - began
+                print(
+                    time.strftime("%T"), f"{heap.live_blocks:,} of {blocks:,} blocks live, {seconds:.2f} s", file=file
+                )
+
     def census(*_: Any) -> None:
         from tests.bench.soak import _census
 
@@ -89,6 +100,7 @@ def program() -> int:
         Path("census.json").write_text(json.dumps(dict(Counter(counts).most_common()), indent=0))
 
     shell._start, HijackedExec.write, SdkEngine.call, fix.run_fix = starts, writes, calls, refuse
+    Heap._sweep = sweeps
     OpenClusters.open_demo = lambda *_, **__: None  # the keys would stay there, away from the real swarm
     for action in ACTIONS:
         if action.id in _DISABLED:
@@ -426,7 +438,13 @@ def main(minutes: str = "60", seed: str = "1", script: str = "") -> int:
                     os.kill(pid, signal.SIGUSR1)
                     time.sleep(15)
         churn.stopped.set()
-        for path in (home / "stderr", home / "census.json", *state.glob("dnet-tui.log*"), *state.glob("journal*")):
+        for path in (
+            home / "stderr",
+            home / "sweeps",
+            home / "census.json",
+            *state.glob("dnet-tui.log*"),
+            *state.glob("journal*"),
+        ):
             with contextlib.suppress(OSError):
                 shutil.copy(path, folder)
     errors = "".join(path.read_text() for path in (folder / "stderr", *folder.glob("dnet-tui.log*")))

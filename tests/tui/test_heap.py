@@ -1,49 +1,74 @@
-"""Survivors of a slow garbage collection are frozen, and scanned again while the user is away."""
+"""Survivors of a slow garbage collection are frozen, and scanned again once the heap has grown."""
 
 from __future__ import annotations
 
-import asyncio
+import gc
 from types import SimpleNamespace
 
 import pytest
 
 from tui.app import heap
+from tui.text.look.tokens import ColorMode, palette
+from tui.widgets.paint import Painter
 
 
-def frozen_after_a_key(monkeypatch, calls, collected, **limits):
-    """Returns a heap that has seen a key and then a slow collection, and the stand-in for ``gc``."""
-    spy = {name: lambda name=name: calls.append(name) for name in ("unfreeze", "freeze")}
-    collector = SimpleNamespace(**spy, collect=collected.set, callbacks=[], enable=lambda: None)
-    for name, value in {"gc": collector, "SLOW": -1.0, "SWEEP_DELAY": 0.0, "_IDLE": 600.0, **limits}.items():
-        monkeypatch.setattr(heap, name, value)
-    objects = heap.Heap()
-    objects.start()
-    objects.on_key()
-    for phase in ("start", "stop"):
-        collector.callbacks[0](phase, {})
-    return objects, collector
+class Process:
+    """A heap with a simulated clock, size and collector."""
+
+    def __init__(self, monkeypatch):
+        self.now, self.blocks, self.sweeps, self.timers = 1000.0, 1_000_000, [], []
+        idle = dict.fromkeys(("freeze", "unfreeze", "enable"), lambda: None)
+        self.gc = SimpleNamespace(**idle, collect=lambda: self.sweeps.append(self.now), callbacks=[])
+        loop = SimpleNamespace(call_later=self.call_later, call_soon_threadsafe=lambda call: call(), is_closed=bool)
+        monkeypatch.setattr(heap, "gc", self.gc)
+        monkeypatch.setattr(heap, "asyncio", SimpleNamespace(get_running_loop=lambda: loop))
+        monkeypatch.setattr(heap, "sys", SimpleNamespace(getallocatedblocks=lambda: self.blocks))
+        monkeypatch.setattr(heap, "time", SimpleNamespace(monotonic=lambda: self.now, thread_time=lambda: self.now))
+        self.heap = heap.Heap()
+        self.heap.start()
+
+    def call_later(self, seconds, call):
+        self.timers = [(self.now + seconds, call)]
+        return SimpleNamespace(cancel=self.timers.clear)
+
+    def seconds_until_sweep(self, *, keys=False):
+        """Makes a slow collection, and lets an hour pass. Returns ``None`` if nothing was swept."""
+        self.gc.callbacks[0]("start", {})
+        start = self.now = self.now + 1
+        self.gc.callbacks[0]("stop", {})
+        while self.timers and self.now < start + 3600:
+            self.now, call = self.timers.pop()
+            if keys:
+                self.heap.on_key()
+            call()
+        return self.sweeps.pop() - start if self.sweeps else None
 
 
-async def test_frozen_objects_are_swept_only_when_no_key_was_pressed(monkeypatch: pytest.MonkeyPatch) -> None:
-    calls, collected = [], asyncio.Event()
-    # WHEN a collection is slow THEN its survivors are frozen, and stay so
-    objects, collector = frozen_after_a_key(monkeypatch, calls, collected)
-    await asyncio.sleep(0.01)
-    assert calls == ["freeze", "freeze"]
-    # WHEN the user has been away for long enough
-    monkeypatch.setattr(heap, "_IDLE", 0.0)
-    objects._sweep_in(0.0)
-    await collected.wait()
-    assert calls[2:] == ["unfreeze", "freeze"]
-    objects.stop()
-    assert not collector.callbacks
+@pytest.mark.parametrize(
+    ("blocks", "keys", "seconds"), [(1_000_000, False, 100), (1_000_000, True, 200), (5_000_000, False, 500)]
+)
+def test_sweep_waits_longer_for_a_large_heap_and_for_keys(monkeypatch, blocks, keys, seconds):
+    process = Process(monkeypatch)
+    process.blocks = blocks
+    assert process.seconds_until_sweep(keys=keys) == seconds
+    process.heap.stop()
+    assert not process.gc.callbacks
 
 
-async def test_keys_cannot_put_off_the_sweep_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
-    collected = asyncio.Event()
-    # WHEN objects are frozen, and the user never pauses
-    objects, _ = frozen_after_a_key(monkeypatch, [], collected, _LONGEST_WAIT=0.0)
-    # THEN they are scanned all the same
-    async with asyncio.timeout(30):
-        await collected.wait()
-    objects.stop()
+def test_heap_is_swept_again_only_after_it_has_grown(monkeypatch):
+    process = Process(monkeypatch)
+    assert process.seconds_until_sweep() == 100
+    process.blocks = 1_100_000
+    assert process.seconds_until_sweep() is None
+    process.blocks = 1_200_000
+    assert process.seconds_until_sweep() == 120
+
+
+@pytest.mark.parametrize(("cuts", "texts"), [([6], ["web   "]), ([6, 80], ["web   "]), ([2, 6], ["we", "b   "])])
+def test_drawn_row_is_not_part_of_a_cycle(cuts, texts):
+    strip = Painter(palette(ColorMode())).strip((("web", ""),), 6)
+    assert [part.text for part in strip.divide(iter(cuts))] == texts
+    reached = [strip]
+    for _ in range(5):
+        reached = [one for one in gc.get_referents(*reached) if not isinstance(one, type)]
+        assert not any(one is strip for one in reached)

@@ -4,23 +4,28 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import sys
 import time
 
 #: Seconds to wait for Textual to release a closed cluster's widgets, before they are collected.
 RELEASE_DELAY = 2.0
 #: What survives a collection that takes this many seconds is frozen. A large swarm adds a million objects.
 SLOW = 0.01
-#: Frozen objects may become garbage, so all are scanned this many seconds later, once no key was pressed for a while.
-SWEEP_DELAY, _IDLE = 600.0, 10.0
-#: Seconds for which keys can put off that scan. Using the app is what makes the garbage.
-_LONGEST_WAIT = 300.0
+#: Frozen objects may become garbage. A sweep scans them all, once the heap has grown by this factor since the last.
+_GROWTH = 1.15
+#: A sweep waits one second for this many memory blocks, which limits it to about 0.25 % of the time.
+_BLOCKS_PER_SECOND = 10_000
+#: A sweep also waits until no key was pressed for this many seconds, but at most as long again.
+_IDLE = 10.0
 
 
 class Heap:
     def __init__(self) -> None:
         self._sweep_timer: asyncio.TimerHandle | None = None
         self._may_freeze = True
-        self._started = self._last_key = self._sweep_by = 0.0
+        self._started = self._last_key = self._grown_at = 0.0
+        self.live_blocks = 0
+        """The memory blocks that the last sweep left."""
 
     def start(self) -> None:
         """Freezes the objects of start-up, and enables the collector."""
@@ -57,9 +62,9 @@ class Heap:
     def _freeze(self) -> None:
         if self._may_freeze:
             gc.freeze()
-            if self._sweep_timer is None:
-                self._sweep_by = time.monotonic() + SWEEP_DELAY + _LONGEST_WAIT
-                self._sweep_in(SWEEP_DELAY)
+            if self._sweep_timer is None and sys.getallocatedblocks() >= _GROWTH * self.live_blocks:
+                self._grown_at = time.monotonic()
+                self._sweep_in(_IDLE)
 
     def _sweep_in(self, seconds: float) -> None:
         if self._sweep_timer is not None:
@@ -68,7 +73,8 @@ class Heap:
 
     def _sweep(self) -> None:
         now = time.monotonic()
-        if self._may_freeze and now - self._last_key < _IDLE and now < self._sweep_by:
+        delay = sys.getallocatedblocks() / _BLOCKS_PER_SECOND * (2 if now - self._last_key < _IDLE else 1)
+        if self._may_freeze and now < self._grown_at + delay:
             self._sweep_in(_IDLE)
             return
         if self._may_freeze:
@@ -76,4 +82,4 @@ class Heap:
         self._sweep_timer, self._may_freeze = None, False
         gc.collect()
         gc.freeze()
-        self._may_freeze = True
+        self._may_freeze, self.live_blocks = True, sys.getallocatedblocks()

@@ -18,6 +18,7 @@ from backends.change.completion import value_candidates
 from backends.change.diagnostic import Diagnostic, DiagnosticLevel
 from backends.change.request import Request
 from backends.model.api import Engine
+from backends.model.snapshot import EMPTY
 from tui.actions.keys.form_keys import FORM_KEYS
 from tui.actions.keys.modes import ModeKeys
 from tui.actions.line.paths import is_local_engine, paths
@@ -81,7 +82,7 @@ class Form:
         self, spec: FormSpec, ctx: RenderContext, completion: CompletionContext, environment: CommandEnvironment
     ) -> None:
         self.spec, self.ctx, self.environment = spec, ctx, environment
-        self._completion = completion
+        self._completion = replace(completion, snapshot=EMPTY)
         self.keys = _KEYS
         """The current key bindings, used to name the right keys in hints."""
         self.fetched = FormData()
@@ -130,6 +131,10 @@ class Form:
         if spec.first and not self.ready:  # focus that field now, so that the user can type while data loads
             self.go(spec.first)
         self._enter()
+
+    def set_aside(self, ctx: RenderContext) -> None:
+        """Releases the old snapshots of a draft, which may be kept for days."""
+        self.ctx, self._validation = ctx, None
 
     # Values
 
@@ -191,7 +196,8 @@ class Form:
             typed, self._raw = cleaned(self._raw), dict(fetched.original.values)
             for name, texts in typed.items():
                 is_list = all_fields(self.spec)[name].input_type is InputType.LIST
-                self._raw[name] = tuple(dict.fromkeys((*self._raw.get(name, ()), *texts))) if is_list else texts
+                saved = self._raw.get(name, ()) if is_list else ()
+                self._raw[name] = (*saved, *(text for text in texts if text not in saved))
         if fetched.values is not None and not typed_into:
             self._raw = {**cleaned(fetched.values), **self._raw}
         self._enter()

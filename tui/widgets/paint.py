@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Sequence
 from functools import cache
 
 from rich.segment import Segment
@@ -14,6 +15,16 @@ from tui.text.span import Line, Span
 
 #: Maximum number of cached strips, about 4 kB each. Enough for a few 200x60 screens, including highlighted rows.
 _CACHE_SIZE = 384
+
+
+class AcyclicStrip(Strip):
+    """A strip that is freed when its last user lets go. Textual's caches itself, so it waits for a collection."""
+
+    __slots__ = ()
+
+    def divide(self, cuts: Iterable[int]) -> Sequence[Strip]:
+        inside = [cut for cut in cuts if cut <= self.cell_length]
+        return [self] if inside == [self.cell_length] else super().divide(inside)
 
 
 class Painter:
@@ -55,7 +66,7 @@ class Painter:
         self.painted += 1
         resolve = self.palette.resolve
         spans = exact_line(row, cells, base, edge, self.ascii)
-        return Strip([Segment(text, resolve(style)) for text, style in spans], cells)
+        return AcyclicStrip([Segment(text, resolve(style)) for text, style in spans], cells)
 
 
 @cache

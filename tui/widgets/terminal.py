@@ -25,7 +25,7 @@ from tui.text.look.colors import THEMED
 from tui.text.search import CURRENT, HIT
 from tui.widgets.cached import CachedWidget
 from tui.widgets.lines import HORIZONTAL_STEP
-from tui.widgets.paint import Painter, painter_of
+from tui.widgets.paint import AcyclicStrip, Painter, painter_of
 from tui.widgets.scrolling import WHEEL, lines_for_step
 
 #: Seconds between repaints during a flood of output.
@@ -65,7 +65,7 @@ def draw_row(row: str, marks: tuple[_Mark, ...], left: int, width: int, painter:
         start, x = x, x + len(list(run))
         text = "".join(texts[start:x])
         segments.append(Segment(to_ascii(text) if painter.ascii else text, pen_style(pen, painter.palette)))
-    return Strip(segments, width)
+    return AcyclicStrip(segments, width)
 
 
 class TerminalView(CachedWidget, can_focus=True):

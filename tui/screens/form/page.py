@@ -253,6 +253,8 @@ class FormPage(OwnKeysPage):
         if self.form is not None and (self.form.touched or self.form.sending):
             self.form.draft_since = self.form.draft_since or self.form.ctx.now
             self.drafts[self._key] = self.form
+            for draft in self.drafts.values():
+                draft.set_aside(self.form.ctx)
         self.form = None
 
     def save_draft(self) -> None:

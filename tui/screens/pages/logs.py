@@ -60,7 +60,7 @@ _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 class LogsPage(TextPage):
     """Page that streams the logs of one or more services, tasks or containers.
 
-    Leaving the page closes the log streams. Returning to it opens new ones.
+    Leaving the page closes the log streams and drops their lines. Returning to it opens new ones.
     """
 
     TITLE = "Logs"
@@ -110,6 +110,8 @@ class LogsPage(TextPage):
         for feed in self._feeds.values():
             feed.stop()
         self._feeds.clear()
+        self._outages = None
+        self.view.show(LogBuffer())
 
     def on_unmount(self) -> None:
         self.close()
@@ -145,7 +147,6 @@ class LogsPage(TextPage):
 
     def _restart(self) -> None:
         self.close()
-        self.view.show(LogBuffer())
         self._outages = Outages(self.ui.cluster, self.buffer)
         self._follow()
         self._paint()
