@@ -180,6 +180,12 @@ def _makes_room(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Nod
     return any(replacing) or bool(stopping_tasks(tasks, nodes))
 
 
+def _is_side_effect(task: Task, tasks: Iterable[Task]) -> bool:
+    """Returns whether the engine cancelled ``task`` amid failures that show the real cause."""
+    failures = (t.since or 0.0 for t in tasks if t.failed and not t.was_cancelled)
+    return task.was_cancelled and any(abs(at - (task.since or 0.0)) < FAILURE_WINDOW for at in failures)
+
+
 #: A replica's problem, the task that shows it, and the time at which this may change.
 _Verdict = tuple[Problem | None, Task | None, float | None]
 _FINE: _Verdict = (None, None, None)
@@ -203,6 +209,7 @@ class _SlotRules(Struct):
         start = self._spec_start(current)
         # An update replaces even a task that is not restarted.
         own = [t for t in tasks if created_at(t) >= start or (t is current and not self.service.is_updating)]
+        own = [t for t in own if t is current or not _is_side_effect(t, own)]
         # Swarm creates the next task as soon as one ends.
         ends = dict(zip((t.id for t in tasks[1:]), map(created_at, tasks), strict=False))
         times = (min(t.since or t.updated or created_at(t), ends.get(t.id) or self.now) for t in own if t.failed)
@@ -313,17 +320,12 @@ class _SlotRules(Struct):
     def _crash(self, current: Task, last: Task, ended: Sequence[Task], failed_at: Sequence[float]) -> _Verdict:
         """A failure of any age counts until the replica runs again; repeated ones count for a little longer."""
         if current.state != "running":
-            return (Problem.CRASHING, self._culprit(last, ended), None) if last.failed else _FINE
+            return (Problem.CRASHING, last, None) if last.failed else _FINE
         # A loop is over once a task has clearly outlived its predecessor.
         life = failed_at[0] - failed_at[1] - self.service.restart.delay if len(failed_at) >= LOOP_EXITS else 0.0
         settled = (current.since or 0.0) + max(SETTLING, 1.5 * life)
         is_loop = len(failed_at) > 1 and self.now < settled
-        return (Problem.CRASHING, self._culprit(ended[0], ended), settled) if is_loop else _FINE
-
-    def _culprit(self, last: Task, ended: Sequence[Task]) -> Task:
-        """Looks past a cancelled task to a recent failure that shows the loop's cause."""
-        recent = (t for t in ended if t.failed and (t.since or 0.0) > (last.since or 0.0) - FAILURE_WINDOW)
-        return next((t for t in recent if not t.was_cancelled), last) if last.was_cancelled else last
+        return (Problem.CRASHING, ended[0], settled) if is_loop else _FINE
 
     def _exit_loop(self, current: Task, over: Sequence[Task], ends: Mapping[str, float]) -> _Verdict:
         service, delay = self.service, self.service.restart.delay
