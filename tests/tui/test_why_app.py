@@ -134,8 +134,7 @@ async def test_compose_lines_show_the_value_that_was_filled_in(name, shown, monk
 
 
 async def test_plan_does_not_wait_for_a_login_prompt(monkeypatch) -> None:
-    for module in ("inspector", "node_queries"):
-        monkeypatch.setattr(f"backends.change.predict.{module}.NODE_TIMEOUT", 3600)
+    monkeypatch.setattr("backends.change.predict.inspector.NODE_TIMEOUT", 3600)
     async with stage() as s:
         changer = s.app.workspace.parts.change_flow.changer
         cluster = Mock(wraps=changer.cluster, snapshot=changer.cluster.snapshot, engine=changer.engine)

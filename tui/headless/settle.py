@@ -182,6 +182,8 @@ class ConnectedCluster:
     style: Style = field(default_factory=Style)
     tools_image: str = ""
     settings: Settings = field(default_factory=Settings)
+    node_timeout: float = 0.0
+    """Seconds that a plan waits for a node on which the relay service must start first; 0 if it is not allowed."""
 
     @property
     def journal_path(self) -> Path | None:

@@ -30,8 +30,8 @@ OtherTasks = Callable[[Snapshot], Awaitable[Snapshot]]
 """A function that fetches the tasks of all services that a docker command may affect indirectly, and returns the
 cluster state with those tasks added. Raises ``BackendError``.
 """
-#: Timeout in seconds for querying another node. If it expires, that node's volumes are inferred from the service spec
-#: and the image.
+#: Shortest timeout in seconds for querying another node. If it expires, that node's volumes are inferred from the
+#: service spec and the image.
 NODE_TIMEOUT = 5.0
 
 
@@ -51,7 +51,9 @@ class Inspector:
         engine: Lookup,
         engine_of: EngineOf | None = None,
         other_tasks: OtherTasks | None = None,
+        timeout: float = 0.0,
     ) -> None:
+        self.timeout = max(timeout, NODE_TIMEOUT)
         self.snapshot, self.engine, self._engine_of, self._other_tasks = snapshot, engine, engine_of, other_tasks
         self._responses: dict[tuple[str, str], Any] = {}
         self._unreadable: set[str] = set()
@@ -152,7 +154,7 @@ class Inspector:
         if self._engine_of is None or node is None or node.state == "down" or node_id in self._timed_out:
             raise Unreachable("The node is not connected.")
         try:
-            async with asyncio.timeout(NODE_TIMEOUT):
+            async with asyncio.timeout(self.timeout):
                 return await (await self._engine_of(node_id)).call(method, path, body=body)
         except TimeoutError:
             self._timed_out.add(node_id)

@@ -7,7 +7,6 @@ from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator,
 from contextlib import suppress
 from typing import TypeVar
 
-from backends.change.predict.inspector import NODE_TIMEOUT
 from backends.util.errors import BackendError
 from backends.util.wording import listing
 
@@ -18,11 +17,11 @@ _PER_NODE = 4
 
 
 async def query_nodes(
-    questions: Mapping[str, Collection[str]], ask: Callable[[str, str], Awaitable[T]]
+    questions: Mapping[str, Collection[str]], ask: Callable[[str, str], Awaitable[T]], timeout: float
 ) -> dict[tuple[str, str], T]:
     """Calls ``ask(question, node ID)`` for each node's questions. Returns the answers by (node ID, question).
 
-    Answers that fail or do not arrive within ``NODE_TIMEOUT`` are omitted.
+    Answers that fail or do not arrive within ``timeout`` seconds are omitted.
     """
     answers: dict[tuple[str, str], T] = {}
 
@@ -35,7 +34,7 @@ async def query_nodes(
     queues = {id: list(wanted) for id, wanted in questions.items()}
     with suppress(TimeoutError):
         # The extra 0.1 s lets an ``Inspector`` time out first and remember the node, so it is not waited for again.
-        async with asyncio.timeout(NODE_TIMEOUT + 0.1):
+        async with asyncio.timeout(timeout + 0.1):
             await asyncio.gather(*(work(id, queue) for id, queue in queues.items() for _ in range(_PER_NODE)))
     return answers
 

@@ -114,6 +114,8 @@ class Changer:
     """If the change is part of a multi-step operation, records its API calls so that an interrupted operation can be
     finished or undone.
     """
+    node_timeout: float = 0.0
+    """Seconds that a plan waits for another node, if that is longer than usual."""
 
     @property
     def engine(self) -> Engine:
@@ -336,6 +338,7 @@ class Changer:
                 env=env,
                 engine_of=partial(unprompted_engine, self.cluster),
                 other_tasks=self._with_other_tasks,
+                node_timeout=self.node_timeout,
                 preflight=preflight,
                 alongside=alongside,
             )
@@ -363,7 +366,8 @@ class Changer:
         return self._prepared(await plan_of(compiled, self.inspector(snapshot)), snapshot)
 
     def inspector(self, snapshot: Snapshot) -> Inspector:
-        return Inspector(snapshot, self.engine, partial(unprompted_engine, self.cluster), self._with_other_tasks)
+        engine_of = partial(unprompted_engine, self.cluster)
+        return Inspector(snapshot, self.engine, engine_of, self._with_other_tasks, self.node_timeout)
 
     def _prepared(self, planned: Plan, snapshot: Snapshot) -> Prepared:
         compiled = planned.compiled

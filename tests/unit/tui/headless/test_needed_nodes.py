@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator
 from typing import Any
 
@@ -38,7 +39,7 @@ class Script:
     def __init__(self, server: FakeServer, monkeypatch: pytest.MonkeyPatch) -> None:
         self.server, self.with_key, self.prompts = server, set[str](), set[str]()
         self.started: set[str] = set()
-        self.broken = ""
+        self.broken, self.delay = "", 0.0
 
         def open_swarm(spec: Any, *, mappings: Any, sudo: bool, **more: Any) -> SwarmCluster:
             self.cluster = SwarmCluster(SdkEngine(transport_for(spec)), logins=self, **more)
@@ -47,6 +48,7 @@ class Script:
         async def connect(_: RelayProvider, node_id: str, image: str, route: Any, on_stall: Any) -> Any:
             node = self.cluster.snapshot.nodes[node_id]
             self.started.add(node.name)
+            await asyncio.sleep(self.delay)
             if node.name == self.broken:
                 raise RelayFailed("has no sshd")
             await (link := Link(self, node)).open()
@@ -115,6 +117,17 @@ async def test_change_searches_all_nodes_unless_the_name_is_unique(script: Scrip
     for name, expected in ((mysql.name, {"worker-1"}), (mysql.id[:12], {"worker-1"}), ("toolbox", ALL)):
         assert await script.run(f"do --yes -- docker restart {name}") == 0
         assert script.started == expected
+
+
+async def test_plan_waits_for_the_relay_service(script: Script, monkeypatch, capfd) -> None:
+    # WHEN the relay service takes longer to start than a connected node may take to answer
+    monkeypatch.setattr("backends.change.predict.inspector.NODE_TIMEOUT", 0.01)
+    script.delay = 0.3
+    await script.run("plan -- docker service update --mount-add type=bind,src=/srv/none,dst=/x mysql")
+    # THEN the nodes are checked all the same
+    output = "".join(capfd.readouterr())
+    assert "Restarts the only task of mysql" in output
+    assert "not checked" not in output
 
 
 async def test_change_of_an_ambiguous_name_is_refused(script: Script, capfd: pytest.CaptureFixture[str]) -> None:
