@@ -224,6 +224,7 @@ class NodeProgram:
         self._number = 0
         self._hello: asyncio.Future[Hello | None] = asyncio.get_running_loop().create_future()
         self._last_output = ""
+        self._exited = False
         self._reader = asyncio.create_task(self._read(), name=f"program on {name}")
 
     async def start(self, *, sudo: bool) -> Hello:
@@ -250,7 +251,7 @@ class NodeProgram:
     @property
     def ended(self) -> bool:
         """True once the script that dnet-tui started on the node has exited or disconnected."""
-        return self._reader.done()
+        return self._exited or self._reader.done()
 
     async def request(
         self,
@@ -316,7 +317,13 @@ class NodeProgram:
 
     async def close(self) -> None:
         """Closes the connection to the script on the node, which ends the script."""
-        self._reader.cancel()
+        if self._exited:
+            await asyncio.wait([self._reader])  # it closes the session
+        else:
+            self._reader.cancel()
+            await self._close_session()
+
+    async def _close_session(self) -> None:
         with contextlib.suppress(BackendError, OSError, TimeoutError):
             async with asyncio.timeout(2.0):
                 await self._session.close()
@@ -339,6 +346,9 @@ class NodeProgram:
                 self._hello.set_result(None)
             for queue in self._waiting.values():
                 queue.put_nowait(None)
+        # An idle script exits by itself, and its owner may never call ``close``.
+        self._exited = True
+        await self._close_session()
 
     def _disconnected_error(self) -> Disconnected:
         output = f": {self._last_output}" if self._last_output else ""

@@ -57,6 +57,30 @@ async def test_an_overloaded_node_has_30_seconds_to_start_the_probe(seconds: int
         session.close.assert_awaited()
 
 
+async def test_session_is_closed_when_the_script_exits_by_itself() -> None:
+    # GIVEN a probe whose session takes a while to close
+    output, closing, may_close = asyncio.Queue[bytes](), asyncio.Event(), asyncio.Event()
+
+    async def close() -> None:
+        closing.set()
+        await may_close.wait()
+
+    session = AsyncMock(read=output.get, close=AsyncMock(side_effect=close))
+    program = NodeProgram(session, "w1", PROBE)
+    output.put_nowait(b'{"hello": {"by": "python"}}\n')
+    await program.start(sudo=False)
+    # WHEN it exits THEN the session is closed, once, and no request waits for that
+    output.put_nowait(b"")
+    async with asyncio.timeout(30):
+        await closing.wait()
+    assert program.ended
+    with pytest.raises(Disconnected, match="on w1 exited"):
+        await program.request(Hello, "process")
+    may_close.set()
+    await program.close()
+    session.close.assert_awaited_once()
+
+
 def test_metrics_load_no_heavy_module() -> None:
     script = METRICS.python() + "print(*sys.modules)"
     done = subprocess.run([sys.executable, "-ISc", script], input=b"", capture_output=True, timeout=60, check=True)
