@@ -49,6 +49,8 @@ _DETACH_KEYS = "ctrl-@,ctrl-],ctrl-@,ctrl-]"
 #: First API version that accepts the terminal size when an exec starts. With older ones, it is resized afterwards.
 _CONSOLE_SIZE_API = (1, 42)
 _START_LIMIT = 15.0
+#: Starting a container takes a busy node much longer than starting a command in one.
+_CONTAINER_START_LIMIT = 45.0
 _PROBE_LIMIT = 10.0
 _PROBE_TIMED_OUT = "The container did not respond while dnet-tui was looking for a shell in it."
 #: Seconds to wait for the exit code after the output ends. If the command is still running then, the connection was
@@ -307,7 +309,7 @@ async def attach(engine: Caller, container_id: str, *, kill: bool, use: StreamUs
     path = f"/containers/{segment(container_id)}/attach?stream=1&stdin=1&stdout=1&stderr=1"
     session = AttachedContainer(engine, container_id, await hijack(engine, path, b"", use), kill)
     try:
-        await engine.request("POST", f"/containers/{segment(container_id)}/start", timeout=_START_LIMIT)
+        await engine.request("POST", f"/containers/{segment(container_id)}/start", timeout=_CONTAINER_START_LIMIT)
     except BaseException:
         await session.close()
         raise
