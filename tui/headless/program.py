@@ -173,8 +173,8 @@ async def _connected(options: StartOptions, config: Settings, args: EngineComman
             relay = await script_policy(options, config, spec, args, lambda: cluster.snapshot)
             readonly = _checked_readonly(options, config, marks, args, is_last=True)
             swarm.relay_service.set_policy(relay)
-            swarm.on_demand = relay.mode is ViaSwarm.ALWAYS and isinstance(args, SwarmCommand) and args.names_targets
-            node_timeout = args.timeout if relay.mode is ViaSwarm.ALWAYS else 0.0
+            if relay.mode is ViaSwarm.ALWAYS and isinstance(args, SwarmCommand):
+                swarm.on_demand, node_timeout = args.names_targets, args.timeout
         cluster.watch(interest)
         await cluster.start()
         if _allows_helper(args) or (options.via_swarm and not readonly):
