@@ -18,7 +18,7 @@ _CACHE_SIZE = 384
 
 
 class AcyclicStrip(Strip):
-    """A strip that is freed when its last user lets go. Textual's caches itself, so it waits for a collection."""
+    """A strip without a reference cycle. ``Strip.divide`` caches ``self``, so only a collection could free it."""
 
     __slots__ = ()
 
