@@ -8,6 +8,7 @@ from contextlib import asynccontextmanager
 from dataclasses import replace
 from types import MappingProxyType
 from typing import cast
+from unittest.mock import AsyncMock
 
 import msgspec
 
@@ -46,6 +47,28 @@ async def test_unreadable_log_driver_is_reported() -> None:
         await until(pilot, shows(app, "for future logs: docker service update --log-driver json-file"))
         await until(pilot, shows(app, "▲ unreadable"))
         assert "following" not in screen_text(app)
+
+
+async def test_lines_are_released_when_the_page_is_left() -> None:
+    app = make_app(view="services")
+
+    @asynccontextmanager
+    async def logs(key: Key, options: LogOptions) -> AsyncIterator[AsyncIterator[LogBatch]]:
+        yield lines()
+
+    async def lines() -> AsyncIterator[LogBatch]:
+        yield LogBatch((LogLine(1.0, "stdout", "the only line", "t"),))
+        await asyncio.Event().wait()
+
+    cluster_of(app).inspect, cluster_of(app).logs = AsyncMock(return_value={}), logs
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, shows(app, "1/3"))
+        await pilot.press("l")
+        await until(pilot, shows(app, "the only line"))
+        page = app.workspace.page
+        await pilot.press("escape")
+        await until(pilot, lambda: not page.display)
+        assert len(page.buffer) == 0
 
 
 async def test_lost_connection_is_shown_until_the_log_resumes() -> None:

@@ -555,5 +555,5 @@ def test_typing_before_the_edited_service_has_loaded_keeps_its_other_values() ->
     edit.paste("web:2")
     edit.go("env")
     type_in(edit, "B=2")
-    edit.load(FormData(original=Original("web", {"IMAGE": ("web:1",), "name": ("web",), "env": ("A=1",)})))
-    assert edit.values == {"IMAGE": ("web:2",), "name": ("web",), "env": ("A=1", "B=2")}
+    edit.load(FormData(original=Original("web", {"IMAGE": ("web:1",), "name": ("web",), "env": ("A=1", "A=1")})))
+    assert edit.values == {"IMAGE": ("web:2",), "name": ("web",), "env": ("A=1", "A=1", "B=2")}

@@ -73,3 +73,4 @@ def test_a_cancelled_task_does_not_hide_the_cause_of_a_loop(age, slot, says):
     rejected = {"state": "rejected", "exit_code": None}
     snapshot = case_of(error=error, task=rejected, snapshot={"tasks": tasks}, replicas=slot, desired=slot).snapshot
     assert says in services_health(snapshot, NOW)["s1"].error
+    assert services_health(snapshot, NOW)["s1"].slots[slot - 1].failures == 1
