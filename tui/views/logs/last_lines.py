@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager
+from contextlib import AbstractAsyncContextManager, suppress
 from functools import partial
 from types import MappingProxyType
 
@@ -76,7 +76,8 @@ async def fetch_last_lines(cluster: Cluster, task: Task) -> LastLogLines:
     node = snapshot.nodes.get(task.node_id)
     tail = LastLogLines()
     if node is None or node.state != "down":  # a manager would hang waiting for a down node
-        tail = await _read_tail(cluster.logs(task.key, _OPTIONS))
+        with suppress(NotFound):  # Swarm has dropped the task; its container may remain
+            tail = await _read_tail(cluster.logs(task.key, _OPTIONS))
     if tail.lines:
         return tail
     try:
