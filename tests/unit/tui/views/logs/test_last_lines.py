@@ -53,7 +53,7 @@ class Swarm:
     [
         ("ready", ['{"level":"fatal","msg":"no db"}'], [], LastLogLines(("FATAL no db",)), [Kind.TASK]),
         ("ready", [], ["only here"], LastLogLines(("only here",)), [Kind.TASK, Kind.CONTAINER]),
-        ("ready", NotFound("Task t not found."), ["left"], LastLogLines(("left",)), [Kind.TASK, Kind.CONTAINER]),
+        ("ready", NotFound("No task.", status=404), ["left"], LastLogLines(("left",)), [Kind.TASK, Kind.CONTAINER]),
         # A manager would hang waiting for a node that is down.
         ("down", ["never asked"], ["only here"], LastLogLines(("only here",)), [Kind.CONTAINER]),
         (
