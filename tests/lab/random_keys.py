@@ -365,7 +365,7 @@ def check_targets(folder: Path, counts: Counter[str]) -> Iterator[str]:
         # A later step of a batch was named in the batch's dialog.
         if any(re.search(r" \w+s: \d+ of \d+: ", one[2]) for one in before[-10:]):
             seen += next((_selection(one[2]) for one in before[::-1] if re.search(r"╭─.* \d+ \w+s\?", one[2])), "")
-        header = before[-1][2].partition("\n")[0]
+        scope = "".join(re.findall(r"stack: (\S+)", before[-1][2].partition("\n")[0]))
         titles = [(one[0], _QUESTION.findall(one[2])) for one in before[-60:]]
         asked = (
             max((now for (_, old), (now, new) in pairwise(titles) if old != new), default=at) if titles[-1][1] else at
@@ -376,7 +376,7 @@ def check_targets(folder: Path, counts: Counter[str]) -> Iterator[str]:
                 continue
             counts["objects checked"] += 1
             stacks = {name.partition("_")[0] for name in names[id]} if entry["noun"] == "stack" else set()
-            scoped = {name.partition("_")[2] for name in names[id] if f"stack: {name.partition('_')[0]} " in header}
+            scoped = {name.partition("_")[2] for name in names[id] if _names(scope, name.partition("_")[0])}
             if (
                 not any(_names(seen, name) for name in (*names[id], *stacks, *scoped, id, id[:12]))
                 and created.get(id, 0) < at
