@@ -17,8 +17,9 @@ class Process:
 
     def __init__(self, monkeypatch):
         self.now, self.blocks, self.sweeps, self.timers = 1000.0, 1_000_000, [], []
-        idle = dict.fromkeys(("freeze", "unfreeze", "enable"), lambda: None)
-        self.gc = SimpleNamespace(**idle, collect=lambda: self.sweeps.append(self.now), callbacks=[])
+        self.calls = []
+        spy = {name: lambda name=name: self.calls.append(name) for name in ("freeze", "unfreeze", "enable")}
+        self.gc = SimpleNamespace(**spy, collect=lambda: self.sweeps.append(self.now), callbacks=[])
         loop = SimpleNamespace(call_later=self.call_later, call_soon_threadsafe=lambda call: call(), is_closed=bool)
         monkeypatch.setattr(heap, "gc", self.gc)
         monkeypatch.setattr(heap, "asyncio", SimpleNamespace(get_running_loop=lambda: loop))
@@ -51,6 +52,7 @@ def test_sweep_waits_longer_for_a_large_heap_and_for_keys(monkeypatch, blocks, k
     process = Process(monkeypatch)
     process.blocks = blocks
     assert process.seconds_until_sweep(keys=keys) == seconds
+    assert process.calls == ["freeze", "enable", "freeze", "unfreeze", "freeze"]
     process.heap.stop()
     assert not process.gc.callbacks
 
