@@ -182,8 +182,9 @@ def _makes_room(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Nod
 
 def _is_side_effect(task: Task, tasks: Iterable[Task]) -> bool:
     """Returns whether the engine cancelled ``task`` amid failures that show the real cause."""
-    failures = (t.since or 0.0 for t in tasks if t.failed and not t.was_cancelled)
-    return task.was_cancelled and any(abs(at - (task.since or 0.0)) < FAILURE_WINDOW for at in failures)
+    return task.was_cancelled and any(
+        t.failed and not t.was_cancelled and abs((t.since or 0.0) - (task.since or 0.0)) < FAILURE_WINDOW for t in tasks
+    )
 
 
 #: A replica's problem, the task that shows it, and the time at which this may change.

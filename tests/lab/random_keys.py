@@ -88,10 +88,8 @@ def program() -> int:
         sweep(heap)
         if heap._sweep_timer is None:
             with Path("sweeps").open("a") as file:
-                seconds = time.thread_time() - began
-                print(
-                    time.strftime("%T"), f"{heap.live_blocks:,} of {blocks:,} blocks live, {seconds:.2f} s", file=file
-                )
+                live, seconds = f"{heap.live_blocks:,} of {blocks:,} blocks live", time.thread_time() - began
+                print(time.strftime("%T"), f"{live}, {len(sys.modules)} modules, {seconds:.2f} s", file=file)
 
     def census(*_: Any) -> None:
         from tests.bench.soak import _census

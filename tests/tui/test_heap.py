@@ -3,6 +3,10 @@
 from __future__ import annotations
 
 import gc
+import mmap
+import platform
+import subprocess
+import sys
 from types import SimpleNamespace
 
 import pytest
@@ -20,6 +24,8 @@ class Process:
         self.calls = []
         spy = {name: lambda name=name: self.calls.append(name) for name in ("freeze", "unfreeze", "enable")}
         self.gc = SimpleNamespace(**spy, collect=lambda: self.sweeps.append(self.now), callbacks=[])
+        monkeypatch.setattr(heap, "clear_large_caches", lambda: self.calls.append("clear"))
+        monkeypatch.setattr(heap, "_trim", lambda: self.calls.append("trim"))
         loop = SimpleNamespace(call_later=self.call_later, call_soon_threadsafe=lambda call: call(), is_closed=bool)
         monkeypatch.setattr(heap, "gc", self.gc)
         monkeypatch.setattr(heap, "asyncio", SimpleNamespace(get_running_loop=lambda: loop))
@@ -52,7 +58,7 @@ def test_sweep_waits_longer_for_a_large_heap_and_for_keys(monkeypatch, blocks, k
     process = Process(monkeypatch)
     process.blocks = blocks
     assert process.seconds_until_sweep(keys=keys) == seconds
-    assert process.calls == ["freeze", "enable", "freeze", "unfreeze", "freeze"]
+    assert process.calls == ["freeze", "enable", "freeze", "unfreeze", "clear", "freeze", "trim"]
     process.heap.stop()
     assert not process.gc.callbacks
 
@@ -64,6 +70,37 @@ def test_heap_is_swept_again_only_after_it_has_grown(monkeypatch):
     assert process.seconds_until_sweep() is None
     process.blocks = 1_200_000
     assert process.seconds_until_sweep() == 120
+
+
+def run_in_own_process(code):
+    command = [sys.executable, "-c", f"from tui.app import heap\n{code}"]
+    return subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()
+
+
+def test_only_large_bounded_caches_are_cleared():
+    sizes = run_in_own_process("""
+from functools import lru_cache
+from rich.cells import cached_cell_len
+caches = [cached_cell_len, *(lru_cache(size)(str) for size in (1024, 128, None))]
+for cache in caches:
+    cache("web")
+heap.clear_large_caches()
+print(*(cache.cache_info().currsize for cache in caches))
+""")
+    assert sizes == ["0", "0", "1", "1"]
+
+
+@pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="needs glibc")
+def test_free_memory_between_live_blocks_is_returned():
+    (pages,) = run_in_own_process("""
+def resident():
+    return int(open("/proc/self/statm").read().split()[1])
+kept = [b"x" * 50_000 for _ in range(1000)][9::10]
+before = resident()
+heap._trim()
+print(before - resident())
+""")
+    assert int(pages) * mmap.PAGESIZE > 20_000_000
 
 
 @pytest.mark.parametrize(("cuts", "texts"), [([6], ["web   "]), ([6, 80], ["web   "]), ([2, 6], ["we", "b   "])])

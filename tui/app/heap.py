@@ -1,8 +1,13 @@
-"""Keeps the garbage collector's pauses short, by freezing long-lived objects so that it skips them."""
+"""Keeps the garbage collector's pauses short, by freezing long-lived objects so that it skips them.
+
+An occasional sweep frees the frozen garbage and the large caches, and returns their memory to the system.
+"""
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import functools
 import gc
 import sys
 import time
@@ -17,6 +22,25 @@ _GROWTH = 1.15
 _BLOCKS_PER_SECOND = 10_000
 #: A sweep also waits until no key was pressed for this many seconds, but at most as long again.
 _IDLE = 10.0
+#: A sweep clears the ``lru_cache`` functions with at least this limit. They fill with past names, sizes and events.
+_LARGE_CACHE = 1000
+
+
+def clear_large_caches() -> None:
+    """Skips frozen objects, and unbounded caches, whose callers may rely on getting the same object again."""
+    kind = functools._lru_cache_wrapper
+    # ``gc.get_objects`` would also return the tuples that other threads are building, and make that fail.
+    for cache in gc.get_referrers(kind):
+        if type(cache) is kind and (cache.cache_info().maxsize or 0) >= _LARGE_CACHE:
+            cache.cache_clear()
+
+
+def _trim() -> None:
+    """Returns free memory to the system. By itself, glibc returns only the end of each arena."""
+    with contextlib.suppress(ImportError, OSError, AttributeError):  # another C library
+        import ctypes
+
+        ctypes.CDLL(None).malloc_trim(0)
 
 
 class Heap:
@@ -80,6 +104,8 @@ class Heap:
         if self._may_freeze:
             gc.unfreeze()
         self._sweep_timer, self._may_freeze = None, False
+        clear_large_caches()
         gc.collect()
         gc.freeze()
+        _trim()
         self._may_freeze, self.live_blocks = True, sys.getallocatedblocks()
