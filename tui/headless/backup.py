@@ -7,7 +7,6 @@ import os
 import sys
 
 from backends.change.line import parse_line
-from backends.change.run.changer import Changer
 from backends.change.run.recovery import find_unfinished
 from backends.change.run.unfinished import abandoned, folder_of
 from backends.change.transfer.requests import Backup
@@ -37,7 +36,7 @@ async def restore(connection: ConnectedCluster, args: RestoreCommand) -> int:
 
 async def _end_interrupted_backups(connection: ConnectedCluster, args: BackupCommand) -> None:
     """Starts the services that a killed backup left stopped. Under cron, nobody is there to run ``recover``."""
-    changer = Changer(connection.cluster, do.journal_of(connection, args), connection.context, connection.readonly)
+    changer = connection.changer(do.journal_of(connection, args))
     if not abandoned(folder_of(changer.journal))[0]:
         return
     await settle(connection.cluster, RequiredData(frozenset({Kind.NODE, Kind.SERVICE})), args.timeout)

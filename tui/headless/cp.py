@@ -8,7 +8,6 @@ import os
 import sys
 import time
 
-from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
 from backends.operations.files.copying import copy_in, copy_out
 from backends.operations.files.journaling import copy_line, journaled
@@ -46,7 +45,7 @@ async def run(connection: ConnectedCluster, args: CpCommand) -> int:
 
     try:
         if line.into:
-            changer = Changer(cluster, Journal(connection.journal_path), connection.context)
+            changer = connection.changer(Journal(connection.journal_path))
             command = copy_line(changer, container, line.local, line.path, *line.flags)
             options = {"follow_link": line.follow_link, "archive": line.archive}
             work = copy_in(cluster, container, line.local, line.path, progress, confirm, **options)

@@ -98,9 +98,7 @@ async def prepare(
         return None
     request = await _with_known_node(connection, request, args.timeout)
     await _wait_for_target_node(connection, request, args.timeout)
-    changer = Changer(
-        connection.cluster, journal, connection.context, connection.readonly, node_timeout=connection.node_timeout
-    )
+    changer = connection.changer(journal)
     try:
         changer = await changer.for_request(request)
     except BadCommand as refused:

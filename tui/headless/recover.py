@@ -45,13 +45,7 @@ async def run(connection: ConnectedCluster, args: RecoverCommand) -> int:
     if (args.positionals and action not in _ACTIONS) or len(ids) > 1:
         raise UsageError("recover takes finish, undo or discard, and the ID of one change")
     await settle(connection.cluster, RequiredData(frozenset({Kind.NODE, Kind.SERVICE})), args.timeout)
-    changer = Changer(
-        connection.cluster,
-        do.journal_of(connection, args),
-        connection.context,
-        connection.readonly,
-        node_timeout=connection.node_timeout,
-    )
+    changer = connection.changer(do.journal_of(connection, args))
     changes, unreadable = await find_unfinished(changer)
     for path in unreadable:
         plain.print_message(f"{path} is damaged, or was written by another user or a newer dnet-tui; it is ignored.")

@@ -7,6 +7,7 @@ import time
 from collections.abc import Collection
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from backends.model import Key, Kind, LinkState, Node, Snapshot
 from backends.model.api import Interest
@@ -19,6 +20,10 @@ from backends.util.quoting import command_line
 from tui.config.settings import Settings
 from tui.headless.commands.spec import EngineCommand
 from tui.headless.plain import SkippedNode, Style
+
+if TYPE_CHECKING:
+    from backends.change.run.changer import Changer
+    from backends.change.run.journal import Journal
 
 _GONE = frozenset({LinkState.UNREACHABLE, LinkState.DENIED})
 #: Object kinds whose output depends on task states, which may be outdated for a node that is down.
@@ -188,6 +193,11 @@ class ConnectedCluster:
     @property
     def journal_path(self) -> Path | None:
         return None if self.demo else Path(folders.state(), "journal.jsonl")
+
+    def changer(self, journal: Journal) -> Changer:
+        from backends.change.run.changer import Changer  # slow, and the commands that only read do not need it
+
+        return Changer(self.cluster, journal, self.context, self.readonly, node_timeout=self.node_timeout)
 
 
 async def wait_for_change(cluster: Cluster, seconds: float | None = None) -> bool:

@@ -30,13 +30,7 @@ async def run(connection: ConnectedCluster, args: RunCommand) -> int:
     cluster, request = connection.cluster, build_request(args)
     snapshot = (await settle(cluster, RequiredData(_KINDS, _KINDS), args.timeout)).snapshot
     service = resolve_name(snapshot, args.target, (Kind.SERVICE,))
-    changer = Changer(
-        cluster,
-        journal_of(connection, args),
-        connection.context,
-        connection.readonly,
-        node_timeout=connection.node_timeout,
-    )
+    changer = connection.changer(journal_of(connection, args))
     copy = await plan_one_off(changer, service.id, request, node_id(snapshot, args.node))
     if not await _confirmed(copy, changer, args, connection.production):
         plain.print_message("cancelled; nothing was sent")
