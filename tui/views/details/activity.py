@@ -101,8 +101,9 @@ def _line(activity: Activity, ctx: RenderContext, cells: int) -> Line:
     if name == activity.stack + bare and bare.startswith("_") and width(bare) + _STACK <= room < width(name):
         room, others = width(bare) + _STACK, (stack + bare for stack in ctx.snapshot.stacks)
     name = shorten_name(name, room, others)
-    # "data volume was removed on w1", but "web.1 on w1 started"
-    what = f" {said.what}{node}" if activity.topic == "other" else f"{node} {said.what}"
+    # "data volume was removed on w1" and "web.1 failed, 3 times on 2 nodes", but "web.1 on w1 started"
+    node_last = activity.topic == "other" or (activity.ends > 1 and not activity.is_up)
+    what = f" {said.what}{node}" if node_last else f"{node} {said.what}"
     row = (
         (f"{time} ", "muted"),
         (symbol_of(said), said.severity or "muted"),

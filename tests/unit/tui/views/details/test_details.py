@@ -270,6 +270,16 @@ def test_event_line_gives_up_the_node_and_the_name_before_what_happened() -> Non
     assert narrow.endswith(" exited with code 126")
 
 
+def test_crash_loop_names_its_nodes_last() -> None:
+    ctx, exits = render_context(), []
+    for n in (1, 2):
+        labels = EVENTS[2].attributes | {"com.docker.swarm.service.id": "s", "com.docker.swarm.task.id": f"t{n}"}
+        fields = {"time": NOW - 30 + 10 * n, "id": f"c{n}", "name": f"webapp1.1.t{n}", "node_id": f"id-worker-{n}"}
+        exits.append(msgspec.structs.replace(EVENTS[2], attributes=labels, **fields))
+    (row,) = activity_lines(happened(Log(*exits), ctx.snapshot), ctx, 156)
+    assert plain(row).endswith("webapp1.1 exited with code 126, 2 times on 2 nodes")
+
+
 def test_event_strip_skips_health_checks() -> None:
     # GIVEN two events, followed by many exec events
     checks = [
