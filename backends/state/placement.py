@@ -158,12 +158,15 @@ def no_node_summary(service: Service, snapshot: Snapshot) -> str:
 
     s, index, need = snapshot, relations(snapshot), service.resources
     competes = need.reserve_cpu or need.reserve_memory or need.reserve_generic or service.ports
-    inputs = (service, index.tasks_of(service.id), s.nodes, *((s.tasks, s.services, index.ports) if competes else ()))
+    rivals = _RIVALS.get(s, (s.tasks, s.services, index.ports), object) if competes else None
+    inputs = (service, index.tasks_of(service.id), s.nodes, rivals)
     networks = hash((*_addresses(service, index), *required_plugins(service, index)))
     return _NO_NODE.get(s, inputs, build, networks, id=service.id)
 
 
 _NO_NODE: Memo[str] = Memo(per="services")
+#: A token for the current tasks and services. Otherwise each service that was once pending would keep its old maps.
+_RIVALS: Memo[object] = Memo()
 
 
 def _tests(
