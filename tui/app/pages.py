@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
@@ -32,6 +33,9 @@ if TYPE_CHECKING:
     from tui.app.workspace import Workspace
     from tui.widgets.table import ResourceTable
 
+#: Seconds after which a hidden page is unloaded. Until then, going back to a long list need not build its rows again.
+UNLOAD_AFTER = 180.0
+
 
 class PageHost(PlannedWidget):
     """Holds a cluster's pages and its navigation history. Mounts a page on first use, and shows one at a time.
@@ -48,6 +52,7 @@ class PageHost(PlannedWidget):
         self._workspace = workspace
         self.nav = History(start)
         self.by_id: dict[str, Page] = {}
+        self._hidden_since: dict[Page, float] = {}
         self._state_page: StatePage | None = None
         self._tables: dict[str, TableSpec[Any]] = {}
         self._pending = False
@@ -210,16 +215,22 @@ class PageHost(PlannedWidget):
     def _show_location(self) -> None:
         """Displays the page for the current entry of the navigation history, and hides the other pages."""
         page = self._page_of(self.nav.location)
+        self._hidden_since.pop(page, None)
         self._workspace.app.gather_frames(lambda: not page.ready)
         with self._workspace.app.batch_update():
             for other in self.by_id.values():
                 if other is not page and other.display:
                     other.close()
-                    other.display = False
+                    other.display, self._hidden_since[other] = False, time.monotonic()
             if page.ready:
                 self._open(page)
             elif not page.is_attached and self.is_attached:
                 self.mount(page)
+
+    def unload_hidden(self) -> None:
+        for page in [page for page, since in self._hidden_since.items() if time.monotonic() - since >= UNLOAD_AFTER]:
+            del self._hidden_since[page]
+            page.unload()
 
     def _page_mounted(self, page: Page) -> None:
         """Shows a page once Textual has mounted it, unless the user has navigated elsewhere in the meantime."""

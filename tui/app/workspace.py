@@ -326,6 +326,7 @@ class Workspace:
             return False
         self.ctx = replace(self.ctx, now=now)
         self.subscriptions.retry_failed()
+        self.pages.unload_hidden()
         moved = self.screen.chrome.tick()
         self.dialog.redraw()
         if self.pages.shows_state:

@@ -106,6 +106,9 @@ class Page(PlannedWidget):
     def close(self) -> None:
         """Called when the page is hidden, to stop its streams. The page may be opened again later."""
 
+    def unload(self) -> None:
+        """Called when the page has been hidden for a while, to release its old snapshot and what ``open`` rebuilds."""
+
     def adapt(self, shape: Layout) -> None:
         """Applies new pane sizes after the user has resized the terminal or the detail pane."""
         self.pane_layout = shape

@@ -124,13 +124,17 @@ class ResourceTable(Scrolled, can_focus=True):
 
     def show(self, spec: TableSpec[Any], location: Location, ctx: RenderContext) -> None:
         """Switches to another table, restoring the sort order and cursor from ``location``."""
+        self.clear(spec, location)
+        self.update(ctx)
+
+    def clear(self, spec: TableSpec[Any], location: Location) -> None:
+        """Like ``show``, but leaves the table without rows."""
         old = self._table
         self._set_layout(TableLayout(spec, location, old.model.folds))
         self._table.rendered = old.rendered
         self._table.resize(old.width, old.height, self.wide)
         self._look = replace(self._look, notice=(), filter_text="")
         self._last_key = self._next_sort_at = self._jumped = float("-inf")
-        self.update(ctx)
 
     def update(self, ctx: RenderContext, changes: Changes | None = None) -> None:
         """Updates the rows that ``changes`` affects, or all rows if it is ``None``."""

@@ -346,6 +346,11 @@ class ListPage(Page):
         self._apply_list_filter(location.filter, is_new=location.cursor is None)
         self.show_all()
 
+    def unload(self) -> None:
+        if not self.marked:
+            self.ctx = self._filter = self.shown = self.shown_key = None
+            self.table.clear(self.spec, self.location)
+
     def frame(self, frame: Frame) -> None:
         changes = frame.changes
         if (changes is None or changes.links) and self.table_for(self.location) is not self.spec:

@@ -47,6 +47,9 @@ class TextPage(Page):
         yield self.rule
         yield self.view
 
+    def unload(self) -> None:
+        self._ctx = None
+
     # For subclasses to override
 
     def text(self) -> str:
