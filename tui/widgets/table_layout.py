@@ -77,7 +77,7 @@ class TableLayout:
         self.slots: tuple[rows.PlacedColumn, ...] = ()
         self.width = self.height = 0
         self.rendered = 0
-        self.moved_by_user = False
+        self.moved_by_user = spec.cursor_stays_on_top and location.cursor is not None
         """Whether the user has moved the cursor."""
         self._wide = False
         self.first = ""

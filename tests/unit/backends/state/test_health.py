@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import dataclasses
+import gc
+import weakref
+from collections import OrderedDict
 from typing import Any
 
 import pytest
@@ -41,7 +44,7 @@ from backends.state.findings import findings
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import EngineInfoReceived, Listing, Scope
 from backends.state.health import container_health, network_health, node_health, quorum, skip_reason
-from backends.state.placement import capacity, placement, why_pending
+from backends.state.placement import capacity, no_node_summary, placement, why_pending
 from backends.state.remedies import remedies
 from backends.state.service_health import service_health
 from backends.state.severity import severity
@@ -629,3 +632,18 @@ def test_service_health_is_recomputed_only_on_change() -> None:
 def test_a_network_without_configs() -> None:
     assert network_health(Network(id="h", driver="host"), AddressUse("", 0, None)).state == "ready"
     assert IpamConfig().subnet == ""
+
+
+def test_pending_summary_follows_other_tasks_without_keeping_them() -> None:
+    wanted = Service(id="s", name="s", resources=Resources(reserve_memory=6 << 30))
+    rival = replace(wanted, id="rival", name="rival")
+    alone = snapshot(wanted, rival, pending(1), node("n1"))
+    tasks = OrderedDict(alone.tasks, r=replace(running(1), id="r", service_id="rival"))  # allows a weak reference
+    assert no_node_summary(wanted, alone) == ""
+    assert no_node_summary(wanted, dataclasses.replace(alone, tasks=tasks)) == "n1 has 2 GiB free"
+    old, tasks = weakref.ref(tasks), None
+    for slot in range(2, 6):  # the indexes follow two snapshots
+        other = replace(pending(slot), service_id="rival")
+        no_node_summary(rival, dataclasses.replace(alone, tasks={other.id: other}))
+    gc.collect()
+    assert old() is None
