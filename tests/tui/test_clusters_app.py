@@ -327,7 +327,9 @@ async def test_objects_are_frozen_again_after_a_close(monkeypatch) -> None:
     calls = []
     monkeypatch.setattr(heap, "RELEASE_DELAY", 0.0)
     spy = {name: lambda name=name: calls.append(name) for name in ("unfreeze", "collect", "freeze")}
-    monkeypatch.setattr(heap, "gc", SimpleNamespace(**spy, callbacks=[], enable=lambda: None))
+    monkeypatch.setattr(
+        heap, "gc", SimpleNamespace(**spy, callbacks=[], get_referrers=lambda _: [], enable=lambda: None)
+    )
     app = make_app(other_contexts=["prod-eu"])
     async with app.run_test() as pilot:
         s = TwoSwarms(app, pilot, None)
