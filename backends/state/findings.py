@@ -398,7 +398,8 @@ def _container_findings(troubled: Sequence[Container], index: Relations) -> Iter
         elif container.state == "dead":
             message = "its engine could not remove it"
         name = index.short_name(container.name, container.task_id)
-        yield Finding("health", container.key, name, "err", state, message, "", container.since, ("logs", "open"))
+        since = None if container.state == "running" else container.since  # its start, not its first failed check
+        yield Finding("health", container.key, name, "err", state, message, "", since, ("logs", "open"))
 
 
 def _container_problem(container: Container) -> tuple[str, ...]:

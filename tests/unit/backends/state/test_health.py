@@ -647,3 +647,9 @@ def test_pending_summary_follows_other_tasks_without_keeping_them() -> None:
         no_node_summary(rival, dataclasses.replace(alone, tasks={other.id: other}))
     gc.collect()
     assert old() is None
+
+
+def test_unhealthy_container_is_not_said_to_fail_since_its_start() -> None:
+    sick = Container(id="a", name="sick", state="running", health="unhealthy", since=5.0)
+    dead = Container(id="b", name="dead", state="dead", since=7.0)
+    assert {one.name: one.since for one in findings(snapshot(sick, dead), NOW)} == {"sick": None, "dead": 7.0}
