@@ -68,15 +68,34 @@ async def test_hidden_page_releases_its_snapshot(view):
         assert old() is None
 
 
-async def test_filter_and_marks_outlast_the_wait():
+async def test_filter_sort_order_and_marks_outlast_the_wait():
     app = make_app(view="services")
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, "1/3"))
         await pilot.press("slash", *"web", "enter")
+        app.workspace.page.table.sort_by("age", True)
         await leave_for_a_while(app, pilot)
         app.workspace.pages.walk(-1)
         assert app.workspace.page.table.shown == 1
+        assert app.workspace.page.table.sort == ("age", True)
         await pilot.press("space")
         await leave_for_a_while(app, pilot)
         app.workspace.pages.walk(-1)
         assert list(app.workspace.page.table.marks) == [WEB]
+
+
+async def test_lost_marks_still_keep_actions_off_the_selected_row():
+    app = make_app(view="services")
+    async with app.run_test(size=(120, 36)) as pilot:
+        await until(pilot, shows(app, "1/3"))
+        page, cluster = app.workspace.page, cluster_of(app)
+        page.table.move_to(WEB)
+        await pilot.press("space", "end")
+        new = replace(cluster.snapshot, services={id: s for id, s in cluster.snapshot.services.items() if id != WEB.id})
+        cluster.change(new, all_changed(new))
+        await until(pilot, lambda: not page.marked)
+        assert page.table.cursor_key is not None
+        assert page.targets == ()
+        await leave_for_a_while(app, pilot)
+        app.workspace.pages.walk(-1)
+        assert page.targets == ()

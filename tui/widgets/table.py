@@ -369,6 +369,11 @@ class ResourceTable(Scrolled, can_focus=True):
         return frozenset(self._table.model.marks)
 
     @property
+    def marks_lost(self) -> bool:
+        """Whether all marked rows have disappeared, so that actions apply to nothing."""
+        return self._table.model.marks_lost
+
+    @property
     def hidden_marks(self) -> int:
         """The number of rows that the user has marked for a bulk action but that the filter hides."""
         return self._table.model.hidden_marks

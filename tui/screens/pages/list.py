@@ -347,7 +347,7 @@ class ListPage(Page):
         self.show_all()
 
     def unload(self) -> None:
-        if not self.marked:
+        if not (self.marked or self.table.marks_lost):
             self.ctx = self._filter = self.shown = self.shown_key = None
             self.table.clear(self.spec, self.location)
 
