@@ -168,10 +168,10 @@ async def _with_swarm(sources: Sources, engine: Engine, journal: Path | None, ti
     snapshot, since = sources.snapshot, sources.since - _MARGIN
     unread = dict(sources.unread)
 
-    async def attempt(source: str, reading: Awaitable[_T], default: _T) -> _T:
+    async def attempt(source: str, read: Callable[[], Awaitable[_T]], default: _T) -> _T:
         try:
             async with asyncio.timeout(timeout):
-                return await reading
+                return await read()
         except (BackendError, TimeoutError) as error:
             unread[source] = _unread(error, timeout)
             return default
@@ -179,8 +179,9 @@ async def _with_swarm(sources: Sources, engine: Engine, journal: Path | None, ti
     async def read_tasks() -> tuple[Sequence[Task], dict[str, tuple[PastChange, ...]]]:
         tasks: Sequence[Task] = tuple(snapshot.tasks.values())
         if sources.now - snapshot.listed.get(Kind.TASK, 0.0) > _FRESH:
-            tasks = tuple((await attempt("task history", fetch_tasks(engine, snapshot), snapshot.tasks)).values())
-        return tasks, await attempt("task specs", read_task_changes(engine, snapshot, tasks, since), {})
+            history = await attempt("task history", lambda: fetch_tasks(engine, snapshot), snapshot.tasks)
+            tasks = tuple(history.values())
+        return tasks, await attempt("task specs", lambda: read_task_changes(engine, snapshot, tasks, since), {})
 
     if journal is not None:
         entries = await asyncio.to_thread(lambda: [one.as_of_now() for one in Journal(journal).tail(_MAX_JOURNAL)])
@@ -192,9 +193,9 @@ async def _with_swarm(sources: Sources, engine: Engine, journal: Path | None, ti
         return sources
     (tasks, task_changes), spec_changes, revisions, swarm = await asyncio.gather(
         read_tasks(),
-        attempt("previous specs", read_spec_changes(engine, snapshot, since), {}),
-        attempt("stack revisions", read_stack_revisions(engine, since), []),
-        attempt("swarm", engine.swarm(), snapshot.swarm),
+        attempt("previous specs", lambda: read_spec_changes(engine, snapshot, since), {}),
+        attempt("stack revisions", lambda: read_stack_revisions(engine, since), []),
+        attempt("swarm", engine.swarm, snapshot.swarm),
     )
     return replace(
         sources,
