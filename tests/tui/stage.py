@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
-from contextlib import AbstractAsyncContextManager
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from dataclasses import dataclass, field, replace
 from types import SimpleNamespace
 from typing import Any, cast
@@ -99,11 +99,16 @@ class NoEngine:
 
     endpoint = "nowhere"
     api_version = "1.41"
+    helpers = None
 
     async def list(self, *_: object, **__: object) -> object:
         raise Unreachable("There is no engine in this test.")
 
-    info = call = swarm = inspect = list
+    info = call = swarm = inspect = check_access = list
+
+    @asynccontextmanager
+    async def logs(self, *_: object):
+        yield await self.list()
 
 
 class FakeCluster:
@@ -117,6 +122,7 @@ class FakeCluster:
         self.routes: RouteSource = DemoRoutes(self)
         self.engine = cast(Engine, NoEngine())
         """Nothing may be sent to it."""
+        self.inside: Any = NoEngine()
         self.watched: list[Interest] = []
         self.started = self.closed = False
         self.retries = self.refreshes = 0
@@ -159,6 +165,9 @@ class FakeCluster:
     async def read_storage(self, *_: Any, **__: Any) -> None:
         """The snapshot already has all that is known."""
 
+    async def explain(self, *_: Any, **__: Any) -> dict:
+        return {}
+
     async def start(self) -> None:
         self.started = True
 
@@ -172,7 +181,7 @@ class FakeCluster:
         return {"ID": key.id}
 
     def logs(self, key: Key, options: LogOptions) -> AbstractAsyncContextManager[Any]:
-        raise NotImplementedError
+        return NoEngine().logs()
 
     def stats(self, key: Key) -> AbstractAsyncContextManager[Any]:
         raise NotImplementedError

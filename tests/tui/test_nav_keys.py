@@ -13,7 +13,7 @@ LEFT_OUT = {"quit", "shell", "logs", "logs.previous", "palette", "save"}
 
 
 @pytest.mark.parametrize("view", tabs.names())
-async def test_no_key_of_a_view_fails(view: str) -> None:
+async def test_no_key_of_a_view_fails(view: str, caplog) -> None:
     # GIVEN a view
     app = make_app(view=view)
     async with app.run_test(size=(120, 36)) as pilot:
@@ -30,6 +30,7 @@ async def test_no_key_of_a_view_fails(view: str) -> None:
             workspace.dialog.close()
             workspace.filter_input.end()
             workspace.press("escape")
-        # THEN the frame is intact
+        # THEN the frame is intact, and no key has raised an error
         await until(pilot, shows(app, ": command  ? help"))
         assert len(screen_text(app).splitlines()) == 36
+    assert not {f"{one.getMessage()}: {one.exc_info[1]!r}" for one in caplog.records if one.exc_info}

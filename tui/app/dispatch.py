@@ -53,7 +53,7 @@ def run_action(workspace: Workspace, action: ActionSpec, context: ActionContext)
             workspace.report_error(action.title, error)
             return
         if inspect.isawaitable(result):
-            workspace.start_task(_finish(result), action.title)
+            workspace.start_task(result if inspect.iscoroutine(result) else _finish(result), action.title)
     if action.id in SHELLS and not workspace.shells.is_busy and not workspace.dialog.has_keys:
         workspace.input_guard.interrupt()  # no shell opened, so the keys typed for it are dropped
 

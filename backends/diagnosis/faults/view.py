@@ -225,14 +225,14 @@ async def read(
         return await inside.request(node, kind, do, at=at, words=list(env_terms))
 
     results = await asyncio.gather(
-        _each({node: query(node, responses.NodeNetState, "node") for node in probed}),
-        _each({(node, one.id): inspect_network(node, one) for node in nodes for one in overlays}),
-        _each({(node, one.id): query(node, responses.Overlay, "overlay", one.id[:10]) for node, one in pairs}),
+        _each((node, query(node, responses.NodeNetState, "node")) for node in probed),
+        _each(((node, one.id), inspect_network(node, one)) for node in nodes for one in overlays),
+        _each(((node, one.id), query(node, responses.Overlay, "overlay", one.id[:10])) for node, one in pairs),
         _each(
-            {(node, one.id): query(node, responses.Balancer, "balancer", one.balancer_namespace) for node, one in pairs}
+            ((node, one.id), query(node, responses.Balancer, "balancer", one.balancer_namespace)) for node, one in pairs
         ),
         _each(
-            {id: query(node, responses.ContainerNetState, "container", id) for node, id in containers if node in probed}
+            (id, query(node, responses.ContainerNetState, "container", id)) for node, id in containers if node in probed
         ),
     )
     hung = {node: why for node, why in hung.items() if node in results[0]}  # otherwise the node itself is unresponsive
@@ -245,6 +245,7 @@ async def read(
 _Key = TypeVar("_Key")
 
 
-async def _each(work: Mapping[_Key, Awaitable[_Response | None]]) -> dict[_Key, _Response]:
+async def _each(requests: Iterator[tuple[_Key, Awaitable[_Response | None]]]) -> dict[_Key, _Response]:
+    work = dict(requests)  # only now, so that an early cancellation leaves no coroutine unawaited
     responses = await asyncio.gather(*work.values())
     return {key: one for key, one in zip(work, responses, strict=True) if one is not None}

@@ -494,7 +494,8 @@ class TimelinePage(ListPage):
         regions = self.regions(*self.size)
         panes = [pane for pane in (self.table, self.lanes, self.detail) if pane.id in regions]
         current = next((index for index, pane in enumerate(panes) if pane is self.screen.focused), 0)
-        self._focus(panes[(current + step) % len(panes)])
+        if panes:  # there are none until the page is laid out
+            self._focus(panes[(current + step) % len(panes)])
 
     def _activate(self) -> None:
         if (row := self.one_row()) is not None:
