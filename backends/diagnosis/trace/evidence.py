@@ -151,6 +151,11 @@ class Evidence:
         """The ID of the ingress network."""
         return next((id for id, one in self.view.snapshot.networks.items() if one.ingress), "")
 
+    def has_docker_proxy(self, node_id: str, port: int) -> bool:
+        """Returns whether docker-proxy listens on a node's port. Its container may not have been listed."""
+        node, wanted = self.view.nodes.get(node_id), (port, self.protocol, "docker-proxy")
+        return node is not None and any((one.port, one.protocol, one.process) == wanted for one in node.sockets)
+
     def mesh_backends(self) -> list[TraceEndpoint]:
         """Returns the tasks to which the routing mesh forwards the port under test.
 

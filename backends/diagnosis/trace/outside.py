@@ -179,6 +179,8 @@ def _published(pair: Pair) -> HopOutcome:
         publication = publications[0]
         how = "through the routing mesh" if publication.mode == "ingress" else "on this node"
         return passed(PUBLISHED, f"{publication.name} publishes {publication.port} → {publication.target} {how}")
+    if pair.b is not None and pair.evidence.has_docker_proxy(pair.b.node_id, pair.port):
+        return passed(PUBLISHED, f"a container on {node} publishes port {pair.port}")
     if _connect_result(pair) == "open" or bound_to:
         return passed(PUBLISHED, f"a process on {node} itself listens on port {pair.port}")
     if forwarded := _forwarded_to(pair):

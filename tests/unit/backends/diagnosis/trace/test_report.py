@@ -336,6 +336,14 @@ def test_conntrack_entries_of_a_published_udp_port(client, server, listener, fau
     assert (cause(trace) is FaultCause.STALE_PORT_RULE, len(trace.remarks)) == (faults, remarks)
 
 
+@pytest.mark.parametrize(("listener", "says"), [("docker-proxy", "a container on"), ("nginx", "a process on")])
+def test_the_port_of_an_unlisted_container_is_not_called_the_nodes_own(listener, says) -> None:
+    evidence = evidence_for("two", "one")
+    evidence.view.nodes["one"] = responses.NodeNetState(sockets=(changed(HTTPD, process=listener),))
+    [hop] = (hop for hop in report(evidence).first.hops if hop.name == "published")
+    assert hop.evidence.startswith(says)
+
+
 def test_a_host_mode_port_without_a_task_is_not_called_unpublished() -> None:
     evidence = evidence_for("one", "two", result="refused")
     service = Service(id="s", name="s", replicas=0, ports=(PublishedPort(published=80, target=80, mode="host"),))
