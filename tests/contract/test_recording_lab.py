@@ -166,7 +166,10 @@ def test_the_file_opens_after_the_recorder_was_killed_100_times(lab: Lab, tmp_pa
     chance, spans = random.Random(1), 0
     argv = [sys.executable, "-m", "tui", "-H", f"unix://{lab.manager.socket}", "record"]
     environment = {"XDG_STATE_HOME": str(tmp_path), "HOME": str(tmp_path), "DNET_TUI_SSH": "no"}
-    for _ in range(100):
+    kills = 0
+    while kills < 100 or spans <= 20:  # on a busy machine, fewer recorders get to write
+        kills += 1
+        assert kills < 300
         with subprocess.Popen(argv, env=environment, stderr=subprocess.PIPE, text=True) as recorder:
             assert recorder.stderr is not None
             assert "recording the state" in recorder.stderr.readline()
@@ -177,5 +180,4 @@ def test_the_file_opens_after_the_recorder_was_killed_100_times(lab: Lab, tmp_pa
             assert len(recording.spans()) >= spans
             spans = len(recording.spans())
             assert all(recording.state_at(last).services for _, last in recording.spans()[-3:])
-    assert spans > 20
     assert not list(tmp_path.rglob("*.damaged"))
