@@ -153,7 +153,10 @@ class _Fold:
             activity = index.get(("rolling", event.id), own)
         if activity is None:
             activity = _within(index.get(("stack", stack)), event, _EFFECT if event.type == "stack" else _AT_ONCE)
-            if not stack or activity is None or activity is own:
+            # A deploy or rollback may save a baseline before its changes, and saves its own revision after them.
+            types = [one.type for one in activity.events] if activity and event.type == "stack" else []
+            follows_baseline = types[:1] == ["stack"] and "stack" not in types[1:]
+            if not stack or activity is None or (activity is own and not follows_baseline):
                 activity = index["stack", stack] = self._new("change", event, snapshot)
         index[event.id], activity.lead = activity, event
         if event.action != "update" or "replicas.new" in values or "updatestate.new" in values:

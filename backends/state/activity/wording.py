@@ -107,7 +107,7 @@ def _change(events: Sequence[Event], stack: str, snapshot: Snapshot) -> Sentence
     # Only as progress: the tasks of a past change on unconnected nodes have no events.
     first, details = own[0], _tasks(events) if state and state.severity == "chg" else []
     severity = state.severity if state else first.severity
-    revisions = [event.text for event in own if event.type == "stack"]
+    revisions = [event.text for event in own if event.type == "stack"][-1:]
     if len(objects) > 1 or revisions:
         counts = Counter((e.type, e.action) for e in sorted(objects.values(), key=lambda e: e.type != "service"))
         parts = [f"{plural(count, kind)} {_done(action)}" for (kind, action), count in counts.items()]
