@@ -377,6 +377,13 @@ def help_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Lin
     return [row for text, style in texts for row in wrapped(text, cells, style, indent=indent)]
 
 
+def error_rows(form: Form, field: Field, cells: int) -> list[Line]:
+    """Renders a field's errors in full. Under the field, they are cut after three rows."""
+    errors = (one for one in form.findings if one.flag == field.name and one.severity is DiagnosticLevel.ERROR)
+    texts = (f"{sym(_SEVERITY_STYLES[one.severity][0])} {one.message.strip()} {one.suggestion}" for one in errors)
+    return [row for text in texts for row in wrapped(clean(text), cells, "err")]
+
+
 def side_rows(form: Form, cells: int) -> list[Line]:
     return [part for row in form.spec.side(form.view, cells) for part in wrap_line(row, cells, indent=3)]
 

@@ -29,6 +29,7 @@ from tui.forms.draw import (
     RenderedFields,
     button_row,
     command_rows,
+    error_rows,
     field_rows,
     find_rows,
     foot_row,
@@ -711,7 +712,8 @@ class FormPage(OwnKeysPage):
         rows += side_rows(current, cells)
         field = current.field
         if field is not None:
-            rows += [BLANK, ((field.label, "strong bold"),), *help_rows(current, field, cells)]
+            errors = [] if self.wide else error_rows(current, field, cells)
+            rows += [BLANK, ((field.label, "strong bold"),), *errors, *help_rows(current, field, cells)]
         view.show(rows if self.wide else [line(" ", row) for row in rows])
 
     def _show_command(self, current: Form) -> None:

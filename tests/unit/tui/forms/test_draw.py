@@ -5,9 +5,10 @@ import dataclasses
 import pytest
 from msgspec.structs import replace
 
+from backends.change.diagnostic import error
 from tests.unit.backends.change.world import world
 from tests.unit.tui.forms.support import keys, make, type_in
-from tui.forms.draw import command_rows, field_rows, side_rows
+from tui.forms.draw import command_rows, error_rows, field_rows, side_rows
 from tui.forms.fields import all_fields
 from tui.forms.keys import idle_actions
 from tui.forms.network.shared import SPEC as MACVLAN
@@ -93,3 +94,10 @@ def test_the_command_masks_each_value_by_its_own_flag(form_id, values, shown):
     text = joined(command_rows(form, 200, 9))
     assert shown in text
     assert "hunter2" not in text
+
+
+def test_an_error_that_is_cut_under_its_field_can_be_read_in_full():
+    form = make("service-create")
+    form.refused = error("The cause is long. " * 20, form.field.name, "install it")
+    assert "install it" not in joined(field_rows(form, 78, roomy=False).lines)
+    assert plain(error_rows(form, form.field, 76)[-1]).endswith("install it")
