@@ -9,7 +9,7 @@ import asyncio
 import contextlib
 import time
 from collections import Counter
-from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar, cast
@@ -176,12 +176,13 @@ async def _with_swarm(sources: Sources, engine: Engine, journal: Path | None, ti
             unread[source] = _unread(error, timeout)
             return default
 
-    async def read_tasks() -> tuple[Sequence[Task], dict[str, tuple[PastChange, ...]]]:
+    async def read_tasks() -> tuple[Sequence[Task], Mapping[str, tuple[PastChange, ...]]]:
         tasks: Sequence[Task] = tuple(snapshot.tasks.values())
         if sources.now - snapshot.listed.get(Kind.TASK, 0.0) > _FRESH:
             history = await attempt("task history", lambda: fetch_tasks(engine, snapshot), snapshot.tasks)
             tasks = tuple(history.values())
-        return tasks, await attempt("task specs", lambda: read_task_changes(engine, snapshot, tasks, since), {})
+        specs = attempt("task specs", lambda: read_task_changes(engine, snapshot, tasks, since), sources.task_changes)
+        return tasks, await specs
 
     if journal is not None:
         entries = await asyncio.to_thread(lambda: [one.as_of_now() for one in Journal(journal).tail(_MAX_JOURNAL)])
@@ -193,8 +194,8 @@ async def _with_swarm(sources: Sources, engine: Engine, journal: Path | None, ti
         return sources
     (tasks, task_changes), spec_changes, revisions, swarm = await asyncio.gather(
         read_tasks(),
-        attempt("previous specs", lambda: read_spec_changes(engine, snapshot, since), {}),
-        attempt("stack revisions", lambda: read_stack_revisions(engine, since), []),
+        attempt("previous specs", lambda: read_spec_changes(engine, snapshot, since), sources.spec_changes),
+        attempt("stack revisions", lambda: read_stack_revisions(engine, since), sources.revisions),
         attempt("swarm", engine.swarm, snapshot.swarm),
     )
     return replace(
