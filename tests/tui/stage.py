@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
-from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field, replace
 from types import SimpleNamespace
 from typing import Any, cast
@@ -106,10 +106,6 @@ class NoEngine:
 
     info = call = swarm = inspect = check_access = list
 
-    @asynccontextmanager
-    async def logs(self, *_: object):
-        yield await self.list()
-
 
 class FakeCluster:
     """Implements ``Cluster`` with a snapshot that the test replaces."""
@@ -181,7 +177,7 @@ class FakeCluster:
         return {"ID": key.id}
 
     def logs(self, key: Key, options: LogOptions) -> AbstractAsyncContextManager[Any]:
-        return NoEngine().logs()
+        raise NotImplementedError
 
     def stats(self, key: Key) -> AbstractAsyncContextManager[Any]:
         raise NotImplementedError
