@@ -379,9 +379,12 @@ def help_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Lin
 
 def error_rows(form: Form, field: Field, cells: int) -> list[Line]:
     """Renders a field's errors in full. Under the field, they are cut after three rows."""
-    errors = (one for one in form.findings if one.flag == field.name and one.severity is DiagnosticLevel.ERROR)
-    texts = (f"{sym(_SEVERITY_STYLES[one.severity][0])} {one.message.strip()} {one.suggestion}" for one in errors)
-    return [row for text in texts for row in wrapped(clean(text), cells, "err")]
+    rows: list[Line] = []
+    for one in form.findings:
+        if one.flag == field.name and one.severity is DiagnosticLevel.ERROR:
+            rows += wrapped(f"{sym('fail')} {clean(one.message).strip()}", cells, "err")
+            rows += wrapped(clean(one.suggestion), cells, "muted") if one.suggestion else []
+    return rows
 
 
 def side_rows(form: Form, cells: int) -> list[Line]:
