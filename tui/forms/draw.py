@@ -380,10 +380,10 @@ def help_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Lin
 def error_rows(form: Form, field: Field, cells: int) -> list[Line]:
     """Renders a field's errors in full. Under the field, they are cut after three rows."""
     rows: list[Line] = []
-    for one in form.findings:
-        if one.flag == field.name and one.severity is DiagnosticLevel.ERROR:
-            rows += wrapped(f"{sym('fail')} {clean(one.message).strip()}", cells, "err")
-            rows += wrapped(clean(one.suggestion), cells, "muted") if one.suggestion else []
+    for finding in form.findings:
+        if finding.flag == field.name and finding.severity is DiagnosticLevel.ERROR:
+            rows += wrapped(f"{sym('fail')} {clean(finding.message).strip()}", cells, "err")
+            rows += wrapped(clean(finding.suggestion), cells, "muted") if finding.suggestion else []
     return rows
 
 
