@@ -12,7 +12,7 @@ from backends.diagnosis.trace.ends import TraceEnd, TraceEndpoint
 from backends.model import Network, Service
 from backends.model.access.names import is_address
 from backends.nodes.probe import responses
-from backends.nodes.swarm_ports import GOSSIP_TCP, PortCheck
+from backends.nodes.swarm_ports import GOSSIP_PORT, GOSSIP_TCP, PortCheck
 
 #: Size of a small packet, in bytes.
 SMALL = 84
@@ -151,10 +151,20 @@ class Evidence:
         """The ID of the ingress network."""
         return next((id for id, one in self.view.snapshot.networks.items() if one.ingress), "")
 
-    def has_docker_proxy(self, node_id: str, port: int) -> bool:
-        """Returns whether docker-proxy listens on a node's port. Its container may not have been listed."""
-        node, wanted = self.view.nodes.get(node_id), (port, self.protocol, "docker-proxy")
-        return node is not None and any((one.port, one.protocol, one.process) == wanted for one in node.sockets)
+    def sockets_on(self, node_id: str, port: int) -> list[responses.Socket]:
+        """Returns the sockets of the node itself, not of its containers, for a port of the tested protocol."""
+        sockets = node.sockets if (node := self.view.nodes.get(node_id)) is not None else ()
+        return [one for one in sockets if (one.port, one.protocol) == (port, self.protocol)]
+
+    def is_container_port(self, node_id: str, port: int) -> bool:
+        """Returns whether Docker holds a node's port for a container, which may not have been listed.
+
+        With ``userland-proxy=false``, dockerd holds it. dockerd also holds services' ports and its own: gossip, and any
+        TCP port for its API.
+        """
+        holders = {one.process for one in self.sockets_on(node_id, port)}
+        can_be_dockerds = self.protocol != "udp" or port == GOSSIP_PORT or self.target.service is not None
+        return "docker-proxy" in holders or ("dockerd" in holders and not can_be_dockerds)
 
     def mesh_backends(self) -> list[TraceEndpoint]:
         """Returns the tasks to which the routing mesh forwards the port under test.

@@ -72,7 +72,7 @@ def stale_entries(pair: Pair, *, of_source: bool) -> Iterator[NetworkFault]:
         return
     evidence, name, in_mesh = pair.evidence, pair.node(pair.b), bool(pair.evidence.mesh_backends())
     live = {address for _, address, _ in node.held}
-    sockets = [one for one in node.sockets if (one.protocol, one.port) == ("udp", pair.port)]
+    sockets = evidence.sockets_on(pair.b.node_id, pair.port)
     backends = [one for one in pair.target.backends if one.node_id == pair.b.node_id and one.id in pair.view.containers]
     if backends and not in_mesh and all(one.local in ("0.0.0.0", "::") for one in sockets):
         live = {address for one in backends for address in evidence.all_addresses(one)}  # addresses are reused

@@ -179,7 +179,7 @@ def _published(pair: Pair) -> HopOutcome:
         publication = publications[0]
         how = "through the routing mesh" if publication.mode == "ingress" else "on this node"
         return passed(PUBLISHED, f"{publication.name} publishes {publication.port} → {publication.target} {how}")
-    if pair.b is not None and pair.evidence.has_docker_proxy(pair.b.node_id, pair.port):
+    if pair.b is not None and pair.evidence.is_container_port(pair.b.node_id, pair.port):
         return passed(PUBLISHED, f"a container on {node} publishes port {pair.port}")
     if _connect_result(pair) == "open" or bound_to:
         return passed(PUBLISHED, f"a process on {node} itself listens on port {pair.port}")
@@ -222,9 +222,7 @@ def _forwarded_to(pair: Pair) -> str:
 
 def _own_listeners(pair: Pair) -> set[str]:
     """Returns the addresses on which the destination node itself, not a container, listens on ``pair.port``."""
-    node = pair.view.nodes.get(pair.b.node_id) if pair.b is not None else None
-    wanted = (pair.port, pair.evidence.protocol)
-    return {one.local for one in (node.sockets if node is not None else ()) if (one.port, one.protocol) == wanted}
+    return {one.local for one in pair.evidence.sockets_on(pair.b.node_id, pair.port)} if pair.b is not None else set()
 
 
 def _is_backlogged(pair: Pair) -> bool:

@@ -252,3 +252,9 @@ def lost_size(evidence: Evidence, test: SizeTest) -> int:
         full = evidence.ping(test.sender, test.address, full.mtu)
     is_lost = small is not None and small.result == "ok" and full is not None and full.result == "timed out"
     return full.size if is_lost and full is not None else 0
+
+
+def is_published(evidence: Evidence, port: int) -> bool:
+    """Returns whether NAT on the target nodes forwards ``port`` to a container."""
+    nodes = evidence.target.endpoints if evidence.target.is_node else ()
+    return bool(evidence.target.backends) or any(evidence.is_container_port(one.node_id, port) for one in nodes)

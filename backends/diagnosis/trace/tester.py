@@ -382,8 +382,7 @@ class Tester:
         work += [self._read_again(endpoint) for endpoint in self._to if endpoint.id]
         work += [self._retest(), *map(self._follow, suspects.failing_paths(evidence))]
         work += map(self._follow_stalled, suspects.stalled_paths(evidence))
-        is_proxied = evidence.target.is_node and any(evidence.has_docker_proxy(b.node_id, self._port) for b in self._to)
-        if evidence.protocol == "udp" and (evidence.target.backends or is_proxied):
+        if evidence.protocol == "udp" and suspects.is_published(evidence, self._port):
             work += map(self._read_tracked, self._to)
         elif evidence.protocol == "udp":
             work += map(self._read_own_flows, self._from)

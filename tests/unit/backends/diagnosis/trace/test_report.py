@@ -11,6 +11,7 @@ from msgspec.structs import replace as changed
 from backends.diagnosis.faults import rules
 from backends.diagnosis.faults.causes import FaultCause
 from backends.diagnosis.faults.view import NetworkState
+from backends.diagnosis.trace import suspects
 from backends.diagnosis.trace.ends import end_of, published
 from backends.diagnosis.trace.evaluate import report
 from backends.diagnosis.trace.evidence import LOOPBACK, SMALL, Evidence
@@ -342,6 +343,17 @@ def test_the_port_of_an_unlisted_container_is_not_called_the_nodes_own(listener,
     evidence.view.nodes["one"] = responses.NodeNetState(sockets=(changed(HTTPD, process=listener),))
     [hop] = (hop for hop in report(evidence).first.hops if hop.name == "published")
     assert hop.evidence.startswith(says)
+
+
+@pytest.mark.parametrize(
+    ("listener", "port", "is_read"),
+    [("docker-proxy", 53, True), ("dockerd", 53, True), ("dockerd", 7946, False), ("dnsmasq", 53, False)],
+)
+def test_conntrack_is_read_for_the_udp_port_of_an_unlisted_container(listener, port, is_read) -> None:
+    evidence = replace(evidence_for("two", "one"), protocol="udp")
+    socket = changed(HTTPD, protocol="udp", port=port, process=listener)
+    evidence.view.nodes["one"] = responses.NodeNetState(sockets=(socket,))
+    assert suspects.is_published(evidence, port) is is_read
 
 
 def test_a_host_mode_port_without_a_task_is_not_called_unpublished() -> None:
