@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from msgspec import Struct
 
@@ -248,7 +248,7 @@ class ActionSpec:
     preview: Callable[[ActionContext], str] | None = None
     """Describes what the typed ``:`` command would do, or raises ``ValueError``. If ``None``, ``help`` is shown."""
     when: Callable[[ActionContext], Applies] = always
-    run: Callable[[ActionContext], Awaitable[None] | None]
+    run: Callable[[ActionContext], Coroutine[Any, Any, None] | None]
 
     @property
     def rank(self) -> int:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -52,8 +52,8 @@ def run_action(workspace: Workspace, action: ActionSpec, context: ActionContext)
         except Exception as error:
             workspace.report_error(action.title, error)
             return
-        if inspect.isawaitable(result):
-            workspace.start_task(result if inspect.iscoroutine(result) else _finish(result), action.title)
+        if inspect.iscoroutine(result):
+            workspace.start_task(result, action.title)
     if action.id in SHELLS and not workspace.shells.is_busy and not workspace.dialog.has_keys:
         workspace.input_guard.interrupt()  # no shell opened, so the keys typed for it are dropped
 
@@ -72,10 +72,6 @@ def _refusal(workspace: Workspace, action: ActionSpec, context: ActionContext) -
     if any(target.kind in loading for target in context.targets):
         return "the list is still loading; press the key again"
     return allowed or "not available here"
-
-
-async def _finish(work: Awaitable[None]) -> None:
-    await work
 
 
 def call(workspace: Workspace, name: str, arguments: Sequence[str]) -> None:
