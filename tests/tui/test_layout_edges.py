@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from msgspec import structs
 
 from backends.model import Key, Kind, Snapshot
 from backends.model.load import ID_LENGTH, Load, NodeLoad
@@ -258,3 +259,12 @@ async def test_the_quit_question_counts_what_it_cannot_list() -> None:
         workspace.prompt_pane.open(LeavePrompt(workspace, "Quit", (), (), lambda: None, shells))
         await s.see("Shell 4")
         await s.see("and 3 more")
+
+
+def test_a_list_that_opens_on_a_problem_shows_the_lines_below_it() -> None:
+    rows = [(f"service{number:02}", "") for number in range(60)]
+    spec = structs.replace(spec_of(rows), needs=frozenset({Kind.SERVICE}), fault=lambda row, _: row[0] == "service40")
+    table = table_of(spec, 80)
+    table.model.select_default()
+    table.reveal()
+    assert (table.model.index(table.model.cursor), table.visible()[-1]) == (40, 42)

@@ -305,7 +305,8 @@ class TableLayout:
             self.relayout(self.anchor())
         if 0 <= index < self.row_lines.count:
             pinned = self.scroll.height > 1 and self.model.heading_of(self.model.cursor) is not None
-            self.scroll.reveal(self.row_lines.start(index) - pinned, self.row_lines.end(index))
+            below = 0 if self.model.chosen or self.moved_by_user else 2  # a list opens on a problem; more may follow
+            self.scroll.reveal(self.row_lines.start(index) - pinned, self.row_lines.end(index) + below)
             self.scroll.clamp(self.row_lines.lines)
 
     def _pinned_heading(self) -> Key | None:
