@@ -389,7 +389,9 @@ class _Sender:
             return fresh, renewed
         message = f"{target.name or target.kind} was changed by someone else in the meantime."
         # A rollback that is sent as an update cannot be merged: the spec that held its login is gone.
-        if len(self._compiled.writes) > 1 or (is_rollback(self._request) and "rollback" not in params):
+        # Nor can a stack's change, whose retry would take no lock and record no revision.
+        is_rollback_update = is_rollback(self._request) and "rollback" not in params
+        if len(self._compiled.writes) > 1 or is_rollback_update or self._compiled.stack is not None:
             done = f"{len(self._done)} of {len(self._compiled.writes)} done, then stopped: " if self._done else ""
             hint = "Run it again: the plan shows what remains and what would be lost."
             return self._outcome(OutcomeState.CONFLICT, f"{done}{message}", hint=hint)

@@ -59,6 +59,19 @@ async def test_rollback_restores_changed_removed_and_added_services(shop):
     assert not (await shop.plan("dnet-tui rollback s 1")).changes
 
 
+@pytest.mark.parametrize("line", [DEPLOY, "dnet-tui rollback s"])
+async def test_a_stacks_only_update_is_not_merged_after_a_conflict(shop, line):
+    for name in ("nginx", "httpd"):
+        shop.write({"web": {"image": name}})
+        await shop.send()
+    shop.write({"web": {"image": "caddy"}})
+    prepared = await shop.plan(line)
+    await shop.send("docker service update --force s_web")
+    outcome = await shop.harness.changer.submit(prepared)
+    assert (outcome.state, outcome.retry) == ("conflict", None)
+    assert outcome.hint.startswith("Run it again")
+
+
 async def test_drift_is_reported_kept_as_a_revision_and_undone_first(shop):
     shop.write({"web": {"environment": {"API_TOKEN": "abc"}}})
     await shop.send()
