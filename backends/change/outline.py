@@ -11,7 +11,7 @@ from backends.change.diagnostic import format_diagnostic
 from backends.change.differences import json_changes
 from backends.change.effects import Action, PredictedEffect, RiskLevel, danger_of
 from backends.change.plan import Plan
-from backends.change.plan_summary import ChangedValue, DeployAction, Effect
+from backends.change.plan_summary import AtomicSequence, ChangedValue, DeployAction, Effect
 from backends.change.predict import summary
 from backends.change.run.bound import Prepared
 from backends.change.service.changes import changed_values, changes
@@ -141,7 +141,8 @@ def _settings(plan: Plan, snapshot: Snapshot) -> Iterator[Row]:
             yield Row(service.name, note=f"{service.action}, {service.tasks}", risk=risk, children=values)
     if plan.services or plan.compiled is None:
         return
-    targets, writes = plan.compiled.targets, {step.parsed.name: step for step in plan.compiled.writes}
+    temporary = plan.request.pauses if isinstance(plan.request, AtomicSequence) else 0
+    targets, writes = plan.compiled.targets[temporary:], {step.parsed.name: step for step in plan.compiled.writes}
     for target in targets:
         before, rows = as_object(target.before), []
         after = as_object(target.result_of(writes[target.id]) if target.id in writes else target.after) or before

@@ -14,6 +14,7 @@ from backends.change.network.mesh import replace_ingress
 from backends.change.network.requests import NetworkCreate
 from backends.change.network.shared import NodeAllocation, shared_network, with_placeholder
 from backends.change.network.subnets import read
+from backends.change.outline import outline
 from backends.change.plan_summary import AtomicSequence
 from backends.change.request import Request
 from backends.change.run.atomic import AtomicBatch, prepare_atomic
@@ -104,7 +105,9 @@ async def test_replacing_ingress_restores_published_ports(lab: Lab, cluster: Swa
         request = parse_line(f"docker network create -d overlay --ingress --subnet {subnet} -o {mtu}=1400 ingress")
         assert isinstance(request, Request)
         # WHEN it is replaced THEN the new network has the requested MTU, and the services publish as before
-        result = await _execute(cluster, await _planned(cluster, replace_ingress(request, cluster.snapshot)))
+        planned = await _planned(cluster, replace_ingress(request, cluster.snapshot))
+        assert [row.name for row in outline(planned.whole.plan, cluster.snapshot).rows] == ["network ingress"]
+        result = await _execute(cluster, planned)
         assert result.status is ChangeStatus.DONE, result.message
         new = _network(lab, "manager1", "ingress")
         assert new["Id"] != old["Id"]
