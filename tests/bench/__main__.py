@@ -27,6 +27,7 @@ from tests.bench.flood import flood
 _LAB = (
     "why_bench",
     "shell_bench",
+    "metrics_bench",
     "relay_bench --runs=1",
     "volume_bench --data 500MB --ways tar ssh --runs=1",
     "dock_bench echo cat",
