@@ -106,7 +106,7 @@ async def test_replacing_ingress_restores_published_ports(lab: Lab, cluster: Swa
         assert isinstance(request, Request)
         # WHEN it is replaced THEN the new network has the requested MTU, and the services publish as before
         planned = await _planned(cluster, replace_ingress(request, cluster.snapshot))
-        assert [row.name for row in outline(planned.whole.plan, cluster.snapshot).rows] == ["network ingress"]
+        assert [row.label for row in outline(planned.whole.plan, cluster.snapshot).rows] == ["network ingress"]
         result = await _execute(cluster, planned)
         assert result.status is ChangeStatus.DONE, result.message
         new = _network(lab, "manager1", "ingress")
