@@ -108,6 +108,8 @@ def _change(events: Sequence[Event], stack: str, snapshot: Snapshot) -> Sentence
     first, details = own[0], _tasks(events) if state and state.severity == "chg" else []
     severity = state.severity if state else first.severity
     revisions = [event.text for event in own if event.type == "stack"][-1:]
+    if revisions and not objects:  # possibly a baseline: the event has no labels that would tell
+        return Sentence(stack, f"had {revisions[0]}", severity)
     if len(objects) > 1 or revisions:
         counts = Counter((e.type, e.action) for e in sorted(objects.values(), key=lambda e: e.type != "service"))
         parts = [f"{plural(count, kind)} {_done(action)}" for (kind, action), count in counts.items()]

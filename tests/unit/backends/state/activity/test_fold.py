@@ -192,14 +192,20 @@ def test_a_regular_command_is_no_probe_if_the_service_defines_another(command: s
     assert bool(lines([replica(2 * n, f"exec_start: {command}", 0, execID=str(n)) for n in range(5)])) == is_shown
 
 
-def test_a_deploy_that_saves_a_baseline_is_one_line():
-    def revision(at, number):
-        text = f"revision {number} recorded"
-        return Event(time=1000 + at, type="stack", action="update", id="shop", name="shop", scope="swarm", text=text)
+def revision(at, number):
+    text = f"revision {number} recorded"
+    return Event(time=1000 + at, type="stack", action="update", id="shop", name="shop", scope="swarm", text=text)
 
+
+def test_a_deploy_that_saves_a_baseline_is_one_line():
     def change(at):
         return event(at, "service", "update", "shop_api", {"image.old": "api:1", "image.new": "api:2"})
 
     first, second = lines([revision(0, 2), change(0.1), revision(0.2, 3), change(3), revision(3.1, 4)])
     assert "1 service updated, revision 3 recorded" in first
     assert "1 service updated, revision 4 recorded" in second
+
+
+def test_a_revision_without_a_change_is_not_called_a_deploy():
+    (line,) = lines([revision(0, 2)])
+    assert "shop had revision 2 recorded" in line
