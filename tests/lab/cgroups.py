@@ -28,9 +28,9 @@ def remains(cgroup: str) -> list[Path]:
 
 def thaw(cgroup: str) -> None:
     """Lets paused containers go on: with version 1 not even SIGKILL ends them."""
-    for state in (_ROOT / "freezer" / cgroup.strip("/")).rglob("freezer.state"):
+    for folder, _, _ in os.walk(_ROOT / "freezer" / cgroup.strip("/")):
         with contextlib.suppress(OSError):
-            state.write_text("THAWED")
+            Path(folder, "freezer.state").write_text("THAWED")
 
 
 def remove(cgroup: str, seconds: float = 5.0) -> None:

@@ -293,11 +293,11 @@ def _remove(name: str) -> bool:
     first = set(processes.anchors(name))
     if state:
         first |= {each.pid for each in [state.wire, *state.nodes.values()] if each.alive}
-    cgroups.thaw(f"/dnet-lab/{name}")
+    cgroup = f"/dnet-lab/{name}"
     # Looked up while the first processes live: afterwards the kernel may give
     # the same numbers to somebody else's namespaces.
-    processes.end(first | set(processes.inhabitants(processes.namespaces(first))))
-    cgroups.remove(f"/dnet-lab/{name}")
+    processes.end(first | set(processes.inhabitants(processes.namespaces(first))), lambda: cgroups.thaw(cgroup))
+    cgroups.remove(cgroup)
     states.delete_folder(name)
     return had_leftovers
 

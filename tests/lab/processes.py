@@ -5,8 +5,9 @@ from __future__ import annotations
 import contextlib
 import os
 import signal
+import subprocess
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 
 from tests.lab.spec import ANCHOR_VARIABLE, HOME_VARIABLE
@@ -68,16 +69,18 @@ def inhabitants(spaces: set[str]) -> list[int]:
     return pids
 
 
-def end(pids: Iterable[int], seconds: float = 60.0) -> None:
-    """Kill these processes and wait until they are gone."""
+def end(pids: Iterable[int], thaw: Callable[[], None], seconds: float = 60.0) -> None:
+    """Kills these processes, and calls ``thaw`` until they are gone: runc may freeze a container until it is killed."""
     waiting = {pid: start_time(pid) for pid in pids if pid != os.getpid()}
     for pid in waiting:
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
     deadline = time.monotonic() + seconds
-    while any(started and is_alive(pid, started) for pid, started in waiting.items()):
+    while alive := [str(pid) for pid, started in waiting.items() if started and is_alive(pid, started)]:
         if time.monotonic() > deadline:
-            raise TimeoutError(f"processes do not end: {sorted(waiting)}")
+            ps = ("ps", "-o", "pid,ppid,stat,wchan:30,comm", "-p", ",".join(alive))
+            raise TimeoutError(f"processes do not end:\n{subprocess.run(ps, capture_output=True, text=True).stdout}")
+        thaw()
         time.sleep(0.01)
 
 
