@@ -93,6 +93,7 @@ def _over_link(app: TerminalProgram, key: bytes) -> str:
     offset, started = app.written, app.send(key)
     if not key:
         os.kill(app.process.pid, signal.SIGCONT)
+    app.when(bool, offset=offset, timeout=5.0)
     app.rest(0.12)
     return f"{app.written - offset:,} B, {_through(app, offset) - started:.2f} s"
 
