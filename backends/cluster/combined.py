@@ -244,7 +244,7 @@ class EngineCluster:
             rand=self._chance,
             engine_count=lambda: len(self._others),
             link=link,
-            turn=lambda is_urgent: self._turns.wait(len(self._others), is_urgent),
+            turns=self._turns,
         )
         self._others[node_id] = feed
         feed.watch(self._interest)

@@ -20,6 +20,7 @@ from backends.state.feed.fetcher import Fetcher
 from backends.state.feed.listening import EventListener
 from backends.state.feed.queries import EngineQuery
 from backends.state.feed.schedule import QuerySchedule
+from backends.state.feed.turns import Turns
 from backends.state.feed.watchdog import EngineWatchdog, unresponsive_error
 from backends.state.fold.inputs import LinkChanged, StreamMark
 from backends.state.store import Store
@@ -73,17 +74,18 @@ class Feed:
         engine_count: Callable[[], int] = lambda: 1,
         link: Link | None = None,
         engine_at: Callable[[str], Awaitable[Engine]] | None = None,
-        turn: Callable[[bool], Awaitable[None]] | None = None,
+        turns: Turns | None = None,
     ) -> None:
         """Prepares to monitor one Docker engine. Call ``start`` to connect.
 
         ``engine_count`` returns how many engines dnet-tui monitors; the more there are, the less often each is polled.
         If this engine was already being monitored, as after a failover, pass the last state of its connection as
-        ``link``. ``engine_at`` returns a node's engine, which is needed to examine completed tasks. ``turn`` is
-        awaited before each attempt to connect, with ``True``, and before each query that is not urgent.
+        ``link``. ``engine_at`` returns a node's engine, which is needed to examine completed tasks. The feeds that
+        share ``turns`` take turns to connect, and to send queries that are not urgent.
         """
         self.engine = engine
-        self._store, self._clock, self._rand, self._turn = store, clock, rand, turn
+        self._store, self._clock, self._rand = store, clock, rand
+        self._turns, self._engine_count = turns or Turns(), engine_count
         self._node_id = "" if primary else node_id
         self._primary = primary
         self.schedule = QuerySchedule(primary=primary, engine_count=engine_count)
@@ -194,8 +196,7 @@ class Feed:
     async def _session(self) -> None:
         """Connects to the engine and keeps the snapshot up to date. Raises an error when the connection is lost."""
         self._up_since = None
-        if self._turn is not None:
-            await self._turn(True)
+        await self._turns.wait(self._engine_count())
         await self.engine.connect()
         info = await self.engine.info()
         self._fetcher.reset()
@@ -243,9 +244,11 @@ class Feed:
 
     async def _run_query(self, query: EngineQuery, broken: asyncio.Future[None]) -> None:
         try:
-            if self._turn is not None and not self.schedule.is_urgent(query):
-                await self._turn(False)
+            if not (is_urgent := self.schedule.is_urgent(query)):
+                await self._turns.wait(self._engine_count(), is_urgent)
             failure = await self._fetcher.fetch(query)
+            if is_urgent and not self.schedule.is_urgent(query):  # a query that keeps failing must not hold the others
+                self._turns.hold()
             if failure is not None:
                 if await self._watchdog.ping():
                     self._fetcher.on_unanswered(query, failure)

@@ -266,7 +266,7 @@ class Fetcher:
             self._schedule.mark(folded.dirty, folded.snapshot, self._clock.monotonic())
             changed += [key.id for key in folded.changes.keys if key.kind is kind]
             if part is not parts[-1]:
-                if kind is Kind.TASK:
+                if kind in (Kind.TASK, Kind.SERVICE):
                     services_health(folded.snapshot, self._clock.time())  # or the next frame evaluates them all
                 await self._clock.sleep(YIELD_DELAY)
             if self.status.node_id != node_id:

@@ -11,6 +11,8 @@ from backends.state.feed.queries import MANY_NODES
 _IDLE_ITERATION = 0.0005
 #: How many busy iterations a turn waits for, by whether the work is urgent.
 _MAX_SKIPPED = {True: 4, False: 64}
+#: Seconds without urgent responses after which other work resumes.
+QUIET = 0.5
 
 
 class Turns:
@@ -21,12 +23,21 @@ class Turns:
 
     def __init__(self) -> None:
         self._queues = {is_urgent: asyncio.Lock() for is_urgent in _MAX_SKIPPED}
+        self._held_until = 0.0
+
+    def hold(self) -> None:
+        """Notes an urgent response. While more of them follow, work that is not urgent waits."""
+        self._held_until = time.monotonic() + QUIET
 
     async def wait(self, nodes: int, is_urgent: bool = True) -> None:
         """Returns at once unless there are many ``nodes``."""
         if nodes < MANY_NODES:
             return
         async with self._queues[is_urgent]:
+            until = time.monotonic()
+            while not is_urgent and until < self._held_until:
+                until = self._held_until
+                await asyncio.sleep(until - time.monotonic())
             for _ in range(_MAX_SKIPPED[is_urgent]):
                 started = time.perf_counter()
                 await asyncio.sleep(0)
