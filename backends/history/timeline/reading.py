@@ -31,6 +31,7 @@ from backends.model.wire import decode
 from backends.nodes.probe.probes import PrivilegeMethod
 from backends.state.data.problems import with_data
 from backends.state.feed.past_events import buffered_events
+from backends.state.feed.queries import TASKS, TYPICAL_SIZE
 from backends.state.feed.turns import Turns
 from backends.state.fresh_tasks import fetch_tasks
 from backends.state.known_causes import known_cause, troubled_services
@@ -77,6 +78,7 @@ async def read_timeline(
     being replayed, only ``recording`` is read.
 
     If ``node_logs`` is false, no commands are run on any node, and nodes that are still connecting are not waited for.
+    The snapshot's tasks are then reused for as long as the feed would show them, which is longer in a large swarm.
 
     ``timeout`` is the limit in seconds for each data source. A source that takes longer is listed in ``Timeline.gaps``.
     """
@@ -93,7 +95,7 @@ async def read_timeline(
     snapshot = sources.snapshot
     jobs = {asyncio.create_task(reader.read(id)): id for id in dict.fromkeys((snapshot.node_id, *snapshot.nodes))}
     try:
-        sources = await _with_swarm(sources, cluster.engine, journal, timeout)
+        sources = await _with_swarm(sources, cluster.engine, journal, timeout, is_quick=not node_logs)
         await reader.primary_responded.wait()
         gather = _GATHER
         while True:
@@ -160,7 +162,9 @@ def _with_recording(sources: Sources, recording: RecordedHistory) -> Sources:
         return replace(sources, unread={"recording file": _unread(error, 0.0)})
 
 
-async def _with_swarm(sources: Sources, engine: Engine, journal: Path | None, timeout: float) -> Sources:
+async def _with_swarm(
+    sources: Sources, engine: Engine, journal: Path | None, timeout: float, *, is_quick: bool
+) -> Sources:
     """Reads the timeline data that is not tied to one node, and returns a copy of ``sources`` that includes it.
 
     If the engine is a manager, the tasks, service spec changes and recorded stack deploys are read too.
@@ -178,7 +182,8 @@ async def _with_swarm(sources: Sources, engine: Engine, journal: Path | None, ti
 
     async def read_tasks() -> tuple[Sequence[Task], Mapping[str, tuple[PastChange, ...]]]:
         tasks: Sequence[Task] = tuple(snapshot.tasks.values())
-        if sources.now - snapshot.listed.get(Kind.TASK, 0.0) > _FRESH:
+        fresh = max(_FRESH, TASKS.interval(len(tasks) * TYPICAL_SIZE[Kind.TASK]) if is_quick else 0.0)
+        if sources.now - snapshot.listed.get(Kind.TASK, 0.0) > fresh:
             history = await attempt("task history", lambda: fetch_tasks(engine, snapshot), snapshot.tasks)
             tasks = tuple(history.values())
         specs = attempt("task specs", lambda: read_task_changes(engine, snapshot, tasks, since), sources.task_changes)

@@ -19,7 +19,7 @@ from backends.history.recording.reader import open_recording
 from backends.history.recording.writer import RecordingWriter
 from backends.history.replay.cluster import ReplayCluster
 from backends.history.replay.moment import read_moment
-from backends.history.timeline import recorded
+from backends.history.timeline import reading, recorded
 from backends.history.timeline.incident import Timeline
 from backends.history.timeline.reading import read_timeline
 from backends.model import EngineInfo, Event, Kind, Node, Service, Snapshot, SwarmMembership, Task
@@ -52,6 +52,24 @@ async def test_no_node_is_contacted_and_each_is_a_gap(cluster: DemoCluster) -> N
     assert (dict(cluster.snapshot.links), timeline.pending) == ({}, ())
     unread = {gap.lane.id for gap in timeline.gaps if gap.lane and gap.source == "engine"}
     assert unread == cluster.snapshot.nodes.keys() - {cluster.snapshot.node_id}
+    assert "rollback" in {incident.kind for incident in timeline.incidents}
+
+
+@pytest.mark.parametrize(
+    ("size", "node_logs", "is_reused"), [(1, False, False), (10**7, False, True), (10**7, True, False)]
+)
+async def test_only_a_quick_reading_reuses_a_large_task_list_that_is_a_minute_old(
+    cluster: DemoCluster, monkeypatch: pytest.MonkeyPatch, size: int, node_logs: bool, is_reused: bool
+) -> None:
+    kinds = _KINDS | {Kind.TASK}
+    cluster.watch(Interest(kinds=kinds))
+    await settle(cluster, RequiredData(kinds), 60)
+    monkeypatch.setattr(reading, "TYPICAL_SIZE", {Kind.TASK: size})
+    monkeypatch.setattr(reading, "fetch_tasks", fetch := AsyncMock(wraps=reading.fetch_tasks))
+
+    timeline = await read(cluster, node_logs=node_logs, clock=lambda: time.time() + 60)
+
+    assert fetch.called is not is_reused
     assert "rollback" in {incident.kind for incident in timeline.incidents}
 
 
