@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
-from functools import cache
+from functools import cache, lru_cache
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from backends.model import Attachment, Container, ContainerMount, PortBinding
+from backends.model.container import TASK_LABEL
 from backends.model.relay import HELPER as HELPER
 from backends.model.wire.lenient import ListDecoder, StrList, StrMap, Wire
 
@@ -114,6 +114,10 @@ class _ContainerWire(Wire):
 
 _CONTAINERS = ListDecoder(_ContainerWire)
 _HEALTHS = frozenset({"starting", "healthy", "unhealthy"})
+#: Labels whose values no other container has.
+_UNIQUE_LABELS = frozenset({TASK_LABEL, "com.docker.swarm.task.name"})
+#: Interns strings across nodes to save memory, since the replicas of a service have most of them in common.
+_share = lru_cache(maxsize=1 << 15)(str)
 
 
 def container_name(names: list[str] | None) -> str:
@@ -131,7 +135,7 @@ def attachments(networks: dict[str, EndpointSettings | None] | None) -> tuple[At
         if end is not None:
             attachment = Attachment(
                 network=name,
-                network_id=end.NetworkID,
+                network_id=_share(end.NetworkID),
                 endpoint_id=end.EndpointID,
                 ipv4=end.IPAddress,
                 prefix=end.IPPrefixLen,
@@ -153,9 +157,9 @@ def mounts(entries: list[Mount] | None) -> tuple[ContainerMount, ...]:
     )
 
 
-def _ports(entries: list[_ContainerPortWire], share: Callable[[str], str]) -> tuple[PortBinding, ...]:
+def _ports(entries: list[_ContainerPortWire]) -> tuple[PortBinding, ...]:
     return tuple(
-        PortBinding(container_port=p.PrivatePort, protocol=share(p.Type), host_ip=share(p.IP), host_port=p.PublicPort)
+        PortBinding(container_port=p.PrivatePort, protocol=_share(p.Type), host_ip=_share(p.IP), host_port=p.PublicPort)
         for p in entries
     )
 
@@ -171,7 +175,6 @@ def containers(data: bytes, node_id: str, now: float) -> list[Container]:
     Ages such as ``Up 2 days`` are converted to timestamps using ``now`` (seconds since the epoch). Raises
     ``BadResponse`` if ``data`` is not a list.
     """
-    share = cache(str)  # interns strings to save memory; msgspec already does that for label keys
     status, state = cache(parse), cache(str.lower)
     result = []
     for c in _CONTAINERS.decode(data):
@@ -186,17 +189,17 @@ def containers(data: bytes, node_id: str, now: float) -> list[Container]:
             id=c.Id,
             name=container_name(c.Names),
             node_id=node_id,
-            image=share(c.Image),
-            image_id=share(c.ImageID),
-            command=share(c.Command),
+            image=_share(c.Image),
+            image_id=_share(c.ImageID),
+            command=_share(c.Command),
             created=float(c.Created) if c.Created else None,
             since=now - parsed.age if parsed.age is not None else _created_only(c),
             state=state(c.State) or "created",
-            status=share(c.Status),
-            labels=c.Labels or {},
-            ports=_ports(c.Ports, share) if c.Ports else (),
+            status=_share(c.Status),
+            labels={k: v if k in _UNIQUE_LABELS else _share(v) for k, v in c.Labels.items()} if c.Labels else {},
+            ports=_ports(c.Ports) if c.Ports else (),
             networks=attachments(c.NetworkSettings.Networks) if c.NetworkSettings else (),
-            network_mode=share(c.HostConfig.NetworkMode) if c.HostConfig else "",
+            network_mode=_share(c.HostConfig.NetworkMode) if c.HostConfig else "",
             mounts=mounts(c.Mounts) if c.Mounts else (),
         )
         if health or parsed.exit_code is not None:

@@ -429,6 +429,13 @@ def test_helper_containers_are_hidden() -> None:
     assert [c.id for c in decode.containers(dump([helper, CONTAINER]), "", NOW)] == [CONTAINER["Id"]]
 
 
+def test_replicas_on_different_nodes_share_their_strings() -> None:
+    body = b'[{"Id": "c", "ImageID": "sha256:1", "Labels": {"com.docker.swarm.service.id": "service"}}]'
+    (first,), (second,) = (decode.containers(body, node, 0.0) for node in ("n1", "n2"))
+    assert first.image_id is second.image_id
+    assert first.service_id is second.service_id
+
+
 def test_container_detail() -> None:
     d = decode.container_detail(
         {
