@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
-from contextlib import AbstractAsyncContextManager
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from dataclasses import dataclass, field, replace
 from types import SimpleNamespace
 from typing import Any, cast
@@ -106,6 +106,10 @@ class NoEngine:
 
     info = call = swarm = inspect = check_access = list
 
+    @asynccontextmanager
+    async def logs(self, *_: object):
+        yield await self.list()
+
 
 class FakeCluster:
     """Implements ``Cluster`` with a snapshot that the test replaces."""
@@ -177,7 +181,7 @@ class FakeCluster:
         return {"ID": key.id}
 
     def logs(self, key: Key, options: LogOptions) -> AbstractAsyncContextManager[Any]:
-        raise NotImplementedError
+        return NoEngine().logs()
 
     def stats(self, key: Key) -> AbstractAsyncContextManager[Any]:
         raise NotImplementedError

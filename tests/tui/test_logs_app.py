@@ -93,6 +93,7 @@ async def test_lost_connection_is_shown_until_the_log_resumes() -> None:
         await asyncio.Event().wait()
 
     cluster.inspect, cluster.logs = inspect, logs
+    cluster.engine.logs = FakeLogs({}).logs  # of the node that is down
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "1/3"))
         await pilot.press("l")
@@ -332,6 +333,7 @@ async def test_returning_to_a_log_keeps_its_selection_and_search() -> None:
 async def test_time_range_applies_to_the_current_log_only() -> None:
     app = make_app(view="services")
     cluster_of(app).logs = FakeLogs({}).logs  # type: ignore[method-assign]
+    cluster_of(app).engine.logs = FakeLogs({}).logs  # of the node that is down
     async with app.run_test(size=(80, 24)) as pilot:
         await until(pilot, shows(app, "1/3"))
         # WHEN a range is chosen in which nothing was written

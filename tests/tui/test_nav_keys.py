@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-from contextlib import asynccontextmanager
-
 import pytest
 
-from tests.tui.stage import NoEngine, cluster_of, make_app, screen_text
+from tests.tui.stage import make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tui.views import tabs
 
@@ -14,16 +12,10 @@ from tui.views import tabs
 LEFT_OUT = {"quit", "shell", "logs", "logs.previous", "palette", "save"}
 
 
-@asynccontextmanager
-async def no_logs(*_: object):
-    yield await NoEngine().list()
-
-
 @pytest.mark.parametrize("view", tabs.names())
 async def test_no_key_of_a_view_fails(view: str, caplog) -> None:
     # GIVEN a view
     app = make_app(view=view)
-    cluster_of(app).logs = cluster_of(app).engine.logs = no_logs
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, ": command  ? help"))
         workspace = app.workspace
