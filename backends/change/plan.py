@@ -203,7 +203,6 @@ async def plan(
     env: CommandEnvironment | None = None,
     engine_of: EngineOf | None = None,
     other_tasks: OtherTasks | None = None,
-    node_timeout: float = 0.0,
     preflight: PreflightCheck | None = None,
     alongside: Sequence[Request] = (),
 ) -> Plan | tuple[FlagError, ...]:
@@ -225,7 +224,7 @@ async def plan(
     custom_steps = verb_of(request).steps
     if custom_steps is not None:
         compiled = replace(compiled, steps=custom_steps(request, snapshot))
-    inspector = Inspector(snapshot, lookup, engine_of, other_tasks, node_timeout)
+    inspector = Inspector(snapshot, lookup, engine_of, other_tasks)
     preflight = preflight or verb_of(request).preflight
 
     async def checked(calls: Compiled, undo: Undo | None = None) -> Plan:

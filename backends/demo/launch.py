@@ -115,7 +115,7 @@ class DemoNodes:
     """
 
     local, remote, automatic, shares_machine = True, False, False, False
-    relay_image = ""
+    relay_image, start_limit = "", 0.0
     waiting = ()
     confirmation = ""
     _OBSTACLE = SshObstacle(

@@ -134,11 +134,13 @@ async def test_compose_lines_show_the_value_that_was_filled_in(name, shown, monk
 
 
 async def test_plan_does_not_wait_for_a_login_prompt(monkeypatch) -> None:
-    monkeypatch.setattr("backends.change.predict.inspector.NODE_TIMEOUT", 3600)
+    for module in ("inspector", "node_queries"):
+        monkeypatch.setattr(f"backends.change.predict.{module}.NODE_TIMEOUT", 3600)
     async with stage() as s:
         changer = s.app.workspace.parts.change_flow.changer
         cluster = Mock(wraps=changer.cluster, snapshot=changer.cluster.snapshot, engine=changer.engine)
         cluster.nodes = Mock(access_status=lambda _: Mock(link=Mock(phase=LinkPhase.ASKING)))
+        cluster.nodes.relay_service.automatic = False
         cluster.engine_at = lambda _: asyncio.Event().wait()
         request = parse_line("docker service update --force shop_api")
         async with asyncio.timeout(60):

@@ -141,7 +141,7 @@ async def _connected(options: StartOptions, config: Settings, args: EngineComman
     The connection may not be established yet. Raises ``BackendError`` for an invalid engine address.
     """
     async with contextlib.AsyncExitStack() as stack:
-        marks, context, node_timeout = ContextSettings(), "demo", 0.0
+        marks, context = ContextSettings(), "demo"
         interest = Interest(kinds=watched_kinds(args))
         demo = bool(options.demo or options.scene)
         if not demo:
@@ -174,7 +174,7 @@ async def _connected(options: StartOptions, config: Settings, args: EngineComman
             readonly = _checked_readonly(options, config, marks, args, is_last=True)
             swarm.relay_service.set_policy(relay)
             if relay.mode is ViaSwarm.ALWAYS and isinstance(args, SwarmCommand):
-                swarm.on_demand, node_timeout = args.names_targets, args.timeout
+                swarm.on_demand = args.names_targets
         cluster.watch(interest)
         await cluster.start()
         if _allows_helper(args) or (options.via_swarm and not readonly):
@@ -182,9 +182,7 @@ async def _connected(options: StartOptions, config: Settings, args: EngineComman
         wide = isinstance(args, WithTable) and args.wide
         style = plain.Style.detect(os.environ, no_color=options.no_color or config.color == "none", wide=wide)
         production = marks.mark == "production"
-        connection = ConnectedCluster(
-            cluster, context, readonly, production, demo, style, config.tools_image, config, node_timeout
-        )
+        connection = ConnectedCluster(cluster, context, readonly, production, demo, style, config.tools_image, config)
         if args.mentions_unfinished:
             stack.callback(_mention_unfinished, connection)
         yield connection

@@ -76,7 +76,8 @@ async def script_policy(
     if policy.mode is ViaSwarm.ALWAYS and not args.timeout_given and not args.is_monitor:
         args.timeout = RELAY_TIMEOUT
     announce = options.via_swarm and not args.is_monitor
-    return replace(policy, record=_recorder(path, engine_label(spec.context, spec.url), snapshot, announce))
+    record = _recorder(path, engine_label(spec.context, spec.url), snapshot, announce)
+    return replace(policy, record=record, start_limit=args.timeout)
 
 
 async def _confirm_by_name(names: tuple[str, ...], args: SwarmCommand) -> None:

@@ -187,8 +187,6 @@ class ConnectedCluster:
     style: Style = field(default_factory=Style)
     tools_image: str = ""
     settings: Settings = field(default_factory=Settings)
-    node_timeout: float = 0.0
-    """Seconds that a plan waits for a node on which the relay service must start first; 0 if it is not allowed."""
 
     @property
     def journal_path(self) -> Path | None:
@@ -197,7 +195,7 @@ class ConnectedCluster:
     def changer(self, journal: Journal) -> Changer:
         from backends.change.run.changer import Changer  # slow, and the commands that only read do not need it
 
-        return Changer(self.cluster, journal, self.context, self.readonly, node_timeout=self.node_timeout)
+        return Changer(self.cluster, journal, self.context, self.readonly)
 
 
 async def wait_for_change(cluster: Cluster, seconds: float | None = None) -> bool:

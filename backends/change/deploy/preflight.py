@@ -101,7 +101,7 @@ async def preflight(compiled: Compiled, inspector: Inspector) -> Compiled:
     for each in services:
         for node in each.where.fitting if each.binds else ():
             sources.setdefault(node.id, set()).update(each.binds)
-    results = await query_nodes(sources, partial(has_bind_source, inspector), inspector.timeout)
+    results = await query_nodes(sources, partial(has_bind_source, inspector), inspector)
     problems = [
         (each.service.name, problem, keys)
         for each in services

@@ -19,7 +19,7 @@ from backends.change.names import node_named
 from backends.change.plan_summary import PlanSummary, ServiceRow, Undo
 from backends.change.predict.capacity import with_new_tasks
 from backends.change.predict.drain import drain, emptied
-from backends.change.predict.inspector import Inspector
+from backends.change.predict.inspector import Inspector, engine_in_time
 from backends.change.run.procedure import ProcedureRun, ProcedureVerb, Remaining
 from backends.change.service.pinning import names_node
 from backends.change.steps import ApiCall, Compiled
@@ -29,7 +29,6 @@ from backends.change.transfer.requests import Move
 from backends.model import Kind, Node, Service, Snapshot
 from backends.model.base import CONFINED_LABEL
 from backends.nodes.cluster_api import Cluster
-from backends.nodes.unprompted import unprompted_engine
 from backends.state.relations import relations
 from backends.util.errors import BackendError
 from backends.util.quoting import command_line
@@ -134,7 +133,7 @@ async def forward(run: ProcedureRun[DrainState]) -> str:
     for id, there in state.moves.items():  # a move that fails cannot return to a paused node
         snapshot = await steps.read_swarm(run.cluster)
         if any(task.node_id == state.node and task.is_active for task in relations(snapshot).tasks_of(id)):
-            inspector = Inspector(snapshot, run.cluster.engine, partial(unprompted_engine, run.cluster))
+            inspector = Inspector(snapshot, run.cluster.engine, partial(engine_in_time, run.cluster))
             move = await _drafted_move(id, there, inspector, run.cluster, CommandEnvironment())
             done.append(await run.run_part(MOVE, move.procedure))
     if run.failures:

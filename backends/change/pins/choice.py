@@ -189,7 +189,7 @@ async def _new_home(
     fitting = set.intersection(*({node.id for node in placement_after_update(s, snapshot).fitting} for s in group))
     allowed = set.intersection(*({node.id for node in _allowed(each, snapshot)} for each in group))
     binds = {data.name for data in stores if data.kind == "bind"}
-    exists = await query_nodes(dict.fromkeys(allowed, binds), partial(has_bind_source, inspector), inspector.timeout)
+    exists = await query_nodes(dict.fromkeys(allowed, binds), partial(has_bind_source, inspector), inspector)
     written = {name for each in group for name, mount in named_mounts(each) if not mount.read_only}
     stores = [data for data in stores if data.name in written]
     unknown = {id for data in stores for id in data.unknown if exists.get((id, data.name)) is not False} & allowed
@@ -205,7 +205,7 @@ async def _new_home(
     images = await query_nodes(
         {node.id: {each.image for each in group if "@" not in each.image} for node in nodes},
         lambda image, id: inspector.read(f"/images/{image_segments(image)}/json", id),
-        inspector.timeout,
+        inspector,
     )
     scores = Counter(id for (id, _), answer in (*exists.items(), *images.items()) if answer)
     pins = Counter(each.labels.get(PINNED_LABEL) for each in snapshot.services.values() if each.name not in scope)

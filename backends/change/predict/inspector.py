@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable, Collection
-from contextlib import suppress
+from collections.abc import Awaitable, Callable, Collection, Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import Any
 
@@ -20,19 +20,28 @@ from backends.model.spec import Spec, as_object, nested
 from backends.model.wire import container as wire_container
 from backends.model.wire import storage as wire_storage
 from backends.model.wire import task as wire_task
+from backends.nodes.cluster_api import Cluster
+from backends.nodes.unprompted import unprompted_engine
 from backends.state.data.mounts import named_mounts
 from backends.state.data.uses import SERVICES
 from backends.util.errors import ApiError, BackendError, NotFound, Unreachable
 
 EngineOf = Callable[[str], Awaitable[Lookup]]
-"""A function that connects to a node's engine, given the node ID. Raises ``BackendError``."""
+"""A function that connects to a node's engine, given the node ID. Raises ``BackendError`` or ``TimeoutError``."""
 OtherTasks = Callable[[Snapshot], Awaitable[Snapshot]]
 """A function that fetches the tasks of all services that a docker command may affect indirectly, and returns the
 cluster state with those tasks added. Raises ``BackendError``.
 """
-#: Shortest timeout in seconds for querying another node. If it expires, that node's volumes are inferred from the
-#: service spec and the image.
+#: Seconds that another node has to connect, and then to answer. If either expires, that node's volumes are inferred
+#: from the service spec and the image.
 NODE_TIMEOUT = 5.0
+
+
+async def engine_in_time(cluster: Cluster, node_id: str) -> Lookup:
+    """The ``EngineOf`` for a cluster. Waits longer if the relay service may have to start."""
+    relay = cluster.nodes.relay_service if cluster.nodes else None
+    async with asyncio.timeout(max(NODE_TIMEOUT, relay.start_limit if relay and relay.automatic else 0.0)):
+        return await unprompted_engine(cluster, node_id)
 
 
 def _tasks_path(service: str) -> str:
@@ -51,9 +60,7 @@ class Inspector:
         engine: Lookup,
         engine_of: EngineOf | None = None,
         other_tasks: OtherTasks | None = None,
-        timeout: float = 0.0,
     ) -> None:
-        self.timeout = max(timeout, NODE_TIMEOUT)
         self.snapshot, self.engine, self._engine_of, self._other_tasks = snapshot, engine, engine_of, other_tasks
         self._responses: dict[tuple[str, str], Any] = {}
         self._unreadable: set[str] = set()
@@ -150,12 +157,25 @@ class Inspector:
         """Sends a read-only API request to a node's engine, without caching the response. Raises ``BackendError``."""
         if node_id in ("", self.snapshot.node_id):
             return await self.engine.call(method, path, body=body)
+        engine = await self.connect(node_id)
+        with self._noting_silence(node_id):
+            async with asyncio.timeout(NODE_TIMEOUT):
+                return await engine.call(method, path, body=body)
+
+    async def connect(self, node_id: str) -> Lookup:
+        """Returns a node's engine. Raises ``BackendError``."""
+        if node_id in ("", self.snapshot.node_id):
+            return self.engine
         node = self.snapshot.nodes.get(node_id)
         if self._engine_of is None or node is None or node.state == "down" or node_id in self._timed_out:
             raise Unreachable("The node is not connected.")
+        with self._noting_silence(node_id):
+            return await self._engine_of(node_id)
+
+    @contextmanager
+    def _noting_silence(self, node_id: str) -> Iterator[None]:
         try:
-            async with asyncio.timeout(self.timeout):
-                return await (await self._engine_of(node_id)).call(method, path, body=body)
+            yield
         except TimeoutError:
             self._timed_out.add(node_id)
             raise Unreachable("The node did not respond in time.") from None

@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator,
 from contextlib import suppress
 from typing import TypeVar
 
+from backends.change.predict.inspector import NODE_TIMEOUT, Inspector
 from backends.util.errors import BackendError
 from backends.util.wording import listing
 
@@ -17,11 +18,11 @@ _PER_NODE = 4
 
 
 async def query_nodes(
-    questions: Mapping[str, Collection[str]], ask: Callable[[str, str], Awaitable[T]], timeout: float
+    questions: Mapping[str, Collection[str]], ask: Callable[[str, str], Awaitable[T]], inspector: Inspector
 ) -> dict[tuple[str, str], T]:
     """Calls ``ask(question, node ID)`` for each node's questions. Returns the answers by (node ID, question).
 
-    Answers that fail or do not arrive within ``timeout`` seconds are omitted.
+    Answers that fail or do not arrive within ``NODE_TIMEOUT`` of the node's connection are omitted.
     """
     answers: dict[tuple[str, str], T] = {}
 
@@ -31,11 +32,15 @@ async def query_nodes(
                 question = pending.pop()
                 answers[node_id, question] = await ask(question, node_id)
 
-    queues = {id: list(wanted) for id, wanted in questions.items()}
-    with suppress(TimeoutError):
-        # The extra 0.1 s lets an ``Inspector`` time out first and remember the node, so it is not waited for again.
-        async with asyncio.timeout(timeout + 0.1):
-            await asyncio.gather(*(work(id, queue) for id, queue in queues.items() for _ in range(_PER_NODE)))
+    async def query(node_id: str, pending: list[str]) -> None:
+        with suppress(BackendError):  # some answers may be cached
+            await inspector.connect(node_id)
+        with suppress(TimeoutError):
+            # The extra 0.1 s lets the inspector time out first and remember the node, so it is not waited for again.
+            async with asyncio.timeout(NODE_TIMEOUT + 0.1):
+                await asyncio.gather(*(work(node_id, pending) for _ in range(_PER_NODE)))
+
+    await asyncio.gather(*(query(id, list(wanted)) for id, wanted in questions.items() if wanted))
     return answers
 
 

@@ -28,7 +28,7 @@ from backends.change.names import find_container, find_node, unlisted_nodes
 from backends.change.network.users import seen_from
 from backends.change.network_survey import survey
 from backends.change.plan import ConfirmationLevel, Plan, plan, plan_of, preview
-from backends.change.predict.inspector import Inspector
+from backends.change.predict.inspector import Inspector, engine_in_time
 from backends.change.predict.other_tasks import affected_services
 from backends.change.request import Request, redacted_line
 from backends.change.run.bound import (
@@ -70,7 +70,6 @@ from backends.model.api import Engine, Filters
 from backends.model.relay import is_relay
 from backends.model.spec import as_object, nested
 from backends.nodes.cluster_api import Cluster
-from backends.nodes.unprompted import unprompted_engine
 from backends.state.feed.clock import Clock, SystemClock
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import LOCAL_KINDS, EngineInfoReceived, Listing, Scope
@@ -114,8 +113,6 @@ class Changer:
     """If the change is part of a multi-step operation, records its API calls so that an interrupted operation can be
     finished or undone.
     """
-    node_timeout: float = 0.0
-    """Seconds that a plan waits for another node, if that is longer than usual."""
 
     @property
     def engine(self) -> Engine:
@@ -336,9 +333,8 @@ class Changer:
                 request,
                 lookup=self.engine,
                 env=env,
-                engine_of=partial(unprompted_engine, self.cluster),
+                engine_of=partial(engine_in_time, self.cluster),
                 other_tasks=self._with_other_tasks,
-                node_timeout=self.node_timeout,
                 preflight=preflight,
                 alongside=alongside,
             )
@@ -366,8 +362,7 @@ class Changer:
         return self._prepared(await plan_of(compiled, self.inspector(snapshot)), snapshot)
 
     def inspector(self, snapshot: Snapshot) -> Inspector:
-        engine_of = partial(unprompted_engine, self.cluster)
-        return Inspector(snapshot, self.engine, engine_of, self._with_other_tasks, self.node_timeout)
+        return Inspector(snapshot, self.engine, partial(engine_in_time, self.cluster), self._with_other_tasks)
 
     def _prepared(self, planned: Plan, snapshot: Snapshot) -> Prepared:
         compiled = planned.compiled

@@ -137,7 +137,7 @@ async def check_images(
             paths.setdefault(node.id, set()).add(use.path)
         for task in use.tasks_to_compare:
             paths.setdefault(task.node_id, set()).update((use.path, _CONTAINERS))
-    answers = await query_nodes(paths, inspector.read, inspector.timeout)
+    answers = await query_nodes(paths, inspector.read, inspector)
     uses = await _looked_up(uses, answers, inspector) if looks_up else uses
 
     problems, unknown = list[tuple[str, Diagnostic]](), list[tuple[str, str]]()

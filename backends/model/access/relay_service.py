@@ -97,6 +97,8 @@ class RelayPolicy(Struct, frozen=True):
     """In a context that is marked as production, the name that the user must type to start the relay service."""
     record: Callable[[RelayRecord], None] = lambda record: None
     """Callback that writes an event to the journal. It must not raise."""
+    start_limit: float = 30.0
+    """Seconds that a plan waits for a node's connection if the relay service starts without confirmation."""
 
 
 class RelayControl(Protocol):
@@ -122,6 +124,10 @@ class RelayControl(Protocol):
     @property
     def automatic(self) -> bool:
         """True if the relay service starts without confirmation for any node that cannot be reached over SSH."""
+
+    @property
+    def start_limit(self) -> float:
+        """See ``RelayPolicy.start_limit``."""
 
     @property
     def relay_image(self) -> str:

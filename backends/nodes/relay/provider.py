@@ -122,6 +122,10 @@ class RelayProvider(LinkProvider):
         return self._consent.automatic
 
     @property
+    def start_limit(self) -> float:
+        return self.policy.start_limit
+
+    @property
     def relay_image(self) -> str:
         return self.policy.image
 

@@ -109,4 +109,4 @@ async def _paths(starts: Sequence[Start], inspector: Inspector) -> Paths:
             if mount.type == "bind" and "{{" not in mount.source and (moves or has_data):
                 for id in start.nodes - {start.origin}:
                     questions.setdefault(id, set()).add(mount.source)
-    return await query_nodes(questions, partial(has_bind_source, inspector), inspector.timeout)
+    return await query_nodes(questions, partial(has_bind_source, inspector), inspector)

@@ -121,13 +121,19 @@ async def test_change_searches_all_nodes_unless_the_name_is_unique(script: Scrip
 
 async def test_plan_waits_for_the_relay_service(script: Script, monkeypatch, capfd) -> None:
     # WHEN the relay service takes longer to start than a connected node may take to answer
-    monkeypatch.setattr("backends.change.predict.inspector.NODE_TIMEOUT", 0.01)
-    script.delay = 0.3
+    for module in ("inspector", "node_queries"):
+        monkeypatch.setattr(f"backends.change.predict.{module}.NODE_TIMEOUT", 2.0)
+    script.delay = 2.5
     await script.run("plan -- docker service update --mount-add type=bind,src=/srv/none,dst=/x mysql")
     # THEN the nodes are checked all the same
     output = "".join(capfd.readouterr())
     assert "Restarts the only task of mysql" in output
     assert "not checked" not in output
+
+
+async def test_timeout_limits_the_wait_for_the_relay_service(script: Script) -> None:
+    async with program._connected(*script._parse("plan --timeout 90 -- docker service rm mysql")):
+        assert script.cluster.relay_service.start_limit == 90
 
 
 async def test_change_of_an_ambiguous_name_is_refused(script: Script, capfd: pytest.CaptureFixture[str]) -> None:
