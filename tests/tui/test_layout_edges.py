@@ -169,8 +169,22 @@ def test_no_pane_is_empty_or_ends_in_ellipses(width: int) -> None:
         assert "Stacks" not in joined(overview(render_context(world(stacks={})), width, height))
 
 
+@pytest.mark.parametrize(
+    ("size", "findings", "lines"),
+    [
+        ((80, 24), (4, 3, 2, 2, 2, 2), 13),
+        ((80, 24), (2,) * 7, 14),
+        ((160, 48), (3,) * 20, 36),
+        ((80, 24), (2, 13), 14),  # the second needs the lines once it is selected
+        ((80, 24), (20,), 14),
+    ],
+)
+def test_the_problems_pane_ends_between_findings(size: tuple[int, int], findings: tuple[int, ...], lines: int) -> None:
+    assert overview_areas(size[0], size[1] - 3, findings, layout(*size))["list"].height == 1 + lines
+
+
 def test_events_get_the_rows_that_the_summary_leaves() -> None:
-    areas = overview_areas(160, 45, 0, layout(160, 48), summary=12)
+    areas = overview_areas(160, 45, (), layout(160, 48), summary=12)
     assert areas["body"].height == 12
     assert areas["events-rule"].y == areas["body"].y + 12
     assert areas["events"].y + areas["events"].height == 45

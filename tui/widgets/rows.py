@@ -296,11 +296,16 @@ def _overflow(cell: Line, size: int) -> Line:
 
 def lines_needed(spec: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext, cells: int) -> int:
     """Returns how many screen lines a table needs to show ``rows`` at a width of ``cells`` characters."""
+    return sum(row_heights(spec, rows, ctx, cells))
+
+
+def row_heights(spec: TableSpec[Any], rows: Iterable[Any], ctx: RenderContext, cells: int) -> tuple[int, ...]:
+    """Returns the number of screen lines of each row, in a table that is ``cells`` characters wide."""
     rows = list(rows)
     slots = place_columns(
         spec, cells, False, content=measure(spec.columns, rows[:MEASURED_ROWS], ctx, ColumnMeasurements())
     )
-    return sum(1 + len(under_lines(spec, row, ctx, slots, cells)) for row in rows)
+    return tuple(1 + len(under_lines(spec, row, ctx, slots, cells)) for row in rows)
 
 
 def render(

@@ -24,7 +24,7 @@ from tui.widgets.frame.header import Banner, header, tab_items
 from tui.widgets.frame.layout import WIDE, Area, Layout, junctions, layout, list_areas, overview_areas, yield_to_list
 from tui.widgets.frame.page_tabs import PageTabs
 from tui.widgets.frame.tally import Tally
-from tui.widgets.rows import lines_needed
+from tui.widgets.rows import row_heights
 from tui.widgets.table_layout import TableLayout, TableLook
 
 
@@ -83,7 +83,7 @@ def _page(
         from tui.views.overview.overview import overview
         from tui.views.tables.findings import problem_counts
 
-        findings = lines_needed(spec, map(rows.get, table.model.matches), ctx, width)
+        findings = row_heights(spec, map(rows.get, table.model.matches), ctx, width)
         body = overview_areas(width, height, findings, shape).get("body")
         summary = overview(ctx, width, body.height) if body else ()
         areas = overview_areas(width, height, findings, shape, len(summary))

@@ -25,7 +25,7 @@ from tui.views.tables.findings import FINDINGS, problem_counts
 from tui.widgets.frame import states
 from tui.widgets.frame.layout import overview_areas
 from tui.widgets.lines import LinesView
-from tui.widgets.rows import lines_needed
+from tui.widgets.rows import row_heights
 from tui.widgets.rule import TitleRule
 
 if TYPE_CHECKING:
@@ -52,7 +52,7 @@ class OverviewPage(ListPage):
         self._recap: Recap | None = None
         self._recap_started = False
         self._page_actions["overview-timeline"] = self._open_timeline
-        self._rows = 1
+        self._rows: tuple[int, ...] = ()
         self._summary_rows = self._recap_rows = 0
         self._health: object = None
         self._findings: object = None
@@ -142,7 +142,7 @@ class OverviewPage(ListPage):
             return
         rows = self._rows
         if not same_problems:
-            rows = lines_needed(FINDINGS, islice(self.table.rows_in_scope, self.size.height), ctx, self.size.width)
+            rows = row_heights(FINDINGS, islice(self.table.rows_in_scope, self.size.height), ctx, self.size.width)
         # The body has its new size only after the next layout, and lines for its old size would overflow.
         body = overview_areas(*self.size, rows, self.pane_layout).get("body")
         width, height = (body.width, body.height) if body else (0, 0)

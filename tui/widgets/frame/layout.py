@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from itertools import accumulate
 from typing import NamedTuple
 
 from msgspec import Struct
@@ -141,11 +142,11 @@ def junctions(areas: Mapping[str, Area]) -> dict[int, str]:
 
 
 def overview_areas(
-    width: int, height: int, findings: int, shape: Layout, summary: int = 0, recap: int = 0
+    width: int, height: int, findings: Sequence[int], shape: Layout, summary: int = 0, recap: int = 0
 ) -> dict[str, Area]:
     """Lays out the panes of the Overview page: problems, swarm summary, past incidents and events.
 
-    Three parameters are preferred heights: ``findings`` for the problems, ``summary`` for the swarm summary, and
+    Three parameters are preferred heights: ``findings`` for each problem, ``summary`` for the swarm summary, and
     ``recap`` for the past incidents.
 
     Each pane gets what those before it leave. The incidents load last and must not move the content above them, so a
@@ -154,7 +155,12 @@ def overview_areas(
     if height < 3:
         return {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, height)}
     # At least as high as the all-clear message. The list has no column titles, so the rule covers its first row.
-    y = 1 + min(max(findings, 3) + (height >= 30), max(height // 2, height - 7))
+    lines, limit = max(sum(findings), 3) + (height >= 30), max(height // 2, height - 7)
+    if lines > limit:
+        # End between two problems, unless that leaves too few lines for the longest one.
+        whole = max((end for end in accumulate(findings) if end <= limit), default=0)
+        lines = whole if whole >= max((3, *findings)) else limit
+    y = 1 + lines
     areas = {"rule": Area(0, 0, width, 1), "list": Area(0, 0, width, y)}
     if body := _fit(summary or height, height - y - _fit(height // 6, height - y - 4)):
         areas["body"] = Area(0, y, width, body)

@@ -195,8 +195,8 @@ def test_a_gap_that_is_partly_covered_is_one_row() -> None:
 
 
 @pytest.mark.parametrize("size", [(80, 24), (160, 48), (100, 30), (60, 15), (40, 8)])
-@pytest.mark.parametrize("findings", [0, 5, 40])
-def test_the_recap_never_moves_the_problems(size: tuple[int, int], findings: int) -> None:
+@pytest.mark.parametrize("findings", [(), (5,), (40,), (4, 3, 2, 2, 2, 2), (2,) * 20])
+def test_the_recap_never_moves_the_problems(size: tuple[int, int], findings: tuple[int, ...]) -> None:
     width, height = size[0], size[1] - 3
     before = overview_areas(width, height, findings, layout(*size), 9)
     after = overview_areas(width, height, findings, layout(*size), 9, recap=20)
