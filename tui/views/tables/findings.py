@@ -10,14 +10,14 @@ from functools import partial
 
 from backends.model import Changes, Key, Kind, Snapshot, Value
 from backends.state.findings import Finding, findings
-from tui.text.ago import clock, plural
+from tui.text.ago import age, clock, plural
 from tui.text.fit import wrap_line, wrapped
 from tui.text.span import Line
 from tui.text.symbols import health_state
 from tui.views.details.container import container_detail
 from tui.views.details.network.network import network_detail
 from tui.views.details.node import node_detail
-from tui.views.details.service import service_detail
+from tui.views.details.service import health, service_detail
 from tui.views.details.sheet import spaced
 from tui.views.locations import Location
 from tui.views.render import Detail, RenderContext
@@ -66,8 +66,17 @@ def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> Itera
 
 
 def _since(row: FindingRow, ctx: RenderContext) -> Line:
-    """Formats when a detected problem began, such as ``since 14:32``. Older problems show a date or a year."""
-    when = clock(row.finding.since, ctx.now)
+    """Formats when a detected problem began, such as ``since 14:32``. Older problems show a date or a year.
+
+    If Swarm has dropped a service's first failures, the oldest one left gives a lower bound, such as ``for >2m``.
+    """
+    f = row.finding
+    if f.since is None and f.state == "failing" and (service := ctx.snapshot.services.get(f.key.id)):
+        h = health(service, ctx)
+        failures = (at for slot in h.slots if slot.problem is h.problem for at in slot.failed_at)
+        elapsed = age(min(failures, default=h.culprit.since if h.culprit else None), ctx.now)
+        return ((elapsed and f"for >{elapsed}", "muted"),)
+    when = clock(f.since, ctx.now)
     when = when[:5] if when[2:3] == ":" else when[:4] if when[:4].isdigit() else when[:6]
     return ((f"since {when}" if when else "", "muted"),)
 

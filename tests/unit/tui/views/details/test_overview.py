@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from backends.model import EngineInfo, Snapshot, SwarmMembership
-from tests.unit.tui.views.tables.tables_world import ENGINE, bare, hostile, render_context, world
+from tests.unit.tui.views.tables.tables_world import ENGINE, NOW, bare, hostile, render_context, world
 from tui.text.fit import line_width, wrap
 from tui.text.span import joined, plain
 from tui.views.locations import Location
@@ -146,3 +146,17 @@ def test_the_scope_limits_the_stacks_and_counts_the_problems_outside() -> None:
 def test_a_number_stays_with_its_unit() -> None:
     for cells in range(6, 40):
         assert any("10 min" in row for row in wrap("has failed 4 times in 10 min so far", cells))
+
+
+def test_failing_service_with_a_cut_history_shows_a_lower_bound() -> None:
+    # GIVEN a replica with as many failed tasks as Swarm keeps
+    failed = world().tasks["task-worker-3-26"]
+    older = [
+        msgspec.structs.replace(failed, id=f"old-{ago}", created=NOW - ago - 3, since=NOW - ago)
+        for ago in (60, 90, 430)
+    ]
+    snapshot = world(tasks={**world().tasks, **{task.id: task for task in older}})
+    row = next(row for row in FINDINGS.rows(snapshot, LOCATION) if row.finding.name == "shop_worker")
+    # THEN the start stays unknown to scripts, and the list counts from the oldest failure
+    assert row.finding.since is None
+    assert plain(FINDINGS.columns[-1].cell(row, render_context(snapshot))) == "for >7m"
