@@ -48,3 +48,18 @@ def test_outages_outlast_everything_else(width: int) -> None:
     parts = header(ctx, session, Counts(nodes=BAD, services=(("failing", "err", 3),)), width)
     row = plain(bar_line(place_items(parts.left, parts.right, width)))
     assert all(text in row for text in ("no quorum", "1 node down", "1 prompt"))
+
+
+BUSY = (("displaced", "err", 1), ("failing", "err", 1), ("pending", "warn", 1), ("updating", "chg", 1))
+
+
+@pytest.mark.parametrize(
+    ("width", "text"),
+    [
+        (111, "✗ 1 node down  services: ✗ 2 faulty  ▲ 1 pending  ◐ 1 updating"),
+        (101, "✗ 1 node down  services: ✗ 2 faulty  ▲ 1 pending"),
+        (90, "✗ 1 node down  ✗ 2 faulty  ▲ 1 pending"),
+    ],
+)
+def test_services_are_labelled_and_updates_counted_while_the_problems_fit(width: int, text: str) -> None:
+    assert shown(Counts(nodes=BAD, services=BUSY), width).rstrip().endswith(text)

@@ -117,7 +117,19 @@ def header(
     essential = [item for item in (*left, *right) if not 0 < item.drop_order < _PROBLEM]
     if len(right) > 1 and sum(line_width(item.row) for item in essential) > width:
         right = [*_pending_items(ctx, wide, short=True), status]
+    if counts.services and not wide:
+        left = _favouring_services(left, width - sum(line_width(item.row) for item in essential))
     return _keeping_outages(left, right, base, width)
+
+
+def _favouring_services(items: list[BarItem], room: int) -> list[BarItem]:
+    """Lets the services' label and changes outlast the other optional items, as far as they fit in ``room`` cells."""
+    out: list[BarItem] = []
+    for item in items:
+        is_optional = item.act == "services" and item.drop_order < _PROBLEM
+        room -= line_width(item.row) * is_optional
+        out.append(BarItem(item.row, item.act, _PROBLEM - 1) if is_optional and room >= 0 else item)
+    return out
 
 
 def _keeping_outages(left: list[BarItem], right: list[BarItem], base: str, width: int) -> Header:
@@ -315,6 +327,8 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
         out.append(BarItem(line(("services ", "muted"), f"{len(snapshot.services):,}", gap), "services", 2))
     elsewhere = [state for state, stack in counts.stacks if ctx.stack_scope not in ("", stack)]
     inside = tuple((s, color, n) for s, color, count in counts.services if (n := count - elsewhere.count(s)))
+    if inside and not wide:
+        out.append(BarItem(line(("services: ", "muted")), "services", 2))
     for state, color, count in inside if wide else by_class(inside):
         out.append(_problem(f"{count:,} {state}", color, "services", gap))
     if colors := [color for color in map(severity, elsewhere) if color in ("err", "warn")]:
