@@ -112,7 +112,7 @@ async def test_heading_is_pinned_and_the_selected_row_keeps_its_line():
         app.workspace.bridge.flush()
         assert (names(app)[0], names(app)[line]) == ("  ▾ shop", "▌   queue")
         shop = sorted(service.name for service in bigger.services.values() if service.stack == "shop")
-        assert f"shop  {shop.index('shop_queue') - line + 1} above" in rows(app)[0]
+        assert f"shop  {shop.index('shop_queue') - line + 1} more rows above" in rows(app)[0]
         await pilot.press("pageup", "pageup")
         assert names(app)[0] == "  ▾ shop"
         assert names(app)[1].startswith("▌")

@@ -10,6 +10,7 @@ from typing import Any
 from msgspec import Struct
 
 from backends.model import Key, Kind
+from tui.text.ago import plural
 from tui.text.clean import clean
 from tui.text.fit import cut_line, fit, line_width, wrap_line
 from tui.text.names import shorten_name
@@ -556,7 +557,7 @@ class TableLayout:
                 lines.append(((bar, (shift[1:], ""), *line), base))
             out += lines[first_line - self.row_lines.start(index) :] if not out else lines
         if out and (heading := self._pinned_heading()):
-            above = f"  {self.visible().start - model.index(heading):,} above"
+            above = f"  {plural(self.visible().start - model.index(heading), 'more row')} above"
             out[0] = (
                 cut_line((*self._block(heading, clock).plain_line, (above, "muted")), self.width - rows.RIGHT),
                 "",
