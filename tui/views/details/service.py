@@ -23,6 +23,7 @@ from backends.util.redaction import redacted
 from backends.util.wording import count_of, image_change, listing, short_image
 from tui.text.ago import age, ago, duration, plural
 from tui.text.fit import image_line, line_width, width, wrap
+from tui.text.names import shorten_name
 from tui.text.span import Line, line, muted
 from tui.text.symbols import health_state, histogram, sym
 from tui.views.details import spec_text
@@ -36,6 +37,8 @@ from tui.views.render import Detail, RenderContext
 
 #: Maximum numbers of replicas and volumes in the detail pane. The full-screen view shows all of them.
 _REPLICAS, _STORES = 12, 4
+#: Cells that a volume's name keeps beside its copies in the compact detail pane.
+_MIN_STORE_NAME = 12
 _UPDATE_STATES = {
     "updating": "running",
     "rollback_started": "rolling back",
@@ -330,8 +333,10 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
     if stores := data_of(service, ctx.snapshot):
         data = max(stores, key=lambda data: (bool(data.strays), data.at_risk))
         where = "shared" if data.sharing == "shared" else copies_line(data, ctx.snapshot)
-        name = f"in {data.name}" + (f" +{len(stores) - 1}" if stores[1:] else "")
-        rows.append(one_row("data", spaced(where, muted(name)), cells=cells))
+        label, more = "host path" if data.kind == "bind" else "volume", f" +{len(stores) - 1}" if stores[1:] else ""
+        room = cells - line_width(one_row(label, more, "   ", where))
+        name = line(shorten_name(data.name, max(room, _MIN_STORE_NAME)), muted(more))
+        rows.append(one_row(label, spaced(name, where), cells=cells))
     if load := load_row(ctx, service.key, cells):
         rows.append(load)
     vips = {v.network_id: host(v.address) for v in service.virtual_ips}

@@ -18,6 +18,7 @@ from backends.model import (
     Key,
     Kind,
     Mode,
+    MountSpec,
     Network,
     Snapshot,
 )
@@ -443,6 +444,24 @@ def test_global_tasks_are_sorted_by_node_name() -> None:
     assert detail is not None
     text = joined(detail.compact)
     assert text.index("alpha") < text.index("zeta")
+
+
+@pytest.mark.parametrize(
+    ("kind", "source", "start"),
+    [
+        ("volume", "db", "volume    db   "),
+        ("bind", "/srv/db", "host path /srv/db   "),
+        ("volume", "db" * 60, "volume "),
+    ],
+)
+def test_compact_service_names_the_kind_of_its_data(kind: str, source: str, start: str) -> None:
+    base = world()
+    mounts = (MountSpec(type=kind, source=source, target="/data"),)
+    service = msgspec.structs.replace(base.services["svc-mysql"], mounts=mounts)
+    detail = describe(service.key, render_context(world(services={**base.services, service.id: service})), 76)
+    assert detail is not None
+    (row,) = (text for text in map(plain, detail.compact) if text.startswith(start))
+    assert "   none known; not checked" in row
 
 
 def test_reachable_services_use_the_free_rows() -> None:
