@@ -32,6 +32,8 @@ if TYPE_CHECKING:
 WIDE_HEADER = 140
 #: Lowest ``BarItem.drop_order`` of the counts that report a problem. Items with a lower order are hidden before them.
 _PROBLEM = 5
+#: ``BarItem.drop_order`` of the count of nodes without SSH. Where it fits, a label or a change does not replace it.
+_WITHOUT_SSH = 3
 #: Maximum cells for a cluster's name while several are open.
 _MAX_NAME = 24
 _SYMBOLS = {"err": "fail", "warn": "look", "chg": "changing", "ok": "ok", "off": "ended"}
@@ -117,7 +119,8 @@ def header(
     essential = [item for item in (*left, *right) if not 0 < item.drop_order < _PROBLEM]
     if len(right) > 1 and sum(line_width(item.row) for item in essential) > width:
         right = [*_pending_items(ctx, wide, short=True), status]
-    if counts.services and not wide:
+    lasting = sum(line_width(item.row) for item in (*left, *right) if not 0 < item.drop_order < _WITHOUT_SSH)
+    if counts.services and not wide and not (lasting <= width and blocked_nodes(ctx)):
         left = _favouring_services(left, width - sum(line_width(item.row) for item in essential))
     return _keeping_outages(left, right, base, width)
 
@@ -320,9 +323,9 @@ def _cluster_summary(ctx: RenderContext, session: Session | Banner, counts: Coun
     if blocked := len(blocked_nodes(ctx)):
         # The key opens waiting prompts first.
         act = "nodes" if ctx.pending_confirmations or logins_waiting(ctx) else f"key:{ctx.hint('A')}"
-        out.append(BarItem(line((f"{blocked:,} without SSH", "warn bold"), " "), act, 3))
+        out.append(BarItem(line((f"{blocked:,} without SSH", "warn bold"), " "), act, _WITHOUT_SSH))
         hint = () if act == "nodes" else line("(", ctx.key_hint("A", "connect"), ") ")
-        out += [BarItem(hint, act, 2), BarItem(line(gap[1:]), act, 3)]
+        out += [BarItem(hint, act, 2), BarItem(line(gap[1:]), act, _WITHOUT_SSH)]
     if (snapshot.services or Kind.SERVICE in snapshot.listed) and (wide or not counts.services):
         out.append(BarItem(line(("services ", "muted"), f"{len(snapshot.services):,}", gap), "services", 2))
     elsewhere = [state for state, stack in counts.stacks if ctx.stack_scope not in ("", stack)]
