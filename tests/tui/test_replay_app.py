@@ -139,13 +139,13 @@ async def test_at_opens_the_same_row_steps_through_time_and_returns(night: Night
         # WHEN a time before the deploy is replayed THEN the same row shows the old image
         await s.line("at 58m")
         await s.at(NOW - 58 * 60)
-        await s.see("healthy       old")
+        await s.see("healthy         old")
         await s.see(", . event  < > minute  = diff  @ live")
         assert screen_text(s.app).isascii()
         # WHEN stepping by event and by minute THEN the cursor stays
         await s.pilot.press("full_stop")
         await s.at(DEPLOY)
-        assert "healthy       old" not in screen_text(s.app)
+        assert "healthy         old" not in screen_text(s.app)
         await s.pilot.press("full_stop")
         await s.see("no later event was recorded")
         await s.pilot.press("less_than_sign")

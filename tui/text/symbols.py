@@ -137,7 +137,7 @@ def state(name: str, label: str = "", token: str = "") -> Line:
     """Renders the state of a Docker object as a coloured symbol and a word, such as ``● healthy``.
 
     The word is coloured too for problems, such as ``failing``, and for states in progress, such as ``updating``.
-    ``label`` replaces the word, as in ``updating 3/8``. ``token`` names a theme colour to use instead of the default.
+    ``label`` replaces the word, as in ``3 of 8 updated``. ``token`` names a theme colour to use instead of the default.
     """
     symbol, default_token = state_of(name)
     color = token or default_token

@@ -9,7 +9,7 @@ from backends.state.data import uses
 from backends.state.known_causes import service_cause
 from backends.state.relations import relations
 from backends.state.severity import severity
-from backends.util.wording import short_image
+from backends.util.wording import count_of, short_image
 from tui.text.ago import stamp
 from tui.text.span import Line
 from tui.text.symbols import health_state
@@ -78,9 +78,11 @@ def _replicas(service: Service, ctx: RenderContext) -> Line:
 
 
 def _state(service: Service, ctx: RenderContext) -> Line:
-    """Formats a service's state, with its progress during an update: ``◐ updating 3/8``."""
+    """Formats a service's state or, once the tasks of an update are known, its progress: ``◐ 3 of 8 updated``."""
     h = health(service, ctx)
-    return health_state(h.state, f"updating {h.updated}/{h.desired}" if h.state == "updating" and h.desired else "")
+    if h.state != "updating" or not h.slots:
+        return health_state(h.state)
+    return health_state(h.state, count_of(h.updated, h.desired, "rolled back" if service.is_rolled_back else "updated"))
 
 
 def _ports(service: Service, ctx: RenderContext) -> Line:

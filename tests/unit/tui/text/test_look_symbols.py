@@ -39,7 +39,7 @@ def test_only_unhealthy_states_colour_their_label() -> None:
     assert state("healthy") == (("●", "ok"), (" ", ""), ("healthy", ""))
     assert state("failing") == (("✗", "err"), (" ", ""), ("failing", "err"))
     assert state("complete") == (("○", "off"), (" ", ""), ("complete", "muted"))
-    assert plain(state("updating", "updating 3/8")) == "◐ updating 3/8"
+    assert plain(state("updating", "3 of 8 updated")) == "◐ 3 of 8 updated"
 
 
 def test_unknown_state_shows_question_mark() -> None:

@@ -203,7 +203,18 @@ def test_failing_service_is_flagged() -> None:
 
 
 def test_rollout_shows_its_progress() -> None:
-    assert cell(Location("services"), world(), Key(Kind.SERVICE, "svc-shop_api"), "state") == "◐ updating 1/2"
+    assert cell(Location("services"), world(), Key(Kind.SERVICE, "svc-shop_api"), "state") == "◐ 1 of 2 updated"
+
+
+def test_rollout_without_its_tasks_claims_no_progress() -> None:
+    snapshot = world(tasks={}, tasks_of={}, listed={})
+    assert cell(Location("services"), snapshot, Key(Kind.SERVICE, "svc-shop_api"), "state") == "◐ updating"
+
+
+def test_rollback_is_not_called_an_update() -> None:
+    api = world().services["svc-shop_api"]
+    api = msgspec.structs.replace(api, update=msgspec.structs.replace(api.update, state="rollback_started"))
+    assert cell(Location("services"), world(services={api.id: api}), api.key, "state").endswith(" of 2 rolled back")
 
 
 def test_host_ports_are_marked() -> None:
