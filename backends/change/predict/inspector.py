@@ -40,8 +40,14 @@ NODE_TIMEOUT = 5.0
 async def engine_in_time(cluster: Cluster, node_id: str) -> Lookup:
     """The ``EngineOf`` for a cluster. Waits longer if the relay service may have to start."""
     relay = cluster.nodes.relay_service if cluster.nodes else None
-    async with asyncio.timeout(max(NODE_TIMEOUT, relay.start_limit if relay and relay.automatic else 0.0)):
-        return await unprompted_engine(cluster, node_id)
+    started = time.monotonic()
+    try:
+        async with asyncio.timeout(max(NODE_TIMEOUT, relay.start_limit if relay and relay.automatic else 0.0)):
+            return await unprompted_engine(cluster, node_id)
+    except Unreachable as error:
+        if time.monotonic() - started > NODE_TIMEOUT:  # the cluster's own limit may be the shorter one
+            raise TimeoutError from error
+        raise
 
 
 def _tasks_path(service: str) -> str:
