@@ -86,9 +86,9 @@ class EngineCluster:
         self._chance = chance
         self._store = Store()
         self._interest = interest
-        self._primary = Feed(engine, self._store, clock=self._clock, rand=chance, engine_at=self.engine_at)
-        self._others: dict[str, Feed] = {}
         self._turns = Turns()
+        self._primary = self._primary_feed(engine)
+        self._others: dict[str, Feed] = {}
         self._closed = False
         self._routes_of = routes
         self._routes: RouteSource | None = None
@@ -221,6 +221,7 @@ class EngineCluster:
             self._get_collectors().watch(interest)
 
     def on_key(self) -> None:
+        self._turns.on_key()
         if self._collectors is not None:
             self._collectors.on_key()
 
@@ -233,6 +234,10 @@ class EngineCluster:
         if self._closed or node_id in self._others or node_id == self.snapshot.node_id:
             return
         self._follow(node_id, engine)
+
+    def _primary_feed(self, engine: Engine, link: Link | None = None) -> Feed:
+        store, clock, turns = self._store, self._clock, self._turns
+        return Feed(engine, store, clock=clock, rand=self._chance, link=link, engine_at=self.engine_at, turns=turns)
 
     def _follow(self, node_id: str, engine: Engine, link: Link | None = None) -> None:
         feed = Feed(
@@ -264,9 +269,7 @@ class EngineCluster:
         for feed in filter(None, (old, replaced)):
             feed.abandon()
         link = Link(endpoint=engine.endpoint, state=LinkState.LIVE, since=now, fresh=now)
-        self._primary = Feed(
-            engine, self._store, clock=self._clock, rand=self._chance, link=link, engine_at=self.engine_at
-        )
+        self._primary = self._primary_feed(engine, link)
         snapshot = self._store.snapshot = switched(self.snapshot, info, link)
         self._follow(old_id, old.engine, snapshot.links[old_id])
         self._primary.watch(self._interest)

@@ -164,6 +164,7 @@ class Collectors:
     def on_key(self) -> None:
         """Briefly postpones computing metrics after a key press, to keep the UI responsive."""
         self._idle_at = self._loop.time() + _KEY_DELAY
+        self._turns.on_key()
 
     def processes_of(self, container_id: str) -> Sequence[tuple[ProcessInfo, float]]:
         """Returns a container's processes with their CPU use in percent, busiest first.
@@ -428,8 +429,8 @@ class Collectors:
             return
         new, end = self._computed, self._loop.time() + _SLICE
         while self._new:  # each report is freed as soon as it is computed
-            if self._loop.time() > end:
-                self._publish_timer = self._loop.call_later(YIELD_DELAY, self._publish)
+            if self._loop.time() > end or self._turns.pause:
+                self._publish_timer = self._loop.call_later(max(YIELD_DELAY, self._turns.pause), self._publish)
                 return
             node_id, load = self._new.popleft()
             try:

@@ -92,7 +92,7 @@ class Feed:
         self._timer = WakeableTimer(clock)
         self._retry = WakeableTimer(clock)
         self._status = EngineStatus(store, self.schedule, clock, primary=primary, expected_node_id=self._node_id)
-        self._fetcher = Fetcher(engine, store, self.schedule, clock, self._status, engine_at)
+        self._fetcher = Fetcher(engine, store, self.schedule, clock, self._status, engine_at, self._turns)
         self._listener = EventListener(
             engine, store, self.schedule, clock, self._status, self._timer.wake, self._publish_problem
         )

@@ -13,6 +13,8 @@ _IDLE_ITERATION = 0.0005
 _MAX_SKIPPED = {True: 4, False: 64}
 #: Seconds without urgent responses after which other work resumes.
 QUIET = 0.5
+#: Seconds for which work pauses after a key, and for which it then runs even if a key is held down.
+KEY_PAUSE, _MIN_RUN = 0.04, 0.02
 
 
 class Turns:
@@ -23,7 +25,16 @@ class Turns:
 
     def __init__(self) -> None:
         self._queues = {is_urgent: asyncio.Lock() for is_urgent in _MAX_SKIPPED}
-        self._held_until = 0.0
+        self._held_until = self._paused_until = 0.0
+
+    def on_key(self) -> None:
+        if (now := time.monotonic()) > self._paused_until + _MIN_RUN:
+            self._paused_until = now + KEY_PAUSE
+
+    @property
+    def pause(self) -> float:
+        """The seconds for which work should still wait, so that the last key is drawn first."""
+        return max(0.0, self._paused_until - time.monotonic())
 
     def hold(self) -> None:
         """Notes an urgent response. While more of them follow, work that is not urgent waits."""
@@ -43,3 +54,5 @@ class Turns:
                 await asyncio.sleep(0)
                 if time.perf_counter() - started < _IDLE_ITERATION:
                     break
+            if pause := self.pause:
+                await asyncio.sleep(pause)

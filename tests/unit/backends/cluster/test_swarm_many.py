@@ -6,7 +6,7 @@ import asyncio
 import traceback
 from collections import Counter
 from types import SimpleNamespace
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from msgspec.structs import replace
@@ -136,6 +136,20 @@ async def test_other_work_waits_while_urgent_responses_keep_arriving(monkeypatch
     assert now == 0.0
     await queue.wait(MANY_NODES, is_urgent=False)
     assert now == pytest.approx(0.9 + turns.QUIET)
+
+
+async def test_work_pauses_for_a_key_but_not_for_as_long_as_it_is_held(monkeypatch: pytest.MonkeyPatch) -> None:
+    queue, now, paused = turns.Turns(), 1.0, []
+    monkeypatch.setattr(turns, "time", SimpleNamespace(monotonic=lambda: now, perf_counter=lambda: now))
+    monkeypatch.setattr(turns, "asyncio", SimpleNamespace(sleep=(sleep := AsyncMock())))
+    queue.on_key()
+    await queue.wait(MANY_NODES)
+    assert sleep.call_args.args == (pytest.approx(turns.KEY_PAUSE),)
+    for _ in range(1000):
+        now += 0.001
+        queue.on_key()
+        paused.append(queue.pause > 0)
+    assert 600 < sum(paused) < 700
 
 
 @pytest.mark.parametrize("is_failing", [False, True])
