@@ -50,6 +50,8 @@ class OverviewPage(ListPage):
         self.recap_view = LinesView(id="recap", margin=2)
         self.recap_view.can_focus = False
         self._recap: Recap | None = None
+        self._shown_recap: Recap | None = None
+        """The recap without the current problems."""
         self._recap_started = False
         self._page_actions["overview-timeline"] = self._open_timeline
         self._rows: tuple[int, ...] = ()
@@ -143,6 +145,7 @@ class OverviewPage(ListPage):
         rows = self._rows
         if not same_problems:
             rows = row_heights(FINDINGS, islice(self.table.rows_in_scope, self.size.height), ctx, self.size.width)
+            self._shown_recap = self._recap and self._recap.beside(self.reported, ctx)
         # The body has its new size only after the next layout, and lines for its old size would overflow.
         body = overview_areas(*self.size, rows, self.pane_layout).get("body")
         width, height = (body.width, body.height) if body else (0, 0)
@@ -166,8 +169,7 @@ class OverviewPage(ListPage):
         If the incidents have not been loaded yet, starts loading them once the engine has responded.
         """
         session = self.ui.session
-        if self._recap is not None:
-            recap = self._recap.beside(self.reported, ctx)
+        if (recap := self._shown_recap) is not None:
             title, key = recap.title(ctx.now), self.ui.keymap.key("overview.timeline")
             shown = len(recap.fitting(ctx.now, self.size.width - 4, height))
             self.recap_rule.show(title, recap.counts(shown, key, self.size.width - line_width(title) - 9))
