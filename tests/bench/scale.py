@@ -5,6 +5,7 @@ from __future__ import annotations
 import bisect
 import os
 import re
+import statistics
 import sys
 import time
 import timeit
@@ -46,11 +47,6 @@ def _idle(app: TerminalProgram) -> str:
     return f"{(app.cpu_seconds() - before) / _IDLE * 100:.1f} %"
 
 
-def _reference() -> float:
-    """Returns the milliseconds that a fixed loop takes, which shows how fast the machine is at the moment."""
-    return measure.median(timeit.repeat("sum(i * i for i in range(100_000))", number=1, repeat=50)) * 1000
-
-
 def _rows(folder: Path, nodes: int) -> Iterator[tuple[str, str]]:
     services = nodes * large.SERVICES_PER_NODE
     sizes = {"nodes": nodes, "services": services, "tasks": services * large.REPLICAS}
@@ -63,13 +59,19 @@ def _rows(folder: Path, nodes: int) -> Iterator[tuple[str, str]]:
         with open_view("services") as app:
             firsts.append(_wait(app, f"━ {services:,} ") - app.started)
     yield "first list (Services)", f"{measure.median(firsts[1:]):.2f} s"
-    references, alls = [_reference()], []
+    loops, alls = [], []
+
+    def time_a_loop() -> None:
+        loops.append(timeit.timeit("sum(i * i for i in range(50_000))", timer=time.thread_time, number=1) * 1000)
+        time.sleep(0.5)
+
     for _ in range(3):
         with open_view("containers") as app:
-            alls.append(_wait(app, all_containers) - app.started)
+            alls.append(_wait(app, all_containers, time_a_loop) - app.started)
         time.sleep(2)  # for the nodes to close their connections
-        references.append(_reference())
     yield "containers of all nodes", f"{measure.median(alls):.1f} s ({min(alls):.1f} to {max(alls):.1f})"
+    # On a shared host, the CPU's speed changes from second to second.
+    yield "a fixed loop meanwhile (fastest, mean)", f"{min(loops):.1f}, {statistics.mean(loops):.1f} ms"
     with open_view("containers") as app:
         _wait(app, "svc-0000")
         early: list[float] = []
@@ -97,8 +99,6 @@ def _rows(folder: Path, nodes: int) -> Iterator[tuple[str, str]]:
         time.sleep(1)
         yield "keys meanwhile, in the Overview and Services", _keys(times + measure.press(app, DNET, 2 * _KEYS))
         yield "peak memory by then", f"{app.rss('VmHWM') / 1e6:.0f} MB"
-    references.append(_reference())
-    yield "a fixed loop, between the starts", f"{min(references):.1f} to {max(references):.1f} ms"
 
 
 def table(numbers: list[int]) -> None:
