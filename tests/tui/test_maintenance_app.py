@@ -5,7 +5,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 
+import pytest
+
 from backends.change.maintenance import rolling
+from backends.change.run.changer import Changer
 from backends.demo.clock import Schedule
 from backends.demo.launch import DemoCluster, DemoTransport
 from backends.engine.client import SdkEngine
@@ -42,7 +45,8 @@ async def test_b_in_nodes_rebalances():
         await s.see("No replica needs to move")
 
 
-async def test_a_maintenance_can_be_paused_hidden_and_cancelled(monkeypatch):
+@pytest.mark.parametrize("is_early", [False, True], ids=["running", "before the first step"])
+async def test_a_maintenance_can_be_paused_hidden_and_cancelled(monkeypatch, is_early):
     schedule = Schedule.after
     monkeypatch.setattr(Schedule, "after", lambda self, delay, step: schedule(self, delay / 100, step))
     paused = asyncio.Event()
@@ -51,6 +55,14 @@ async def test_a_maintenance_can_be_paused_hidden_and_cancelled(monkeypatch):
         await paused.wait()
 
     monkeypatch.setattr(rolling._Maintenance, "_is_ready", is_ready)
+    apply = Changer.apply
+
+    async def apply_late(*args, **options):
+        await paused.wait()
+        return await apply(*args, **options)
+
+    if is_early:
+        monkeypatch.setattr(Changer, "apply", apply_late)
     async with nodes() as s:
         # GIVEN a maintenance of two nodes without services
         server = s.app.workspace.cluster.transport._server

@@ -158,5 +158,6 @@ class MaintenanceDialog(TransferDialog):
             super().on_button(act)
             if act == "cancel" and self.is_paused() and self.result is None:
                 self._ui.show_message("The maintenance is paused; :maintenance resumes or cancels it.")
-        elif self._change is not None:
-            self._change.paused = not self._change.paused
+        else:
+            self._is_paused = not self._is_paused
+            self._pass_on_requests()

@@ -35,6 +35,7 @@ class TransferDialog(Dialog):
         """The ``:`` command that opens it again."""
         self._cancel = "Cancel and undo" if prepared.plan.undo.possible else "Cancel"
         self._change: shutdown.RunningChange | None = None
+        self._is_paused = False
         self.result: ChangeResult | None = None
 
     def show_step(self, text: str) -> None:
@@ -42,7 +43,7 @@ class TransferDialog(Dialog):
         self._step = text
         if self._change is None:
             self._change = shutdown.current.get()
-            self._pass_on_cancel()
+            self._pass_on_requests()
         if self._ui.dialog.content is self:
             self._ui.dialog.redraw()
         else:
@@ -62,7 +63,7 @@ class TransferDialog(Dialog):
             self._ui.show_message(f"{self._title}: {word}; :{self.verb} shows the result.", bad=not result.ok)
 
     def is_paused(self) -> bool:
-        return self._change is not None and self._change.paused and not self._is_cancelled
+        return self._is_paused and not self._is_cancelled
 
     def title(self) -> str:
         return self._title
@@ -100,10 +101,12 @@ class TransferDialog(Dialog):
                 self._ui.hint(f"still running; :{self.verb} shows or cancels it")
         elif self.result is None:
             self._is_cancelled = True
-            self._pass_on_cancel()
+            self._pass_on_requests()
             self._status = state("updating", "cancelling; if it is too late for that, it finishes instead")
 
-    def _pass_on_cancel(self) -> None:
+    def _pass_on_requests(self) -> None:
         """The transfer is known only once it has reported a step."""
-        if self._is_cancelled and self._change is not None:
-            self._change.cancel.set()
+        if self._change is not None:
+            self._change.paused = self._is_paused
+            if self._is_cancelled:
+                self._change.cancel.set()
