@@ -157,8 +157,8 @@ class TableModel(Generic[R]):
             else:
                 rows[key] = new
         folded = self.folded and self.folded.intersection(map(self.heading_of, delta.rows))
-        if len(delta.rows) > 64 + len(rows) // 8:
-            delta.moved = self._arrange(hold)
+        if len(delta.rows) > 64 + len(rows) // 32:
+            delta.moved = self._arrange(hold, delta.rows)
         elif delta.rows:
             delta.moved = self._rearrange(delta.rows, hold)
         if self.folded:
@@ -199,8 +199,8 @@ class TableModel(Generic[R]):
             return False
         return self.predicate is None or self.predicate(row, ctx)
 
-    def _arrange(self, hold: bool = False) -> bool:
-        """Filters and sorts the rows. Returns whether the order changed.
+    def _arrange(self, hold: bool = False, changed: Collection[Key] | None = None) -> bool:
+        """Filters and sorts the rows, or only the ``changed`` ones. Returns whether the order changed.
 
         With ``hold``, rows that are already shown keep their order, even if the values that they are sorted by have
         changed.
@@ -210,7 +210,10 @@ class TableModel(Generic[R]):
             return False
         rank = self._rank
         unfiltered = self.predicate is None and not self.faults and not self.stack_scope
-        ranks = [rank(key, row, ctx) for key, row in self.rows.items() if unfiltered or self._shows(row, ctx)]
+        if not self.settled or self.ranked:
+            changed = None  # the other rows' values may have changed too
+        rows = self.rows if changed is None else {key: self.rows[key] for key in changed if key in self.rows}
+        ranks = [rank(key, row, ctx) for key, row in rows.items() if unfiltered or self._shows(row, ctx)]
         self.settled = True
         if hold:
             previous = self._rank_of
@@ -221,6 +224,8 @@ class TableModel(Generic[R]):
                     self.settled = False
         if self.settled:
             self.sorted_ctx = ctx
+        if changed is not None:
+            ranks += [entry for entry in self._ranks if entry[-1] not in changed]
         ranks.sort()
         return self._set_order(ranks)
 

@@ -362,3 +362,21 @@ def test_numbers_that_end_a_word_sort_by_value() -> None:
     for reverse in (False, True):
         model.sort_by("name", reverse)
         assert [model.rows[key].name for key in model.order] == names[:: -1 if reverse else 1]
+
+
+@pytest.mark.parametrize("hold", [False, True])
+@pytest.mark.parametrize("is_filtered", [False, True])
+def test_a_large_change_gives_the_order_of_many_small_ones(hold: bool, is_filtered: bool) -> None:
+    world = World(*names(400))
+    at_once, one_by_one = model_of(world), model_of(world)
+    for model in (at_once, one_by_one) * is_filtered:
+        model.filter_by(lambda thing, _: "7" not in thing.name)
+    changes = [
+        *(world.put(Thing(f"new{number}", f"m{number}")) for number in range(50)),
+        *(world.put(Thing(f"id{number:05}", f"z{99 - number}")) for number in range(50)),
+        *(world.drop(f"id{number:05}") for number in range(100, 150)),
+    ]
+    at_once.update(world.render_context(), merged(changes), hold)
+    for change in changes:
+        one_by_one.update(world.render_context(), change, hold)
+    assert (at_once.order, at_once.settled) == (one_by_one.order, not hold)
