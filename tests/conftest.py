@@ -87,6 +87,14 @@ def pytest_collection_finish() -> None:
 
 
 @pytest.fixture(autouse=True)
+def _no_recent_key() -> None:
+    """An earlier test's last key would delay this test's background work."""
+    from backends.util.keys import KEYS
+
+    KEYS.__init__()
+
+
+@pytest.fixture(autouse=True)
 def _private_folders(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -220,11 +220,6 @@ class EngineCluster:
         if interest.load or interest.alarm_load or interest.traffic or self._collectors is not None:
             self._get_collectors().watch(interest)
 
-    def on_key(self) -> None:
-        self._turns.on_key()
-        if self._collectors is not None:
-            self._collectors.on_key()
-
     async def start(self) -> None:
         self._primary.watch(self._interest)
         self._primary.start()

@@ -260,9 +260,6 @@ class Cluster(Protocol):
     def watch(self, interest: Interest) -> None:
         """Declares which data the current screen needs, so that it is fetched and kept up to date."""
 
-    def on_key(self) -> None:
-        """Briefly defers background work so that the redraw after a key press gets the CPU."""
-
     async def start(self) -> None:
         """Starts the background tasks that connect, list objects and listen for events. Returns immediately."""
 

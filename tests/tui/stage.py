@@ -156,9 +156,6 @@ class FakeCluster:
         self.events.entries.append(event)
         self.change(self.snapshot, Changes(events=1))
 
-    def on_key(self) -> None:
-        pass
-
     def watch(self, interest: Interest) -> None:
         self.watched.append(interest)
 

@@ -46,7 +46,7 @@ class Process:
         while self.timers and self.now < start + 3600:
             self.now, call = self.timers.pop()
             if keys:
-                self.heap.on_key()
+                heap.KEYS.last = self.now
             call()
         return self.sweeps.pop() - start if self.sweeps else None
 

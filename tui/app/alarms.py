@@ -22,6 +22,7 @@ from backends.model import Changes, Key, Kind, LinkState
 from backends.model.api import Interest
 from backends.state.alarms import CHANNELS, Alarm, Alarms, advance
 from backends.util import folders
+from backends.util.keys import KEYS
 from backends.util.wording import listing
 from tui.config.saving import mute_alarm
 from tui.terminal.notice import notification_sequence
@@ -84,9 +85,11 @@ class AlarmWatcher:
         return interest
 
     def _changed(self, _: Changes) -> None:
-        self._schedule_check(
-            0.0 if self._session.cluster.events.total - self._seen > MAX_PENDING_EVENTS else self._interval
-        )
+        self._schedule_check(0.0 if self._is_behind else self._interval)
+
+    @property
+    def _is_behind(self) -> bool:
+        return self._session.cluster.events.total - self._seen > MAX_PENDING_EVENTS
 
     def _schedule_check(self, seconds: float) -> None:
         """Schedules a check for alarms in ``seconds``, unless one is already scheduled sooner."""
@@ -95,7 +98,13 @@ class AlarmWatcher:
             if self._next.when() <= loop.time() + seconds:
                 return
             self._next.cancel()
-        self._next = loop.call_later(seconds, self.check)
+        self._next = loop.call_later(seconds, self._check_between_keys, loop.time() + seconds)
+
+    def _check_between_keys(self, due: float) -> None:
+        if not self._is_behind and (delay := KEYS.long_job_delay(due)):
+            self._next = asyncio.get_running_loop().call_later(delay, self._check_between_keys, due)
+        else:
+            self.check()
 
     def check(self) -> None:
         """Evaluates the alarm rules against the current cluster state and new events.

@@ -12,6 +12,8 @@ import gc
 import sys
 import time
 
+from backends.util.keys import KEYS
+
 #: Seconds to wait for Textual to release a closed cluster's widgets, before they are collected.
 RELEASE_DELAY = 2.0
 #: What survives a collection that takes this many seconds is frozen. A large swarm adds a million objects.
@@ -47,7 +49,7 @@ class Heap:
     def __init__(self) -> None:
         self._sweep_timer: asyncio.TimerHandle | None = None
         self._may_freeze = True
-        self._started = self._last_key = self._grown_at = 0.0
+        self._started = self._grown_at = 0.0
         self.live_blocks = 0
         """The memory blocks that the last sweep left."""
 
@@ -66,9 +68,6 @@ class Heap:
         self._may_freeze = False
         if self._sweep_timer is not None:
             self._sweep_timer.cancel()
-
-    def on_key(self) -> None:
-        self._last_key = time.monotonic()
 
     def release(self) -> None:
         """Lets the objects of a closed cluster be collected."""
@@ -97,7 +96,7 @@ class Heap:
 
     def _sweep(self) -> None:
         now = time.monotonic()
-        delay = sys.getallocatedblocks() / _BLOCKS_PER_SECOND * (2 if now - self._last_key < _IDLE else 1)
+        delay = sys.getallocatedblocks() / _BLOCKS_PER_SECOND * (2 if now - KEYS.last < _IDLE else 1)
         if self._may_freeze and now < self._grown_at + delay:
             self._sweep_in(_IDLE)
             return

@@ -9,6 +9,7 @@ from textual.app import ComposeResult
 from textual.widget import Widget
 
 from backends.util import own_container
+from backends.util.keys import KEYS
 from tui.actions.keys.input_guard import InputGuard
 from tui.actions.keys.keymap import Keymap
 from tui.actions.keys.names import display
@@ -153,6 +154,7 @@ class MainScreen(SteadyScreen):
         if typed:
             self.update_raw_keys()
             paint_now(self)
+            KEYS.on_drawn()
 
     def update_raw_keys(self) -> None:
         """Turns off Textual's key parsing while a shell has the focus, so that the shell gets its input unchanged."""
@@ -163,9 +165,6 @@ class MainScreen(SteadyScreen):
         event.stop()
         event.prevent_default()
         workspace, guard, keymap, key = self.workspace, self.input_guard, self.keymap, event.key
-        workspace.cluster.on_key()
-        workspace.bridge.on_key()
-        self.dnet.clusters.heap.on_key()
         if self._to_shell(event):
             return
         if key == "escape" and self.toast.text and self._escape_discards_input():

@@ -4,8 +4,8 @@ A change on an idle screen is shown immediately. Further redraws are limited, to
 
 - By default, there are at most ten per second, or two per second over a slow connection.
 - While changes keep arriving faster than they are drawn, that default limit is halved.
-- In a large swarm, costly redraws are spaced so that they take a twentieth of the time, and wait for a pause in
-  the keys.
+- In a large swarm, costly redraws are spaced so that they take a twentieth of the time, unless a node has
+  changed. They also wait for a pause in the keys, as do the ages.
 - Above ``STEADY_RATE`` Docker events per second, there are at most three per second.
 - Above ``STORM_RATE`` Docker events per second, there is one every two seconds.
 
@@ -18,12 +18,14 @@ import asyncio
 import logging
 import time
 from collections.abc import Callable
+from functools import partial
 
 from msgspec import Struct
 
 from backends.model import Changes, Kind
 from backends.nodes.cluster_api import Cluster
 from backends.state.feed.listening import STEADY_RATE
+from backends.util.keys import KEYS
 from tui.views.render import RenderContext
 
 _log = logging.getLogger(__name__)
@@ -40,10 +42,11 @@ STEADY_INTERVAL = 1 / 3
 #: seconds, and displayed ages are updated at the slowest rate.
 STORM_RATE, STORM_INTERVAL = 600, 2.0
 #: With more than ``LARGE`` services, tasks and containers, frames are ``COST_FACTOR`` times their CPU time apart.
-LARGE, COST_FACTOR, MAX_COST_INTERVAL = 3000, 20, 3.0
-#: There, work that takes ``COSTLY`` seconds waits until no key was pressed for ``KEY_PAUSE`` seconds, but not beyond
-#: ``MAX_COST_INTERVAL``.
-COSTLY, KEY_PAUSE = 0.015, 0.2
+LARGE, COST_FACTOR, MAX_COST_INTERVAL = 3000, 20, 2.5
+#: There, a change of a node waits for at most this many seconds after the last frame.
+NODE_INTERVAL = 0.5
+#: Work that takes this many seconds waits for a pause in the keys.
+COSTLY = 0.015
 #: Seconds to wait after a first change for related ones.
 DEBOUNCE = 0.01
 #: Minimum and maximum number of seconds between updates of displayed ages, such as ``5s``.
@@ -94,7 +97,6 @@ class Bridge:
         """The recent rate of Docker events per second, and the time of the last screen update."""
         self._costs = (0.0, 0.0)
         """The CPU time of the last two frames in a large swarm, in seconds."""
-        self._keys_until = 0.0
         self._storm_kinds: frozenset[Kind] = frozenset()
         """The types of object, such as tasks, that have changed since the event rate rose above ``STORM_RATE``.
 
@@ -141,13 +143,12 @@ class Bridge:
         self._paused = False
         self.flush(whole=True)
 
-    def on_key(self) -> None:
-        self._keys_until = asyncio.get_running_loop().time() + KEY_PAUSE
+    def _delay_for_keys(self, due: float) -> float:
+        return KEYS.long_job_delay(due) if max(self._costs) > COSTLY else 0.0
 
     def _flush_between_keys(self) -> None:
-        loop, due = asyncio.get_running_loop(), min(self._keys_until, self._flushed + MAX_COST_INTERVAL)
-        if max(self._costs) > COSTLY and loop.time() < due:
-            self._next = loop.call_at(due, self._flush_between_keys)
+        if delay := self._delay_for_keys(self._due):
+            self._next = asyncio.get_running_loop().call_later(delay, self._flush_between_keys)
         else:
             self.flush()
 
@@ -194,13 +195,16 @@ class Bridge:
         due = max(self._next_allowed, loop.time() + DEBOUNCE)
         if self._rate > STORM_RATE and not changes.links and changes.kinds <= self._storm_kinds:
             due = max(due, self._flushed + STORM_INTERVAL)
+        if any(self._costs) and Kind.NODE in changes.kinds and any(key.kind is Kind.NODE for key in changes.keys):
+            due = self._next_allowed = min(due, max(self._flushed + NODE_INTERVAL, loop.time() + DEBOUNCE))
         if self._next is None or due < self._due:
             if self._next is not None:
                 self._next.cancel()
             self._next, self._due = loop.call_at(due, self._flush_between_keys), due
 
     def _schedule_tick(self) -> None:
-        self._tick_next = asyncio.get_running_loop().call_later(self._tick_delay, self._on_tick)
+        loop = asyncio.get_running_loop()
+        self._tick_next = loop.call_later(self._tick_delay, partial(self._on_tick, loop.time() + self._tick_delay))
 
     def _reset_tick(self) -> None:
         """Resets the timer that refreshes displayed ages, such as ``3s``, to fire every second.
@@ -212,7 +216,10 @@ class Bridge:
             self._tick_delay = TICK
             self._schedule_tick()
 
-    def _on_tick(self) -> None:
+    def _on_tick(self, due: float) -> None:
+        if delay := self._delay_for_keys(due):
+            self._tick_next = asyncio.get_running_loop().call_later(delay, partial(self._on_tick, due))
+            return
         moved = False if self._paused else self._tick(self._get_context().now)
         storm = self._rate > STORM_RATE and asyncio.get_running_loop().time() < self._flushed + 2 * STORM_INTERVAL
         self._tick_delay = TICK if moved and not storm else min(SLOWEST_TICK, self._tick_delay + TICK)

@@ -244,8 +244,7 @@ class _NodeReader:
             async with asyncio.timeout(self._timeout):
                 if (problem := await self._wait_for_link(node_id)) is not None:
                     return problem
-            await self._turns.wait(len(self._sources.snapshot.nodes))
-            async with self._slots, asyncio.timeout(self._timeout):
+            async with self._slots, self._turns.take(len(self._sources.snapshot.nodes)), asyncio.timeout(self._timeout):
                 return await self._read_engine(node_id, await self._engine(node_id))
         except (BackendError, TimeoutError) as error:
             return _unread(error, self._timeout)

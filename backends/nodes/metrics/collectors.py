@@ -41,6 +41,7 @@ from backends.state.relations import relations
 from backends.state.traffic.connections import ConnectionTable
 from backends.state.traffic.names import ReverseDnsCache
 from backends.util.errors import BackendError, TimedOut, Unreachable
+from backends.util.keys import KEYS
 
 if TYPE_CHECKING:
     from backends.state.store import Store
@@ -59,8 +60,6 @@ _FALLBACK_PERIOD = 60.0
 _TIMEOUT = 10.0
 #: Seconds to wait so that the metrics of several nodes are published together. A node's first metrics wait less.
 _BATCH_DELAY, _FIRST_DELAY = 0.7, 0.1
-#: A key press postpones computing metrics by ``_KEY_DELAY`` seconds, up to ``_MAX_DELAY``, so the UI redraws first.
-_KEY_DELAY, _MAX_DELAY = 0.15, 3.0
 #: Maximum number of metrics collectors that are being started at the same time.
 _MAX_CONCURRENT = 16
 #: Starting a metrics collector is delayed by this many seconds per swarm node, up to a limit, so that the nodes'
@@ -110,15 +109,11 @@ class Collectors:
 
         They are processed in batches: handling each report on arrival would delay drawing after a key press.
         """
-        self._computed: dict[str, NodeLoad] = {}
         self._traffic_dirty = False
         """True if the network connections have changed since the UI was last notified."""
         self._publish_timer: asyncio.TimerHandle | None = None
         self._sync_timer: asyncio.TimerHandle | None = None
-        self._idle_at = self._publish_deadline = 0.0
-        """After a key press, updating the metrics in the UI is postponed until ``_idle_at``, but never beyond
-        ``_publish_deadline``.
-        """
+        self._publisher: asyncio.Task[None] | None = None
         self._unsubscribe = store.subscribe(self._changed)
 
     def watch(self, interest: Interest) -> None:
@@ -161,11 +156,6 @@ class Collectors:
             interval *= 2
         return replace(self._request, load=min(SLOW, interval))
 
-    def on_key(self) -> None:
-        """Briefly postpones computing metrics after a key press, to keep the UI responsive."""
-        self._idle_at = self._loop.time() + _KEY_DELAY
-        self._turns.on_key()
-
     def processes_of(self, container_id: str) -> Sequence[tuple[ProcessInfo, float]]:
         """Returns a container's processes with their CPU use in percent, busiest first.
 
@@ -184,8 +174,8 @@ class Collectors:
 
     async def aclose(self) -> None:
         self._unsubscribe()
-        for timer in filter(None, (self._publish_timer, self._sync_timer)):
-            timer.cancel()
+        for pending in filter(None, (self._publish_timer, self._publisher, self._sync_timer)):
+            pending.cancel()
         for task in self._tasks.values():
             task.cancel()
         if self._tasks:
@@ -289,8 +279,7 @@ class Collectors:
         Returns ``False`` if the collector could not be started.
         """
         try:
-            await self._turns.wait(len(self._tasks))
-            async with self._gate:
+            async with self._gate, self._turns.take(len(self._tasks)):
                 session = await self._start(node_id)
             try:
                 return bool(await self._listen(node_id, session))
@@ -348,8 +337,8 @@ class Collectors:
         images, looked_up = "", False
         with contextlib.suppress(BackendError):
             while True:
-                await self._turns.wait(len(self._tasks))  # nodes that are asked together keep reporting together
-                request, changed = self._sent[node_id] = self._request_to(node_id), asyncio.Event()
+                async with self._turns.take(len(self._tasks)):  # nodes that are asked together keep reporting together
+                    request, changed = self._sent[node_id] = self._request_to(node_id), asyncio.Event()
                 info = self._info(node_id)
                 if info is None or not info.containerd_store:
                     images, looked_up = "", False
@@ -415,23 +404,24 @@ class Collectors:
 
     def _schedule_publish(self, seconds: float = _BATCH_DELAY) -> None:
         at = self._loop.time() + seconds
-        if self._publish_timer is None:
-            self._publish_deadline = self._loop.time() + _MAX_DELAY
-        elif self._publish_timer.when() <= at:
-            return
-        else:
-            self._publish_timer.cancel()
-        self._publish_timer = self._loop.call_at(at, self._publish)
-
-    def _publish(self) -> None:
-        if self._loop.time() < min(self._idle_at, self._publish_deadline):
-            self._publish_timer = self._loop.call_at(min(self._idle_at, self._publish_deadline), self._publish)
-            return
-        new, end = self._computed, self._loop.time() + _SLICE
-        while self._new:  # each report is freed as soon as it is computed
-            if self._loop.time() > end or self._turns.pause:
-                self._publish_timer = self._loop.call_later(max(YIELD_DELAY, self._turns.pause), self._publish)
+        if self._publish_timer is not None:
+            if self._publish_timer.when() <= at:
                 return
+            self._publish_timer.cancel()
+        self._publish_timer = self._loop.call_at(at, self._start_publishing)
+
+    def _start_publishing(self) -> None:
+        self._publisher = self._loop.create_task(self._publish(), name="publish metrics")
+
+    async def _publish(self) -> None:
+        await KEYS.before_long_job()
+        new: dict[str, NodeLoad] = {}
+        end = self._loop.time() + _SLICE
+        while self._new:  # each report is freed as soon as it is computed
+            if self._loop.time() > end:
+                await asyncio.sleep(YIELD_DELAY)
+                await KEYS.before_step()
+                end = self._loop.time() + _SLICE
             node_id, load = self._new.popleft()
             try:
                 node_load = load()
@@ -440,7 +430,7 @@ class Collectors:
                 node_load = NodeLoad(problem=f"invalid response: {error}")
             if node_load is not None:
                 new[node_id] = node_load
-        self._publish_timer, self._computed = None, {}
+        self._publish_timer = self._publisher = None
         traffic_changed, self._traffic_dirty = self._traffic_dirty, False
         for node_id, node_load in new.items():
             if not node_load.at:

@@ -6,6 +6,7 @@ Connects, follows the event stream, polls for objects, and reconnects if the con
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 import random
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
@@ -68,13 +69,13 @@ class Feed:
         store: Store,
         *,
         clock: Clock,
+        turns: Turns,
         primary: bool = True,
         node_id: str = "",
         rand: Callable[[], float] = random.random,
         engine_count: Callable[[], int] = lambda: 1,
         link: Link | None = None,
         engine_at: Callable[[str], Awaitable[Engine]] | None = None,
-        turns: Turns | None = None,
     ) -> None:
         """Prepares to monitor one Docker engine. Call ``start`` to connect.
 
@@ -85,14 +86,14 @@ class Feed:
         """
         self.engine = engine
         self._store, self._clock, self._rand = store, clock, rand
-        self._turns, self._engine_count = turns or Turns(), engine_count
+        self._turns, self._engine_count = turns, engine_count
         self._node_id = "" if primary else node_id
         self._primary = primary
         self.schedule = QuerySchedule(primary=primary, engine_count=engine_count)
         self._timer = WakeableTimer(clock)
         self._retry = WakeableTimer(clock)
         self._status = EngineStatus(store, self.schedule, clock, primary=primary, expected_node_id=self._node_id)
-        self._fetcher = Fetcher(engine, store, self.schedule, clock, self._status, engine_at, self._turns)
+        self._fetcher = Fetcher(engine, store, self.schedule, clock, self._status, engine_at)
         self._listener = EventListener(
             engine, store, self.schedule, clock, self._status, self._timer.wake, self._publish_problem
         )
@@ -196,9 +197,9 @@ class Feed:
     async def _session(self) -> None:
         """Connects to the engine and keeps the snapshot up to date. Raises an error when the connection is lost."""
         self._up_since = None
-        await self._turns.wait(self._engine_count())
-        await self.engine.connect()
-        info = await self.engine.info()
+        async with self._turns.take(self._engine_count()):
+            await self.engine.connect()
+            info = await self.engine.info()
         self._fetcher.reset()
         self._watchdog.problem = ""
         inputs = self._status.start_session(info, first=not self._has_connected)
@@ -244,9 +245,9 @@ class Feed:
 
     async def _run_query(self, query: EngineQuery, broken: asyncio.Future[None]) -> None:
         try:
-            if not (is_urgent := self.schedule.is_urgent(query)):
-                await self._turns.wait(self._engine_count(), is_urgent)
-            failure = await self._fetcher.fetch(query)
+            is_urgent = self.schedule.is_urgent(query)
+            async with contextlib.nullcontext() if is_urgent else self._turns.take(self._engine_count(), is_urgent):
+                failure = await self._fetcher.fetch(query)
             if is_urgent and not self.schedule.is_urgent(query):  # a query that keeps failing must not hold the others
                 self._turns.hold()
             if failure is not None:

@@ -17,7 +17,6 @@ from backends.state.feed.clock import YIELD_DELAY, Clock, clock_timeout
 from backends.state.feed.engine_status import EngineStatus
 from backends.state.feed.queries import EngineQuery
 from backends.state.feed.schedule import QuerySchedule
-from backends.state.feed.turns import Turns
 from backends.state.fold.inputs import (
     LOCAL_KINDS,
     SWARM_KINDS,
@@ -41,6 +40,7 @@ from backends.util.errors import (
     Unreachable,
     WrongEngine,
 )
+from backends.util.keys import KEYS
 
 if TYPE_CHECKING:
     from backends.state.feed.exits import ExitReader
@@ -76,10 +76,9 @@ class Fetcher:
         clock: Clock,
         status: EngineStatus,
         engine_at: Callable[[str], Awaitable[Engine]] | None,
-        turns: Turns,
     ) -> None:
         self._engine, self._store, self._schedule, self._clock = engine, store, schedule, clock
-        self.status, self._engine_at, self._turns = status, engine_at, turns
+        self.status, self._engine_at = status, engine_at
         self._exits: ExitReader | None = None
         self._gate = asyncio.Semaphore(_MAX_SWARM_QUERIES)
         self._in_flight: list[float] = []
@@ -271,8 +270,7 @@ class Fetcher:
                 if kind in (Kind.TASK, Kind.SERVICE):
                     services_health(folded.snapshot, self._clock.time())  # or the next frame evaluates them all
                 await self._clock.sleep(YIELD_DELAY)
-                if pause := self._turns.pause:
-                    await self._clock.sleep(pause)
+                await KEYS.before_step()
             if self.status.node_id != node_id:
                 break  # the engine has joined or left a swarm: the rest is outdated
         return changed

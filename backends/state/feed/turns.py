@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import time
+from collections.abc import AsyncIterator
 
 from backends.state.feed.queries import MANY_NODES
+from backends.util.keys import KEYS
 
 #: Seconds within which an iteration of the event loop counts as idle.
 _IDLE_ITERATION = 0.0005
@@ -13,8 +16,10 @@ _IDLE_ITERATION = 0.0005
 _MAX_SKIPPED = {True: 4, False: 64}
 #: Seconds without urgent responses after which other work resumes.
 QUIET = 0.5
-#: Seconds for which work pauses after a key, and for which it then runs even if a key is held down.
-KEY_PAUSE, _MIN_RUN = 0.04, 0.02
+#: While the user types, at most this many turns run at once. Otherwise, their responses arrive together.
+MAX_RUNNING = 4
+#: With ``_BACKLOG`` turns running, work that is not urgent starts ``_TRICKLE`` seconds apart. Some nodes may hang.
+_BACKLOG, _TRICKLE = 16, 0.1
 
 
 class Turns:
@@ -25,34 +30,35 @@ class Turns:
 
     def __init__(self) -> None:
         self._queues = {is_urgent: asyncio.Lock() for is_urgent in _MAX_SKIPPED}
-        self._held_until = self._paused_until = 0.0
-
-    def on_key(self) -> None:
-        if (now := time.monotonic()) > self._paused_until + _MIN_RUN:
-            self._paused_until = now + KEY_PAUSE
-
-    @property
-    def pause(self) -> float:
-        """The seconds for which work should still wait, so that the last key is drawn first."""
-        return max(0.0, self._paused_until - time.monotonic())
+        self._running = dict.fromkeys(_MAX_SKIPPED, 0)
+        self._held_until = 0.0
 
     def hold(self) -> None:
         """Notes an urgent response. While more of them follow, work that is not urgent waits."""
         self._held_until = time.monotonic() + QUIET
 
-    async def wait(self, nodes: int, is_urgent: bool = True) -> None:
-        """Returns at once unless there are many ``nodes``."""
-        if nodes < MANY_NODES:
-            return
-        async with self._queues[is_urgent]:
-            until = time.monotonic()
-            while not is_urgent and until < self._held_until:
-                until = self._held_until
-                await asyncio.sleep(until - time.monotonic())
-            for _ in range(_MAX_SKIPPED[is_urgent]):
-                started = time.perf_counter()
-                await asyncio.sleep(0)
-                if time.perf_counter() - started < _IDLE_ITERATION:
-                    break
-            if pause := self.pause:
-                await asyncio.sleep(pause)
+    @contextlib.asynccontextmanager
+    async def take(self, nodes: int, is_urgent: bool = True) -> AsyncIterator[None]:
+        """Waits for a turn, if there are many ``nodes``."""
+        if nodes >= MANY_NODES:
+            async with self._queues[is_urgent]:
+                await self._wait(is_urgent)
+        self._running[is_urgent] += 1
+        try:
+            yield
+        finally:
+            self._running[is_urgent] -= 1
+
+    async def _wait(self, is_urgent: bool) -> None:
+        until = time.monotonic()
+        while not is_urgent and until < self._held_until:
+            until = self._held_until
+            await asyncio.sleep(until - time.monotonic())
+        if not is_urgent and self._running[is_urgent] >= _BACKLOG:
+            await asyncio.sleep(_TRICKLE)
+        for _ in range(_MAX_SKIPPED[is_urgent]):
+            started = time.perf_counter()
+            await asyncio.sleep(0)
+            if time.perf_counter() - started < _IDLE_ITERATION:
+                break
+        await KEYS.before_step(lambda: self._running[is_urgent] >= MAX_RUNNING)

@@ -6,7 +6,7 @@ import asyncio
 import traceback
 from collections import Counter
 from types import SimpleNamespace
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace
@@ -20,6 +20,7 @@ from backends.state.feed.feed import Feed
 from backends.state.feed.queries import MANY_NODES, TASKS_SWAMPED
 from backends.state.fold.inputs import Listing
 from backends.state.store import Store
+from backends.util import keys
 from backends.util.errors import ApiError
 from tests.unit.backends.cluster.scripted import ManualClock, ScriptedEngine, populate, running
 
@@ -131,30 +132,42 @@ async def test_other_work_waits_while_urgent_responses_keep_arriving(monkeypatch
     monkeypatch.setattr(turns, "asyncio", SimpleNamespace(sleep=sleep))
     queue.hold()
     # THEN neither a small swarm nor urgent work waits
-    await queue.wait(MANY_NODES - 1, is_urgent=False)
-    await queue.wait(MANY_NODES)
-    assert now == 0.0
-    await queue.wait(MANY_NODES, is_urgent=False)
-    assert now == pytest.approx(0.9 + turns.QUIET)
+    async with queue.take(MANY_NODES - 1, is_urgent=False), queue.take(MANY_NODES):
+        assert now == 0.0
+    async with queue.take(MANY_NODES, is_urgent=False):
+        assert now == pytest.approx(0.9 + turns.QUIET)
 
 
-async def test_work_pauses_for_a_key_but_not_for_as_long_as_it_is_held(monkeypatch: pytest.MonkeyPatch) -> None:
-    queue, now, paused = turns.Turns(), 1.0, []
-    monkeypatch.setattr(turns, "time", SimpleNamespace(monotonic=lambda: now, perf_counter=lambda: now))
-    monkeypatch.setattr(turns, "asyncio", SimpleNamespace(sleep=(sleep := AsyncMock())))
-    queue.on_key()
-    await queue.wait(MANY_NODES)
-    assert sleep.call_args.args == (pytest.approx(turns.KEY_PAUSE),)
-    for _ in range(1000):
-        now += 0.001
-        queue.on_key()
-        paused.append(queue.pause > 0)
-    assert 600 < sum(paused) < 700
+@pytest.mark.parametrize(
+    ("is_typing", "is_urgent", "at_once"), [(True, True, turns.MAX_RUNNING), (False, False, 16), (False, True, 40)]
+)
+async def test_few_turns_run_at_once_unless_the_user_waits_for_them(is_typing, is_urgent, at_once, monkeypatch) -> None:
+    monkeypatch.setattr(keys, "TYPING", 3600.0)
+    monkeypatch.setattr(turns, "_TRICKLE", 3600.0)
+    monkeypatch.setattr(turns, "_IDLE_ITERATION", 3600.0)
+    if is_typing:
+        keys.KEYS.on_drawn()
+    queue, started = turns.Turns(), []
+
+    async def hang() -> None:
+        async with queue.take(MANY_NODES, is_urgent):
+            started.append(True)
+            await asyncio.Event().wait()
+
+    tasks = [asyncio.create_task(hang()) for _ in range(40)]
+    for _ in range(400):
+        await asyncio.sleep(0)
+    assert len(started) == at_once
+    # AND hanging work does not block the other queue
+    async with queue.take(MANY_NODES, not is_urgent):
+        for task in tasks:
+            task.cancel()
+    await asyncio.wait(tasks)
 
 
 @pytest.mark.parametrize("is_failing", [False, True])
 async def test_only_a_first_list_that_arrives_holds_other_work(is_failing: bool) -> None:
-    engine, queue = ScriptedEngine(ManualClock(), manager=False), Mock(turns.Turns)
+    engine, queue = ScriptedEngine(ManualClock(), manager=False), Mock(wraps=turns.Turns())
     if is_failing:
         engine.fails["list container"] = ApiError("broken", status=500)
     feed = Feed(engine, Store(), clock=engine.clock, primary=False, turns=queue)

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Callable
+from types import SimpleNamespace
 from typing import Any, cast
 
 import pytest
 
 from backends.model import EMPTY, Changes, Key, Kind
 from backends.nodes.cluster_api import Cluster
-from tui.views.bridge import BURST, DEBOUNCE, FLOOD, INTERVAL, KEY_PAUSE, STORM_INTERVAL, Bridge, Frame
+from backends.util.keys import KEYS, TYPING
+from tui.views.bridge import BURST, DEBOUNCE, FLOOD, INTERVAL, NODE_INTERVAL, STORM_INTERVAL, Bridge, Frame
 from tui.views.render import RenderContext
 
 
@@ -72,10 +74,11 @@ class Harness:
     def __init__(self, loop: Loop) -> None:
         self.loop, self.cluster = loop, FakeCluster()
         self.frames: list[tuple[float, Frame]] = []
+        self.ticks: list[float] = []
         self.bridge = Bridge(
             cast(Cluster, self.cluster),
             lambda frame: self.frames.append((loop.now, frame)),
-            lambda now: False,
+            lambda now: self.ticks.append(now) or True,
             get_context=lambda: RenderContext(EMPTY, loop.now),
         )
         self.bridge.start()
@@ -90,6 +93,7 @@ class Harness:
 def harness(monkeypatch: pytest.MonkeyPatch) -> Harness:
     loop = Loop()
     monkeypatch.setattr("tui.views.bridge.asyncio.get_running_loop", lambda: loop)
+    monkeypatch.setattr("backends.util.keys.time", SimpleNamespace(monotonic=loop.time))
     return Harness(loop)
 
 
@@ -192,10 +196,43 @@ def test_costly_frames_wait_for_a_pause_in_the_keys(harness: Harness, monkeypatc
     monkeypatch.setattr("tui.views.bridge.LARGE", large)
     monkeypatch.setattr("tui.views.bridge.time.thread_time", lambda: 0.02 * len(harness.frames))
     for _ in range(1000):
-        harness.bridge.on_key()
+        KEYS.on_drawn()
         harness.change()
         harness.loop.advance(0.01)
     assert len(harness.frames) in frames
     # WHEN the key is released, THEN the last changes follow
-    harness.loop.advance(KEY_PAUSE)
+    harness.loop.advance(TYPING)
     assert not harness.bridge._pending
+
+
+def make_costly(harness: Harness, monkeypatch) -> None:
+    monkeypatch.setattr("tui.views.bridge.LARGE", -1)
+    monkeypatch.setattr("tui.views.bridge.time.thread_time", lambda: 0.2 * len(harness.frames))
+    for _ in range(3):
+        harness.loop.advance(5.0)
+        harness.change()
+        harness.loop.advance(2 * DEBOUNCE)
+
+
+@pytest.mark.parametrize(
+    ("keys", "is_shown"), [({Key(Kind.NODE, "w")}, True), (set(), False)], ids=["changed", "listed"]
+)
+def test_a_changed_node_does_not_wait_for_the_next_costly_frame(harness: Harness, monkeypatch, keys, is_shown) -> None:
+    make_costly(harness, monkeypatch)
+    harness.change()
+    harness.cluster.notify(Changes(frozenset(keys), frozenset({Kind.NODE})))
+    harness.loop.advance(NODE_INTERVAL)
+    assert len(harness.frames) == 3 + is_shown
+
+
+def test_ages_and_costly_frames_delay_the_same_keys(harness: Harness, monkeypatch) -> None:
+    make_costly(harness, monkeypatch)
+    harness.frames.clear()
+    harness.ticks.clear()
+    for _ in range(300):
+        KEYS.on_drawn()
+        harness.change()
+        harness.loop.advance(0.05)
+    assert len(harness.frames) >= 4
+    assert {at for at, _ in harness.frames} <= set(harness.ticks)
+    assert len(harness.ticks) == 5

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, cast
@@ -24,6 +25,7 @@ from backends.model.node_reports import (
 from backends.nodes.metrics import collectors
 from backends.nodes.metrics.collectors import Collectors
 from backends.state.store import Store
+from backends.util import keys
 from backends.util.errors import ApiError, Disconnected, Unreachable
 
 
@@ -136,20 +138,21 @@ async def test_newly_connected_node_is_started_after_a_delay(monkeypatch: pytest
 
 
 async def test_key_presses_delay_metrics_up_to_a_limit(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(collectors, "_KEY_DELAY", 60.0)
-    monkeypatch.setattr(collectors, "_MAX_DELAY", 0.3)
+    monkeypatch.setattr(keys, "TYPING", 60.0)
+    monkeypatch.setattr(keys, "LONG_JOB_INTERVAL", 0.3)
     nodes = Nodes()
     pool = nodes.collectors()
     pool.watch(Interest(load=True))
     await until(lambda: len(nodes.started) == 2)
-    started_at = asyncio.get_running_loop().time()
-    pool.on_key()
+    started_at, published = time.monotonic(), []
+    nodes.store.subscribe(lambda changes: changes.load and published.append(time.monotonic()))
+    keys.KEYS.on_drawn()
     program = nodes.started[""]
     program.send(hello=Hello("python"))
     program.send(load=load_report(1.0, 0))
     program.send(load=load_report(2.0, 500_000_000))
     await until(lambda: nodes.store.snapshot.load)
-    assert asyncio.get_running_loop().time() - started_at >= 0.3
+    assert published[0] >= ((started_at + collectors._FIRST_DELAY) // 0.3 + 1) * 0.3
     await pool.aclose()
 
 
