@@ -21,7 +21,7 @@ from backends.nodes.relay.provider import RelayProvider
 from backends.nodes.ssh_provider import Machines
 from backends.state.feed.queries import MANY_NODES
 from backends.state.relations import node_of
-from backends.util.errors import BackendError, Unreachable
+from backends.util.errors import BackendError, NoResponse, Unreachable
 
 if TYPE_CHECKING:
     from backends.model.access.questions import Question, Questions
@@ -349,7 +349,7 @@ class SwarmCluster(EngineCluster):
                 if self._is_pending(node_id):
                     continue  # the user may take hours; callers cancel if they do not want to wait
                 hint = "Check that it is up and reachable, then try again."
-                raise Unreachable(f"{name} has not responded yet.", hint=hint, nodes=(name,)) from None
+                raise NoResponse(f"{name} has not responded yet.", hint=hint, nodes=(name,)) from None
         link = self.snapshot.links.get(node_id)
         if link is not None and link.state is not LinkState.LIVE:
             raise Unreachable(f"{name}: {link.problem}", hint=link.hint, nodes=(name,))

@@ -58,6 +58,10 @@ class Unreachable(BackendError):
     """No engine responds at the endpoint: missing socket, connection refused, DNS or TLS failure."""
 
 
+class NoResponse(Unreachable):
+    """The attempt to connect is still running."""
+
+
 class BadAddress(Unreachable):
     """The engine's address is invalid: for example, it lacks a host or names an unknown docker context.
 

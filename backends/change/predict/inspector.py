@@ -24,7 +24,7 @@ from backends.nodes.cluster_api import Cluster
 from backends.nodes.unprompted import unprompted_engine
 from backends.state.data.mounts import named_mounts
 from backends.state.data.uses import SERVICES
-from backends.util.errors import ApiError, BackendError, NotFound, Unreachable
+from backends.util.errors import ApiError, BackendError, NoResponse, NotFound, Unreachable
 
 EngineOf = Callable[[str], Awaitable[Lookup]]
 """A function that connects to a node's engine, given the node ID. Raises ``BackendError`` or ``TimeoutError``."""
@@ -40,14 +40,8 @@ NODE_TIMEOUT = 5.0
 async def engine_in_time(cluster: Cluster, node_id: str) -> Lookup:
     """The ``EngineOf`` for a cluster. Waits longer if the relay service may have to start."""
     relay = cluster.nodes.relay_service if cluster.nodes else None
-    started = time.monotonic()
-    try:
-        async with asyncio.timeout(max(NODE_TIMEOUT, relay.start_limit if relay and relay.automatic else 0.0)):
-            return await unprompted_engine(cluster, node_id)
-    except Unreachable as error:
-        if time.monotonic() - started > NODE_TIMEOUT:  # the cluster's own limit may be the shorter one
-            raise TimeoutError from error
-        raise
+    async with asyncio.timeout(max(NODE_TIMEOUT, relay.start_limit if relay and relay.automatic else 0.0)):
+        return await unprompted_engine(cluster, node_id)
 
 
 def _tasks_path(service: str) -> str:
@@ -182,7 +176,7 @@ class Inspector:
     def _noting_silence(self, node_id: str) -> Iterator[None]:
         try:
             yield
-        except TimeoutError:
+        except (TimeoutError, NoResponse):
             self._timed_out.add(node_id)
             raise Unreachable("The node did not respond in time.") from None
 

@@ -12,7 +12,7 @@ from backends.change.predict.inspector import Inspector, engine_in_time
 from backends.change.predict.node_queries import query_nodes
 from backends.model import Node, Snapshot
 from backends.model.access.relay_service import RelayPolicy
-from backends.util.errors import Unreachable
+from backends.util.errors import NoResponse, Unreachable
 
 
 @pytest.mark.parametrize(
@@ -42,13 +42,11 @@ async def test_only_the_start_of_the_relay_gets_more_time(automatic, responds, e
     assert inspector.is_silent("w") == (not expected)
 
 
-@pytest.mark.parametrize(("limit", "is_silent"), [(0.01, True), (20.0, False)], ids=["hangs", "refuses"])
-async def test_a_node_that_the_cluster_gives_up_on_late_counts_as_silent(limit, is_silent, monkeypatch) -> None:
+@pytest.mark.parametrize(("error", "is_silent"), [(NoResponse, True), (Unreachable, False)], ids=["hangs", "refuses"])
+async def test_a_node_that_the_cluster_gives_up_on_counts_as_silent(error, is_silent, monkeypatch) -> None:
     async def unprompted_engine(*_):
-        await asyncio.sleep(0.02)
-        raise Unreachable("w has not responded yet.")
+        raise error("w is not connected.")
 
-    monkeypatch.setattr("backends.change.predict.inspector.NODE_TIMEOUT", limit)
     monkeypatch.setattr("backends.change.predict.inspector.unprompted_engine", unprompted_engine)
     cluster = Mock(nodes=Mock(relay_service=Mock(automatic=True, start_limit=30.0)))
     snapshot = Snapshot(nodes={"w": Node(id="w", state="ready")})
