@@ -20,7 +20,6 @@ from backends.state.evaluation import services_health
 from backends.state.event_times import leader_of
 from backends.state.findings import Finding, findings
 from backends.state.relations import relations
-from backends.state.service_health import FAILURE_WINDOW
 from backends.state.severity import Severity
 
 #: Seconds an alarm must stay resolved before it can fire again, so that a flapping alarm fires once.
@@ -184,6 +183,11 @@ class Alarms:
         """
         return (*self.past, *(alarm for alarm in self.current.values() if alarm.listed))
 
+    def first_seen(self, finding: Finding) -> float | None:
+        """Returns the time since which a finding's alarm has been open, if it has one."""
+        alarms = (self.current.get((rule.id, finding.key.id)) for rule in self.rules if rule.check == finding.check)
+        return next((alarm.since for alarm in alarms if alarm is not None and alarm.resolved_at is None), None)
+
     def rule_of(self, alarm: Alarm) -> Rule:
         return next(rule for rule in self.rules if rule.id == alarm.rule)
 
@@ -345,7 +349,7 @@ def _from_findings(
             preexisting = True
         if finding.check == "data" and (finding.since or now) < first_read[""]:  # the evidence may be read much later
             preexisting = True
-        started = (finding.since or _oldest_failure(finding.key, snapshot, now)) if preexisting else now
+        started = (finding.since or finding.began_before) if preexisting else now
         yield Alarm(
             rule=rule.id,
             subject_id=finding.key.id,
@@ -358,13 +362,6 @@ def _from_findings(
             start_unknown=preexisting and finding.since is None,
             preexisting=preexisting,
         )
-
-
-def _oldest_failure(key: Key, snapshot: Snapshot, now: float) -> float | None:
-    """Estimates when a service began failing, from its task failures in the last ``FAILURE_WINDOW`` seconds."""
-    tasks = relations(snapshot).tasks_of(key.id)
-    failed = [task.since for task in tasks if task.failed and task.since and now - task.since < FAILURE_WINDOW]
-    return min(failed, default=None)
 
 
 def _oom_alarm(event: Event, snapshot: Snapshot, first_read: float, now: float) -> Alarm:

@@ -62,6 +62,8 @@ class Finding(Struct, frozen=True):
     """The part of a long ``message`` that a one-line report shows. For a service, it adds to the replica count."""
     cause: str = ""
     """The sentence of ``why``, once the service has been diagnosed."""
+    began_before: float | None = None
+    """If ``since`` is unknown, the earliest time at which the problem is known to have existed."""
 
     @property
     def kind(self) -> Kind:
@@ -287,6 +289,7 @@ def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: flo
             hint,
             brief if h.shown[0] >= h.shown[1] else "",
             service_cause(s, id, now) if s.diagnoses else "",
+            h.began_before,
         )
 
 

@@ -65,6 +65,8 @@ class ServiceHealth(Struct, frozen=True):
     """Time at which the service entered its current state. If the state is ``starting``, the time at which one of its
     tasks last changed state.
     """
+    began_before: float | None = None
+    """If ``since`` is unknown because Swarm has dropped the first failures, the time of the oldest one left."""
     slots: tuple[SlotHealth, ...] = ()
     until: float | None = None
     """Time at which this result must be recomputed even without new input, e.g. when a failure becomes too old to
@@ -282,6 +284,7 @@ def _troubled(
     if state == "failing":
         # If older failures were dropped, the oldest remaining one is not the first, and changes with each new failure.
         since = None if base.at_least else min(failed_at, default=None)
+        base = replace(base, began_before=None if since else min(failed_at, default=task.since))
         error = error or ("" if is_checked or task.state != "complete" or task.interrupted else EXIT_LOOP_FIX)
         if not service.is_job:
             count += (" runs" if base.running == 1 else " run") + " again" * (base.running >= base.desired)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from backends.operations.port_forwards import Forwards
+    from backends.state.findings import Finding
     from tui.app.alarms import AlarmWatcher
     from tui.app.dock.dock import Dock
     from tui.app.reaching import NodeReach
@@ -65,6 +66,9 @@ class Parts:
             self.existing_alarms = RecordedAlarms(self._workspace)
         self.existing_alarms = self.existing_alarms or AlarmWatcher(self._workspace)
         return self.existing_alarms
+
+    def first_seen(self, finding: Finding) -> float | None:
+        return self.existing_alarms.state.first_seen(finding) if self.existing_alarms else None
 
     @property
     def forwards(self) -> Forwards:

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from backends.change.stack.drift import StackDrift
     from backends.model.access.questions import Question
     from backends.model.access.status import NodeAccessStatus
+    from backends.state.findings import Finding
     from backends.state.traffic.flow import Traffic
 
 
@@ -49,6 +50,8 @@ class RenderContext:
     """Open SSH prompts, each with the number of logins waiting on it."""
     history: Callable[[str], Sequence[Load]] = lambda _: ()
     """Returns the recent resource usage samples of a node or container, given its node ID or short container ID."""
+    first_seen: Callable[[Finding], float | None] = lambda _: None
+    """Returns the time since which this session has known of a problem."""
     joining: tuple[str, ...] = ()
     """Hosts that are still joining the swarm."""
     is_maintenance_paused: Callable[[], bool] = bool

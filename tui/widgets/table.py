@@ -92,6 +92,8 @@ class ResourceTable(Scrolled, can_focus=True):
     ) -> None:
         super().__init__(id=id)
         self._clock = clock
+        self.counts_below = False
+        """Whether scrolling posts ``Counted``, for a title that shows ``below``."""
         self._look = TableLook()
         self._explain: Callable[[Iterable[Any], RenderContext], str] = lambda rows, ctx: ""
         """Callback that returns a hint, such as the values a field can have, to show if no row matches the filter."""
@@ -105,8 +107,8 @@ class ResourceTable(Scrolled, can_focus=True):
         """The time at which the cursor last moved to another row without the user moving it."""
         self._fits = (0, 0, False)
         """The (width, height, wide mode) for which the table was last laid out."""
-        self._posted: tuple[Key | None, int, int, int] = (None, 0, 0, 0)
-        """The (cursor key, shown count, total count, mark count) last reported in messages."""
+        self._posted: tuple[Key | None, int, int, int, int] = (None, 0, 0, 0, 0)
+        """The (cursor key, shown count, total count, mark count, rows below) last reported in messages."""
         self._highlight_timer: Timer | None = None
         self._settle_timer: Timer | None = None
         self._set_layout(TableLayout(spec, location))
@@ -323,6 +325,12 @@ class ResourceTable(Scrolled, can_focus=True):
     def shown(self) -> int:
         """The number of rows left after the filter and the "only rows with problems" toggle are applied."""
         return len(self._table.model.matches)
+
+    @property
+    def below(self) -> int:
+        """The number of rows under the bottom of the table, if ``counts_below`` is set."""
+        visible = self._table.visible() if self.counts_below else None
+        return len(self._table.model.order) - visible.stop if visible else 0
 
     @property
     def total(self) -> int:
@@ -630,7 +638,7 @@ class ResourceTable(Scrolled, can_focus=True):
 
     def _post_changes(self) -> None:
         model, before = self._table.model, self._posted
-        now = (model.cursor, len(model.matches), len(model.rows), len(model.marks))
+        now = (model.cursor, len(model.matches), len(model.rows), len(model.marks), self.below)
         if now == before or not self.is_running:
             return
         self._posted = now

@@ -557,7 +557,9 @@ class TableLayout:
                 lines.append(((bar, (shift[1:], ""), *line), base))
             out += lines[first_line - self.row_lines.start(index) :] if not out else lines
         if out and (heading := self._pinned_heading()):
-            above = f"  {plural(self.visible().start - model.index(heading), 'more row')} above"
+            top, group = self.visible().start, model.groups[heading]
+            count = top - model.index(heading)
+            above = f"  {plural(count, 'more row' if count < group.stop - group.start else 'row')} above"
             out[0] = (
                 cut_line((*self._block(heading, clock).plain_line, (above, "muted")), self.width - rows.RIGHT),
                 "",

@@ -174,9 +174,9 @@ class Collectors:
 
     async def aclose(self) -> None:
         self._unsubscribe()
-        for pending in filter(None, (self._publish_timer, self._publisher, self._sync_timer)):
-            pending.cancel()
-        for task in self._tasks.values():
+        for timer in filter(None, (self._publish_timer, self._sync_timer)):
+            timer.cancel()
+        for task in filter(None, (self._publisher, *self._tasks.values())):
             task.cancel()
         if self._tasks:
             await asyncio.wait(self._tasks.values(), timeout=1.0)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 from msgspec.structs import replace
 
+from backends.history.timeline.past import EVENTS
 from backends.model import Key
 from backends.util.wording import listing
 from tui.text import hints
@@ -85,9 +86,11 @@ class Recap(Struct, frozen=True):
         shortened if it exceeds ``cells``.
         """
         total = len(self.incidents)
-        part, sources = "" if shown >= total else f"{shown} of ", sorted({gap.source for gap in self.timeline.gaps})
+        part = "" if shown >= total else f"{shown} of "
+        sources = sorted({gap.source for gap in self.timeline.gaps}, key=lambda source: (source != EVENTS, source))
         hint = hints.keys((key, "timeline") if key else (":timeline", "details"))
-        notes = (f"; gaps in {listing(sources)}", "; history has gaps", "; gaps in data") if sources else ("",)
+        named = listing(sources), f"{sources[0]} +{len(sources) - 1}" if sources[1:] else "data", "data"
+        notes = [f"; gaps in {names}" for names in named] if sources else [""]
         texts = (f"{part}{count}{note}" for note in notes for count in (plural(total, "incident"), total))
         shortest = f"{part}{total}{'+' * bool(sources)}"
         text = next((text for text in texts if len(text) + 3 + line_width(hint) <= cells), shortest)

@@ -17,7 +17,7 @@ from tui.text.symbols import health_state
 from tui.views.details.container import container_detail
 from tui.views.details.network.network import network_detail
 from tui.views.details.node import node_detail
-from tui.views.details.service import health, service_detail
+from tui.views.details.service import service_detail
 from tui.views.details.sheet import spaced
 from tui.views.locations import Location
 from tui.views.render import Detail, RenderContext
@@ -27,6 +27,8 @@ from tui.views.tables.spec import Column, TableSpec
 
 #: Minimum width at which a problem gets a second sentence.
 _ROOMY = 100
+#: Seconds for which a problem must have been seen before that is shown as its duration.
+_WORTH_TELLING = 60.0
 
 
 class FindingRow(Value, frozen=True, kw_only=True):
@@ -68,13 +70,13 @@ def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> Itera
 def _since(row: FindingRow, ctx: RenderContext) -> Line:
     """Formats when a detected problem began, such as ``since 14:32``. Older problems show a date or a year.
 
-    If Swarm has dropped a service's first failures, the oldest one left gives a lower bound, such as ``for >2m``.
+    If that is unknown, it gives a lower bound, such as ``for >2m``.
     """
     f = row.finding
-    if f.since is None and f.state == "failing" and (service := ctx.snapshot.services.get(f.key.id)):
-        h = health(service, ctx)
-        failures = (at for slot in h.slots if slot.problem is h.problem for at in slot.failed_at)
-        elapsed = age(min(failures, default=h.culprit.since if h.culprit else None), ctx.now)
+    if f.since is None:
+        seen = ctx.first_seen(f)
+        known = (f.began_before, seen if seen and ctx.now - seen >= _WORTH_TELLING else None)
+        elapsed = age(min(filter(None, known), default=None), ctx.now)
         return ((elapsed and f"for >{elapsed}", "muted"),)
     when = clock(f.since, ctx.now)
     when = when[:5] if when[2:3] == ":" else when[:4] if when[:4].isdigit() else when[:6]
@@ -96,16 +98,14 @@ def _under(row: FindingRow, ctx: RenderContext, cells: int, *, is_selected: bool
     return rows + (keys if is_selected else [*advice, *[()] * len(keys)][: len(keys)])
 
 
-def problem_counts(ctx: RenderContext, shown: int, total: int) -> Line:
+def problem_counts(ctx: RenderContext, shown: int, total: int, below: int = 0) -> Line:
     """Formats the right end of the title: ``2 findings, 3 outside the scope``."""
     snapshot, scope = ctx.snapshot, ctx.stack_scope
     outside = sum(not in_scope(snapshot, f.key, scope) for f in findings(snapshot, snapshot.taken)) if scope else 0
     total -= outside
     number = ("" if shown == total else f"{shown:,} of ") + plural(total, "finding")
-    return (
-        (number, ""),
-        (f", {outside:,} outside the scope", "warn") if outside else ("   worst first" * bool(total), "muted"),
-    )
+    note = f"   {below:,} more below" if below else "   worst first" * bool(total)
+    return (number, ""), (f", {outside:,} outside the scope", "warn") if outside else (note, "muted")
 
 
 def suggestion_line(finding: Finding, ctx: RenderContext) -> Line:

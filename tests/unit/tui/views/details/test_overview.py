@@ -7,13 +7,15 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from backends.model import EngineInfo, Snapshot, SwarmMembership
+from backends.model import EngineInfo, Key, Kind, Snapshot, SwarmMembership
+from backends.state.alarms import Alarm, Alarms
+from backends.state.findings import Finding
 from tests.unit.tui.views.tables.tables_world import ENGINE, NOW, bare, hostile, render_context, world
 from tui.text.fit import line_width, wrap
 from tui.text.span import joined, plain
 from tui.views.locations import Location
 from tui.views.overview.overview import overview
-from tui.views.tables.findings import FINDINGS, problem_counts
+from tui.views.tables.findings import FINDINGS, FindingRow, problem_counts
 from tui.widgets.rows import lines_needed, place_columns, under_lines
 
 LOCATION = Location("overview")
@@ -160,3 +162,15 @@ def test_failing_service_with_a_cut_history_shows_a_lower_bound() -> None:
     # THEN the start stays unknown to scripts, and the list counts from the oldest failure
     assert row.finding.since is None
     assert plain(FINDINGS.columns[-1].cell(row, render_context(snapshot))) == "for >7m"
+    # AND the bound does not shrink when Swarm drops that failure
+    earlier = replace(render_context(snapshot), first_seen=lambda _: NOW - 1000)
+    assert plain(FINDINGS.columns[-1].cell(row, earlier)) == "for >16m"
+
+
+@pytest.mark.parametrize(("seconds", "text"), [(None, ""), (59, ""), (130, "for >2m")])
+def test_a_problem_without_a_start_counts_from_its_alarm(seconds, text) -> None:
+    finding = Finding("health", Key(Kind.CONTAINER, "c"), "web", "err", "unhealthy", "")
+    alarm = Alarm(rule="unhealthy", subject_id="c", key=finding.key, name="web", severity="err", reason="", since=0)
+    alarms = Alarms(current={alarm.id: replace(alarm, since=NOW - seconds)} if seconds else {})
+    ctx = replace(render_context(), first_seen=alarms.first_seen)
+    assert plain(FINDINGS.columns[-1].cell(FindingRow(key=finding.key, position=0, finding=finding), ctx)) == text
