@@ -89,9 +89,9 @@ def pytest_collection_finish() -> None:
 @pytest.fixture(autouse=True)
 def _no_recent_key() -> None:
     """An earlier test's last key would delay this test's background work."""
-    from backends.util.keys import KEYS
+    from backends.util.keys import TYPING
 
-    KEYS.__init__()
+    TYPING.__init__()
 
 
 @pytest.fixture(autouse=True)

@@ -11,7 +11,7 @@ from backends.model import Key, Kind, LinkState
 from backends.nodes.cluster_api import Cluster
 from backends.state.evaluation import services_health
 from backends.state.known_causes import symptoms, troubled_services
-from backends.util.keys import KEYS
+from backends.util.keys import TYPING
 
 #: At most this many services are diagnosed at once, followed by a pause in seconds.
 BATCH, PAUSE = 8, 1.0
@@ -32,7 +32,7 @@ class CauseReader:
         try:
             while True:
                 await asyncio.sleep(PAUSE)
-                await KEYS.before_long_job()
+                await TYPING.before_long_job()
                 changed.clear()
                 if ids := self.take_due(now := self._cluster.clock()):
                     try:

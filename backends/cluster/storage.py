@@ -20,7 +20,7 @@ from backends.state.fresh_tasks import fetch_tasks
 from backends.state.store import Store
 from backends.util import quoting
 from backends.util.errors import BackendError
-from backends.util.keys import KEYS
+from backends.util.keys import TYPING
 
 #: Seconds between the looks of ``watch_data``, and after which it reads the same thing again.
 _PAUSE, _MAX_AGE = 2.0, 120.0
@@ -95,7 +95,7 @@ async def watch_data(cluster: Cluster) -> None:
     read: dict[tuple[str, str], float] = {}
     while True:
         await asyncio.sleep(_PAUSE)
-        await KEYS.before_long_job()
+        await TYPING.before_long_job()
         s, now = cluster.snapshot, cluster.clock()
         if s.link.state is not LinkState.LIVE or s.manager_problem or not (writers := with_data(s)):
             continue

@@ -184,9 +184,9 @@ class Alarms:
         return (*self.past, *(alarm for alarm in self.current.values() if alarm.listed))
 
     def first_seen(self, finding: Finding) -> float | None:
-        """Returns the time since which a finding's alarm has been open, if it has one."""
+        """Returns the time since which a finding's alarm has been open without interruption, if known."""
         alarms = (self.current.get((rule.id, finding.key.id)) for rule in self.rules if rule.check == finding.check)
-        return next((alarm.since for alarm in alarms if alarm is not None and alarm.resolved_at is None), None)
+        return next((alarm.since for alarm in alarms if alarm and alarm.resolved_at is None and alarm.times == 1), None)
 
     def rule_of(self, alarm: Alarm) -> Rule:
         return next(rule for rule in self.rules if rule.id == alarm.rule)

@@ -59,7 +59,7 @@ class Unreachable(BackendError):
 
 
 class NoResponse(Unreachable):
-    """The attempt to connect is still running."""
+    """The wait for a node's connection has timed out, although the attempt goes on."""
 
 
 class BadAddress(Unreachable):

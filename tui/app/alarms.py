@@ -22,7 +22,7 @@ from backends.model import Changes, Key, Kind, LinkState
 from backends.model.api import Interest
 from backends.state.alarms import CHANNELS, Alarm, Alarms, advance
 from backends.util import folders
-from backends.util.keys import KEYS
+from backends.util.keys import TYPING
 from backends.util.wording import listing
 from tui.config.saving import mute_alarm
 from tui.terminal.notice import notification_sequence
@@ -101,7 +101,7 @@ class AlarmWatcher:
         self._next = loop.call_later(seconds, self._check_between_keys, loop.time() + seconds)
 
     def _check_between_keys(self, due: float) -> None:
-        if not self._is_behind and (delay := KEYS.long_job_delay(due)):
+        if not self._is_behind and (delay := TYPING.long_job_delay(due)):
             self._next = asyncio.get_running_loop().call_later(delay, self._check_between_keys, due)
         else:
             self.check()

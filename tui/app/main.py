@@ -9,7 +9,7 @@ from textual.app import ComposeResult
 from textual.widget import Widget
 
 from backends.util import own_container
-from backends.util.keys import KEYS
+from backends.util.keys import TYPING
 from tui.actions.keys.input_guard import InputGuard
 from tui.actions.keys.keymap import Keymap
 from tui.actions.keys.names import display
@@ -154,7 +154,7 @@ class MainScreen(SteadyScreen):
         if typed:
             self.update_raw_keys()
             paint_now(self)
-            KEYS.on_drawn()
+            TYPING.on_key_drawn()
 
     def update_raw_keys(self) -> None:
         """Turns off Textual's key parsing while a shell has the focus, so that the shell gets its input unchanged."""

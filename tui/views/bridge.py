@@ -25,7 +25,7 @@ from msgspec import Struct
 from backends.model import Changes, Kind
 from backends.nodes.cluster_api import Cluster
 from backends.state.feed.listening import STEADY_RATE
-from backends.util.keys import KEYS
+from backends.util.keys import TYPING
 from tui.views.render import RenderContext
 
 _log = logging.getLogger(__name__)
@@ -42,9 +42,11 @@ STEADY_INTERVAL = 1 / 3
 #: seconds, and displayed ages are updated at the slowest rate.
 STORM_RATE, STORM_INTERVAL = 600, 2.0
 #: With more than ``LARGE`` services, tasks and containers, frames are ``COST_FACTOR`` times their CPU time apart.
+#: The maximum is below ``LONG_JOB_INTERVAL``, so that typing delays no frame by a whole interval.
 LARGE, COST_FACTOR, MAX_COST_INTERVAL = 3000, 20, 2.5
-#: There, a change of a node waits for at most this many seconds after the last frame.
-NODE_INTERVAL = 0.5
+#: There, a frame is due ``NODE_INTERVAL`` seconds after the last if a node has changed. It is also due once a burst of
+#: ``BURST_CHANGES`` has been over for ``BURST_END`` seconds, as when the last node has listed its containers.
+NODE_INTERVAL, BURST_CHANGES, BURST_END = 0.5, 20, 0.3
 #: Work that takes this many seconds waits for a pause in the keys.
 COSTLY = 0.015
 #: Seconds to wait after a first change for related ones.
@@ -108,6 +110,7 @@ class Bridge:
         """
         self._next: asyncio.TimerHandle | None = None
         self._due = 0.0
+        self._burst_end: asyncio.TimerHandle | None = None
         self._tick_next: asyncio.TimerHandle | None = None
         self._tick_delay = TICK
         self._paused = False
@@ -126,7 +129,7 @@ class Bridge:
         if self._unsubscribe is not None:
             self._unsubscribe()
             self._unsubscribe = None
-        for handle in (self._next, self._tick_next):
+        for handle in (self._next, self._burst_end, self._tick_next):
             if handle is not None:
                 handle.cancel()
         self._next = self._tick_next = None
@@ -144,7 +147,7 @@ class Bridge:
         self.flush(whole=True)
 
     def _delay_for_keys(self, due: float) -> float:
-        return KEYS.long_job_delay(due) if max(self._costs) > COSTLY else 0.0
+        return TYPING.long_job_delay(due) if max(self._costs) > COSTLY else 0.0
 
     def _flush_between_keys(self) -> None:
         if delay := self._delay_for_keys(self._due):
@@ -197,10 +200,19 @@ class Bridge:
             due = max(due, self._flushed + STORM_INTERVAL)
         if any(self._costs) and Kind.NODE in changes.kinds and any(key.kind is Kind.NODE for key in changes.keys):
             due = self._next_allowed = min(due, max(self._flushed + NODE_INTERVAL, loop.time() + DEBOUNCE))
+        if any(self._costs) and len(self._pending) >= BURST_CHANGES and due > (end := loop.time() + BURST_END):
+            if self._burst_end is not None:
+                self._burst_end.cancel()
+            self._burst_end = loop.call_at(end, self._on_burst_end)
         if self._next is None or due < self._due:
             if self._next is not None:
                 self._next.cancel()
             self._next, self._due = loop.call_at(due, self._flush_between_keys), due
+
+    def _on_burst_end(self) -> None:
+        if len(self._pending) >= BURST_CHANGES and not TYPING.is_active:
+            self._next_allowed = 0.0
+            self.flush()
 
     def _schedule_tick(self) -> None:
         loop = asyncio.get_running_loop()

@@ -51,7 +51,7 @@ class RenderContext:
     history: Callable[[str], Sequence[Load]] = lambda _: ()
     """Returns the recent resource usage samples of a node or container, given its node ID or short container ID."""
     first_seen: Callable[[Finding], float | None] = lambda _: None
-    """Returns the time since which this session has known of a problem."""
+    """Returns the earliest time at which a problem's alarm shows that it existed."""
     joining: tuple[str, ...] = ()
     """Hosts that are still joining the swarm."""
     is_maintenance_paused: Callable[[], bool] = bool

@@ -17,7 +17,7 @@ from typing import Any, Generic, TypeVar, Union, get_args, get_origin
 import msgspec
 
 from backends.util.errors import BadResponse
-from backends.util.keys import KEYS
+from backends.util.keys import TYPING
 
 
 class Wire(msgspec.Struct, gc=False):
@@ -151,7 +151,7 @@ class ListDecoder(Generic[_W]):
                 ) from None
             parts = [msgspec.Raw(msgspec.json.encode(item)) for item in loaded]
         for part in parts or ():
-            KEYS.before_step_on_thread()
+            TYPING.before_step_on_thread()
             try:
                 decoded = self._item_decoder.decode(part)
             except BadResponse:

@@ -41,7 +41,7 @@ from backends.state.relations import relations
 from backends.state.traffic.connections import ConnectionTable
 from backends.state.traffic.names import ReverseDnsCache
 from backends.util.errors import BackendError, TimedOut, Unreachable
-from backends.util.keys import KEYS
+from backends.util.keys import TYPING
 
 if TYPE_CHECKING:
     from backends.state.store import Store
@@ -114,6 +114,7 @@ class Collectors:
         self._publish_timer: asyncio.TimerHandle | None = None
         self._sync_timer: asyncio.TimerHandle | None = None
         self._publisher: asyncio.Task[None] | None = None
+        """Started by ``_publish_timer``, which stays set meanwhile so that no second one starts."""
         self._unsubscribe = store.subscribe(self._changed)
 
     def watch(self, interest: Interest) -> None:
@@ -414,13 +415,13 @@ class Collectors:
         self._publisher = self._loop.create_task(self._publish(), name="publish metrics")
 
     async def _publish(self) -> None:
-        await KEYS.before_long_job()
+        await TYPING.before_long_job()
         new: dict[str, NodeLoad] = {}
         end = self._loop.time() + _SLICE
         while self._new:  # each report is freed as soon as it is computed
             if self._loop.time() > end:
                 await asyncio.sleep(YIELD_DELAY)
-                await KEYS.before_step()
+                await TYPING.before_step()
                 end = self._loop.time() + _SLICE
             node_id, load = self._new.popleft()
             try:

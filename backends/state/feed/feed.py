@@ -246,7 +246,7 @@ class Feed:
     async def _run_query(self, query: EngineQuery, broken: asyncio.Future[None]) -> None:
         try:
             is_urgent = self.schedule.is_urgent(query)
-            async with contextlib.nullcontext() if is_urgent else self._turns.take(self._engine_count(), is_urgent):
+            async with contextlib.nullcontext() if is_urgent else self._turns.take(self._engine_count(), False):
                 failure = await self._fetcher.fetch(query)
             if is_urgent and not self.schedule.is_urgent(query):  # a query that keeps failing must not hold the others
                 self._turns.hold()

@@ -40,7 +40,7 @@ from backends.util.errors import (
     Unreachable,
     WrongEngine,
 )
-from backends.util.keys import KEYS
+from backends.util.keys import TYPING
 
 if TYPE_CHECKING:
     from backends.state.feed.exits import ExitReader
@@ -176,10 +176,14 @@ class Fetcher:
         async with self._gate:
             limit = _SWARM_TIMEOUT + self._schedule.size_of(query.kind) / _MIN_RATE
             try:
-                async with clock_timeout(self._clock, limit, lambda: self._engine.request_stats.transfer_seconds):
+                async with clock_timeout(self._clock, limit, self._untimed_seconds):
                     await self._send(query)
             except TimeoutError as error:
                 raise TimedOut(f"The engine did not list its {query.kind.value}s in time.") from error
+
+    def _untimed_seconds(self) -> float:
+        """The engine is not to blame for a slow transfer, or for decoding and folding that wait for keys."""
+        return self._engine.request_stats.transfer_seconds + TYPING.reserved_seconds
 
     async def _send(self, query: EngineQuery) -> None:
         sent_at, at = self._clock.monotonic(), self.status.engine_time() - _MARGIN
@@ -270,7 +274,7 @@ class Fetcher:
                 if kind in (Kind.TASK, Kind.SERVICE):
                     services_health(folded.snapshot, self._clock.time())  # or the next frame evaluates them all
                 await self._clock.sleep(YIELD_DELAY)
-                await KEYS.before_step()
+                await TYPING.before_step()
             if self.status.node_id != node_id:
                 break  # the engine has joined or left a swarm: the rest is outdated
         return changed

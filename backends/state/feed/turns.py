@@ -5,10 +5,13 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
+from bisect import bisect
 from collections.abc import AsyncIterator
+from functools import partial
+from math import inf
 
 from backends.state.feed.queries import MANY_NODES
-from backends.util.keys import KEYS
+from backends.util.keys import POLL, TYPING
 
 #: Seconds within which an iteration of the event loop counts as idle.
 _IDLE_ITERATION = 0.0005
@@ -16,21 +19,23 @@ _IDLE_ITERATION = 0.0005
 _MAX_SKIPPED = {True: 4, False: 64}
 #: Seconds without urgent responses after which other work resumes.
 QUIET = 0.5
-#: While the user types, at most this many turns run at once. Otherwise, their responses arrive together.
-MAX_RUNNING = 4
-#: With ``_BACKLOG`` turns running, work that is not urgent starts ``_TRICKLE`` seconds apart. Some nodes may hang.
-_BACKLOG, _TRICKLE = 16, 0.1
+#: How many turns may run at once while the user types, and otherwise if they are not urgent. After a stall of the
+#: network, their responses arrive together.
+MAX_WHILE_TYPING, MAX_NOT_URGENT = 4, 16
+#: Seconds after which a turn no longer counts as running, since its node may hang.
+PATIENCE = 1.0
 
 
 class Turns:
-    """Lets one caller go ahead whenever the event loop is nearly idle.
+    """Lets one caller go ahead whenever the event loop is nearly idle, and few turns of the same urgency are running.
 
     A key needs several iterations of the loop, and each one would otherwise serve dozens of nodes.
     """
 
     def __init__(self) -> None:
         self._queues = {is_urgent: asyncio.Lock() for is_urgent in _MAX_SKIPPED}
-        self._running = dict.fromkeys(_MAX_SKIPPED, 0)
+        self._running: dict[bool, list[float]] = {is_urgent: [] for is_urgent in _MAX_SKIPPED}
+        """The start times of the running turns, oldest first."""
         self._held_until = 0.0
 
     def hold(self) -> None:
@@ -43,22 +48,27 @@ class Turns:
         if nodes >= MANY_NODES:
             async with self._queues[is_urgent]:
                 await self._wait(is_urgent)
-        self._running[is_urgent] += 1
+        self._running[is_urgent].append(started := time.monotonic())
         try:
             yield
         finally:
-            self._running[is_urgent] -= 1
+            self._running[is_urgent].remove(started)
 
     async def _wait(self, is_urgent: bool) -> None:
         until = time.monotonic()
         while not is_urgent and until < self._held_until:
             until = self._held_until
             await asyncio.sleep(until - time.monotonic())
-        if not is_urgent and self._running[is_urgent] >= _BACKLOG:
-            await asyncio.sleep(_TRICKLE)
         for _ in range(_MAX_SKIPPED[is_urgent]):
             started = time.perf_counter()
             await asyncio.sleep(0)
             if time.perf_counter() - started < _IDLE_ITERATION:
                 break
-        await KEYS.before_step(lambda: self._running[is_urgent] >= MAX_RUNNING)
+        for seconds in iter(partial(self._delay, is_urgent), 0.0):
+            await asyncio.sleep(seconds)
+
+    def _delay(self, is_urgent: bool) -> float:
+        running = self._running[is_urgent]
+        count = len(running) - bisect(running, time.monotonic() - PATIENCE)
+        limit = MAX_WHILE_TYPING if TYPING.is_active else inf if is_urgent else MAX_NOT_URGENT
+        return POLL if count >= limit else TYPING.step_delay()

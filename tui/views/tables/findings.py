@@ -105,7 +105,9 @@ def problem_counts(ctx: RenderContext, shown: int, total: int, below: int = 0) -
     total -= outside
     number = ("" if shown == total else f"{shown:,} of ") + plural(total, "finding")
     note = f"   {below:,} more below" if below else "   worst first" * bool(total)
-    return (number, ""), (f", {outside:,} outside the scope", "warn") if outside else (note, "muted")
+    if outside:
+        return (number + f", {below:,} below" * bool(below), ""), (f", {outside:,} outside the scope", "warn")
+    return (number, ""), (note, "muted")
 
 
 def suggestion_line(finding: Finding, ctx: RenderContext) -> Line:

@@ -139,14 +139,16 @@ async def test_other_work_waits_while_urgent_responses_keep_arriving(monkeypatch
 
 
 @pytest.mark.parametrize(
-    ("is_typing", "is_urgent", "at_once"), [(True, True, turns.MAX_RUNNING), (False, False, 16), (False, True, 40)]
+    ("is_typing", "is_urgent", "at_once"),
+    [(True, True, turns.MAX_WHILE_TYPING), (False, False, turns.MAX_NOT_URGENT), (False, True, 40)],
 )
 async def test_few_turns_run_at_once_unless_the_user_waits_for_them(is_typing, is_urgent, at_once, monkeypatch) -> None:
-    monkeypatch.setattr(keys, "TYPING", 3600.0)
-    monkeypatch.setattr(turns, "_TRICKLE", 3600.0)
+    monkeypatch.setattr(keys, "PAUSE", 3600.0)
+    monkeypatch.setattr(turns, "PATIENCE", 3600.0)
+    monkeypatch.setattr(turns, "POLL", 1e-9)
     monkeypatch.setattr(turns, "_IDLE_ITERATION", 3600.0)
     if is_typing:
-        keys.KEYS.on_drawn()
+        keys.TYPING.on_key_drawn()
     queue, started = turns.Turns(), []
 
     async def hang() -> None:
@@ -160,8 +162,13 @@ async def test_few_turns_run_at_once_unless_the_user_waits_for_them(is_typing, i
     assert len(started) == at_once
     # AND hanging work does not block the other queue
     async with queue.take(MANY_NODES, not is_urgent):
-        for task in tasks:
-            task.cancel()
+        monkeypatch.setattr(turns, "PATIENCE", 0.0)
+    # AND it stops counting after a while
+    for _ in range(400):
+        await asyncio.sleep(0)
+    assert len(started) == len(tasks)
+    for task in tasks:
+        task.cancel()
     await asyncio.wait(tasks)
 
 
@@ -177,3 +184,18 @@ async def test_only_a_first_list_that_arrives_holds_other_work(is_failing: bool)
     await feed.aclose()
     assert sum(what == "list container" for _, what, _ in engine.calls) > 1
     assert queue.hold.call_count == (0 if is_failing else 1)
+
+
+@pytest.mark.parametrize("is_typing", [False, True])
+async def test_the_time_that_keys_take_is_not_blamed_on_the_manager(is_typing: bool) -> None:
+    engine, store = ScriptedEngine(ManualClock()), Store()
+    engine.hangs.add("list service")
+    feed = Feed(engine, store, clock=engine.clock, turns=turns.Turns())
+    feed.start()
+    for _ in range(15):
+        await engine.clock.advance(1)
+        keys.TYPING.reserved_seconds += is_typing * (1 - keys.STEP_SHARE)
+        if store.snapshot.manager_problem:
+            break
+    await feed.aclose()
+    assert bool(store.snapshot.manager_problem) != is_typing

@@ -11,8 +11,8 @@ import pytest
 
 from backends.model import EMPTY, Changes, Key, Kind
 from backends.nodes.cluster_api import Cluster
-from backends.util.keys import KEYS, TYPING
-from tui.views.bridge import BURST, DEBOUNCE, FLOOD, INTERVAL, NODE_INTERVAL, STORM_INTERVAL, Bridge, Frame
+from backends.util.keys import PAUSE, TYPING
+from tui.views.bridge import BURST, BURST_END, DEBOUNCE, FLOOD, INTERVAL, NODE_INTERVAL, STORM_INTERVAL, Bridge, Frame
 from tui.views.render import RenderContext
 
 
@@ -196,12 +196,12 @@ def test_costly_frames_wait_for_a_pause_in_the_keys(harness: Harness, monkeypatc
     monkeypatch.setattr("tui.views.bridge.LARGE", large)
     monkeypatch.setattr("tui.views.bridge.time.thread_time", lambda: 0.02 * len(harness.frames))
     for _ in range(1000):
-        KEYS.on_drawn()
+        TYPING.on_key_drawn()
         harness.change()
         harness.loop.advance(0.01)
     assert len(harness.frames) in frames
     # WHEN the key is released, THEN the last changes follow
-    harness.loop.advance(TYPING)
+    harness.loop.advance(PAUSE)
     assert not harness.bridge._pending
 
 
@@ -225,12 +225,23 @@ def test_a_changed_node_does_not_wait_for_the_next_costly_frame(harness: Harness
     assert len(harness.frames) == 3 + is_shown
 
 
+@pytest.mark.parametrize(("count", "is_shown"), [(100, True), (10, False)])
+def test_the_end_of_a_burst_is_shown_promptly(harness: Harness, monkeypatch, count, is_shown) -> None:
+    make_costly(harness, monkeypatch)
+    for _ in range(count):
+        harness.change()
+        harness.loop.advance(0.01)
+    assert len(harness.frames) == 3
+    harness.loop.advance(BURST_END)
+    assert len(harness.frames) == 3 + is_shown
+
+
 def test_ages_and_costly_frames_delay_the_same_keys(harness: Harness, monkeypatch) -> None:
     make_costly(harness, monkeypatch)
     harness.frames.clear()
     harness.ticks.clear()
     for _ in range(300):
-        KEYS.on_drawn()
+        TYPING.on_key_drawn()
         harness.change()
         harness.loop.advance(0.05)
     assert len(harness.frames) >= 4

@@ -10,7 +10,7 @@ from typing import Protocol
 from backends.model import Key
 from backends.state.findings import findings
 from backends.util.errors import BackendError
-from backends.util.keys import KEYS
+from backends.util.keys import TYPING
 from tui.actions.keys.input_guard import InputGuard
 from tui.screens.pages.timeline.reader import MAX_INTERVAL, TIME_SHARE, TimelineUi, readings, until_loaded
 from tui.views.details.timeline.axis import DEFAULT_SPAN, MAX_SPAN
@@ -71,6 +71,6 @@ async def follow_visit(ui: VisitUi, show: Callable[[Recap], None], is_shown: Cal
             seen = current if await read(started) else seen
             due = started + max(MAX_INTERVAL, (session.clock() - started) / TIME_SHARE)
         await asyncio.sleep(CHECK_INTERVAL)
-        await KEYS.before_long_job()
+        await TYPING.before_long_job()
         if ui.on_screen and ui.input_guard.count != keys:
             looked = started

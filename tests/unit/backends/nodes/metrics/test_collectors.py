@@ -138,7 +138,7 @@ async def test_newly_connected_node_is_started_after_a_delay(monkeypatch: pytest
 
 
 async def test_key_presses_delay_metrics_up_to_a_limit(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(keys, "TYPING", 60.0)
+    monkeypatch.setattr(keys, "PAUSE", 60.0)
     monkeypatch.setattr(keys, "LONG_JOB_INTERVAL", 0.3)
     nodes = Nodes()
     pool = nodes.collectors()
@@ -146,7 +146,7 @@ async def test_key_presses_delay_metrics_up_to_a_limit(monkeypatch: pytest.Monke
     await until(lambda: len(nodes.started) == 2)
     started_at, published = time.monotonic(), []
     nodes.store.subscribe(lambda changes: changes.load and published.append(time.monotonic()))
-    keys.KEYS.on_drawn()
+    keys.TYPING.on_key_drawn()
     program = nodes.started[""]
     program.send(hello=Hello("python"))
     program.send(load=load_report(1.0, 0))

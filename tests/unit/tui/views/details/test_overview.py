@@ -143,6 +143,7 @@ def test_the_scope_limits_the_stacks_and_counts_the_problems_outside() -> None:
     ctx = replace(ctx, stack_scope="observe")
     assert "shop" not in joined(overview(ctx, 160, 26))
     assert "outside the scope" in plain(problem_counts(ctx, 1, 1))
+    assert ", 2 below, " in plain(problem_counts(ctx, 1, 1, 2))
 
 
 def test_a_number_stays_with_its_unit() -> None:
@@ -167,10 +168,10 @@ def test_failing_service_with_a_cut_history_shows_a_lower_bound() -> None:
     assert plain(FINDINGS.columns[-1].cell(row, earlier)) == "for >16m"
 
 
-@pytest.mark.parametrize(("seconds", "text"), [(None, ""), (59, ""), (130, "for >2m")])
-def test_a_problem_without_a_start_counts_from_its_alarm(seconds, text) -> None:
+@pytest.mark.parametrize(("seconds", "times", "text"), [(0, 1, ""), (59, 1, ""), (130, 1, "for >2m"), (130, 2, "")])
+def test_a_problem_without_a_start_counts_from_its_alarm(seconds, times, text) -> None:
     finding = Finding("health", Key(Kind.CONTAINER, "c"), "web", "err", "unhealthy", "")
     alarm = Alarm(rule="unhealthy", subject_id="c", key=finding.key, name="web", severity="err", reason="", since=0)
-    alarms = Alarms(current={alarm.id: replace(alarm, since=NOW - seconds)} if seconds else {})
+    alarms = Alarms(current={alarm.id: replace(alarm, since=NOW - seconds, times=times)} if seconds else {})
     ctx = replace(render_context(), first_seen=alarms.first_seen)
     assert plain(FINDINGS.columns[-1].cell(FindingRow(key=finding.key, position=0, finding=finding), ctx)) == text
