@@ -101,17 +101,12 @@ def pause(world: World, host: FakeHost, container: Obj, *, on: bool) -> None:
     world.emit_container(host, container, "pause" if on else "unpause")
 
 
-def set_health(world: World, host: FakeHost, container: Obj, health: str, output: str = "") -> None:
-    """Sets a container's health status, appends ``output`` to its health log and emits ``health_status``."""
-    before = container["State"].get("Health") or {"FailingStreak": 0, "Log": []}
-    bad = health == "unhealthy"
-    probe = {"Start": world.stamp(0.2), "End": world.stamp(), "ExitCode": int(bad), "Output": output}
-    container["State"]["Health"] = {
-        "Status": health,
-        "FailingStreak": before["FailingStreak"] + 1 if bad else 0,
-        "Log": [*before["Log"], probe][-5:],
-    }
-    world.emit_container(host, container, f"health_status: {health}")
+def mark_healthy(world: World, host: FakeHost, container: Obj) -> None:
+    """Logs a passed health check, and emits ``health_status``."""
+    log = (container["State"].get("Health") or {}).get("Log", [])
+    probe = {"Start": world.stamp(0.2), "End": world.stamp(), "ExitCode": 0, "Output": "ok"}
+    container["State"]["Health"] = {"Status": "healthy", "FailingStreak": 0, "Log": [*log, probe][-5:]}
+    world.emit_container(host, container, "health_status: healthy")
 
 
 def probe(world: World, host: FakeHost, container: Obj) -> None:

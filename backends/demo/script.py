@@ -20,7 +20,6 @@ def start(scene: Scene) -> None:
     activity.after(0.8, activity.crash_loop)
     activity.after(3.0, activity.resume_rollout)
     activity.every(11.0, activity.probes)
-    activity.every(17.0, activity.flap)
     activity.every(23.0, activity.visitor)
     activity.every(41.0, activity.labels)
     activity.every(67.0, activity.temporary_config)
@@ -90,34 +89,14 @@ class DemoActivity:
             spec["Mode"] = copy.deepcopy(service["Spec"]["Mode"])
             self.scene.rollouts.update(service, spec)
 
-    def _running(self, host: FakeHost, *, checked: bool) -> list[Obj]:
-        return [
-            c
-            for c in host.containers.values()
-            if c["State"]["Status"] == "running" and ("Health" in c["State"]) == checked
-        ]
+    def _checked(self, host: FakeHost) -> list[Obj]:
+        return [c for c in host.containers.values() if c["State"]["Status"] == "running" and "Health" in c["State"]]
 
     def probes(self) -> None:
         """Emits the exec events of routine health checks, which the UI's event list should hide."""
         for host in self.world.hosts.values():
-            for container in self._running(host, checked=True)[:2]:
+            for container in self._checked(host)[:2]:
                 container_ops.probe(self.world, host, container)
-
-    def flap(self) -> None:
-        """Makes a container with a health check unhealthy for five seconds."""
-        hosts = [self.world.hosts[n] for n in ("manager-1", "manager-3") if n in self.world.hosts]
-        host = hosts[self._round % len(hosts)]
-        candidates = [b for b in self._running(host, checked=True) if "shop_api" not in b["Name"]]
-        if not candidates:
-            return
-        container = candidates[0]
-        container_ops.set_health(self.world, host, container, "unhealthy", "connection refused")
-
-        def recover() -> None:
-            if container["State"]["Running"]:
-                container_ops.set_health(self.world, host, container, "healthy", "ok")
-
-        self.after(5.0, recover)
 
     def visitor(self) -> None:
         """Generates Docker events for the demo's standalone container ``toolbox``.

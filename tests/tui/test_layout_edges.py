@@ -282,3 +282,24 @@ def test_a_list_that_opens_on_a_problem_shows_the_lines_below_it() -> None:
     table.model.select_default()
     table.reveal()
     assert (table.model.index(table.model.cursor), table.visible()[-1]) == (40, 42)
+
+
+async def test_the_title_counts_the_findings_that_do_not_fit() -> None:
+    app = make_app(world(), view="overview", clock=lambda: NOW)
+    async with app.run_test(size=(80, 16)) as pilot:
+        for key, side in (("home", "below"), ("end", "above")):
+            await until(pilot, lambda: app.workspace.page.ready)
+            await pilot.press(key)
+            await until(pilot, lambda side=side: f"more {side}" in screen_text(app))
+            text = screen_text(app)
+            total, hidden = map(int, re.search(rf"(\d+) findings +(\d+) more {side}", text).groups())
+            assert total - hidden == len(re.findall(r"(?m)^[▌ ] [✗▲◐] \w", text.partition("\n──")[0]))
+
+
+async def test_an_alarm_message_keeps_its_key_with_the_label() -> None:
+    app = make_app(world(), view="overview", clock=lambda: NOW)
+    async with app.run_test(size=(80, 24)) as pilot:
+        for length in range(45, 62, 2):
+            app.main.toast.show_alarms(app.workspace, f"web: {'x' * length}   ! go to it", "err")
+            await until(pilot, lambda length=length: "x" * length in screen_text(app))
+            assert "! go to it" in screen_text(app)

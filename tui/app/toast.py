@@ -14,6 +14,7 @@ from textual.widget import Widget
 
 from tui.actions.keys.input_guard import IDLE_TIME, KeyClock
 from tui.text.fit import line_width, wrap, wrap_line
+from tui.text.fit import width as cell_width
 from tui.text.span import Line
 from tui.text.symbols import bullet
 from tui.widgets.paint import painter_of
@@ -181,6 +182,9 @@ class Toast(_Popup):
         texts = wrap(self.text, max(8, min(WIDTH, width - 6)))
         if len(texts) > limit:
             texts = wrap(self.text, max(8, min(2 * WIDTH, width - 6)), limit=limit)
+        head, _, hint = self.text.rpartition("   ")
+        if self.messages[-1].alarms_of and len(texts) < limit and not texts[-1].endswith(hint):
+            texts = [*wrap(head, max(map(cell_width, texts))), hint]  # keeps the key with its label
         self._place([(), *(((text, ""),) for text in texts), ()], self._bottom)
         self._main.chrome.status.fit()
 

@@ -92,8 +92,8 @@ class ResourceTable(Scrolled, can_focus=True):
     ) -> None:
         super().__init__(id=id)
         self._clock = clock
-        self.counts_below = False
-        """Whether scrolling posts ``Counted``, for a title that shows ``below``."""
+        self.counts_scrolled = False
+        """Whether scrolling posts ``Counted``, for a title that shows ``scrolled_away``."""
         self._look = TableLook()
         self._explain: Callable[[Iterable[Any], RenderContext], str] = lambda rows, ctx: ""
         """Callback that returns a hint, such as the values a field can have, to show if no row matches the filter."""
@@ -107,8 +107,8 @@ class ResourceTable(Scrolled, can_focus=True):
         """The time at which the cursor last moved to another row without the user moving it."""
         self._fits = (0, 0, False)
         """The (width, height, wide mode) for which the table was last laid out."""
-        self._posted: tuple[Key | None, int, int, int, int] = (None, 0, 0, 0, 0)
-        """The (cursor key, shown count, total count, mark count, rows below) last reported in messages."""
+        self._posted: tuple[Key | None, int, int, int, tuple[int, int]] = (None, 0, 0, 0, (0, 0))
+        """The (cursor key, shown count, total count, mark count, rows scrolled away) last reported in messages."""
         self._highlight_timer: Timer | None = None
         self._settle_timer: Timer | None = None
         self._set_layout(TableLayout(spec, location))
@@ -327,10 +327,13 @@ class ResourceTable(Scrolled, can_focus=True):
         return len(self._table.model.matches)
 
     @property
-    def below(self) -> int:
-        """The number of rows under the bottom of the table, if ``counts_below`` is set."""
-        visible = self._table.visible() if self.counts_below else None
-        return len(self._table.model.order) - visible.stop if visible else 0
+    def scrolled_away(self) -> tuple[int, int]:
+        """The number of rows that start above the table, and of those below it, if ``counts_scrolled`` is set."""
+        table = self._table
+        if not (self.counts_scrolled and (visible := table.visible())):
+            return 0, 0
+        is_cut = table.row_lines.at(table.scroll.top)[1] > 0
+        return visible.start + is_cut, len(table.model.order) - visible.stop
 
     @property
     def total(self) -> int:
@@ -638,7 +641,7 @@ class ResourceTable(Scrolled, can_focus=True):
 
     def _post_changes(self) -> None:
         model, before = self._table.model, self._posted
-        now = (model.cursor, len(model.matches), len(model.rows), len(model.marks), self.below)
+        now = (model.cursor, len(model.matches), len(model.rows), len(model.marks), self.scrolled_away)
         if now == before or not self.is_running:
             return
         self._posted = now

@@ -257,7 +257,7 @@ class Orchestrator:
     def _healthy(self, task: Obj, container: Obj) -> None:
         host = self.world.host_of(task["NodeID"])
         if host is not None and container["State"]["Running"]:
-            container_ops.set_health(self.world, host, container, "healthy", "ok")
+            container_ops.mark_healthy(self.world, host, container)
             self._running(task, container)
 
     def _running(self, task: Obj, container: Obj) -> None:

@@ -45,7 +45,7 @@ class OverviewPage(ListPage):
 
     def __init__(self, location: Location) -> None:
         super().__init__(location, FINDINGS)
-        self.table.counts_below = True
+        self.table.counts_scrolled = True
         self.body = LinesView(id="body", margin=0)
         self.recap_rule = TitleRule(id="recap-rule")
         self.recap_view = LinesView(id="recap", margin=2)
@@ -111,7 +111,7 @@ class OverviewPage(ListPage):
         return ctx.snapshot.engine is not None
 
     def title_counts(self, ctx: RenderContext) -> Line:
-        return problem_counts(ctx, self.table.shown, self.table.total, self.table.below)
+        return problem_counts(ctx, self.table.shown, self.table.total, self.table.scrolled_away)
 
     def tick(self, now: float) -> bool:
         """Updates the displayed ages and service health. Returns whether the swarm summary changed.

@@ -89,7 +89,7 @@ class Recap(Struct, frozen=True):
         part = "" if shown >= total else f"{shown} of "
         sources = sorted({gap.source for gap in self.timeline.gaps}, key=lambda source: (source != EVENTS, source))
         hint = hints.keys((key, "timeline") if key else (":timeline", "details"))
-        first = [f"{sources[0]} +{len(sources) - 1}"] if len(sources) > 1 else []
+        first = [f"{sources[0]} etc."] if len(sources) > 1 else []
         notes = [f"; gaps in {names}" for names in (listing(sources), *first, "data")] if sources else [""]
         texts = (f"{part}{count}{note}" for note in notes for count in (plural(total, "incident"), total))
         shortest = f"{part}{total}{'+' * bool(sources)}"

@@ -58,7 +58,8 @@ def task_counts(ctx: RenderContext) -> Line:
     s = ctx.snapshot
     if not tasks_known(s):
         health = services_health(s, ctx.now).values()
-        running, desired = sum(h.running for h in health), sum(h.desired for h in health if h.state != "complete")
+        running = sum(min(h.running, h.desired) for h in health)  # a surplus must not hide missing replicas
+        desired = sum(h.desired for h in health if h.state != "complete")
         return line(count_of(running, desired, "running")) if s.services else ()
     # A task's state depends on its node only if that is down, so most tasks need no look.
     down = (task.id for id, node in s.nodes.items() if node.state == "down" for task in relations(s).tasks_on(id))

@@ -75,7 +75,7 @@ def _since(row: FindingRow, ctx: RenderContext) -> Line:
     f = row.finding
     if f.since is None:
         seen = ctx.first_seen(f)
-        known = (f.began_before, seen if seen and ctx.now - seen >= _WORTH_TELLING else None)
+        known = (f.began_before, seen if seen and (f.began_before or ctx.now - seen >= _WORTH_TELLING) else None)
         elapsed = age(min(filter(None, known), default=None), ctx.now)
         return ((elapsed and f"for >{elapsed}", "muted"),)
     when = clock(f.since, ctx.now)
@@ -98,15 +98,24 @@ def _under(row: FindingRow, ctx: RenderContext, cells: int, *, is_selected: bool
     return rows + (keys if is_selected else [*advice, *[()] * len(keys)][: len(keys)])
 
 
-def problem_counts(ctx: RenderContext, shown: int, total: int, below: int = 0) -> Line:
-    """Formats the right end of the title: ``2 findings, 3 outside the scope``."""
+def problem_counts(ctx: RenderContext, shown: int, total: int, hidden: tuple[int, int] = (0, 0)) -> Line:
+    """Formats the right end of the title: ``2 findings, 3 outside the scope``.
+
+    ``hidden`` is the number of findings above and below the pane.
+    """
     snapshot, scope = ctx.snapshot, ctx.stack_scope
     outside = sum(not in_scope(snapshot, f.key, scope) for f in findings(snapshot, snapshot.taken)) if scope else 0
     total -= outside
     number = ("" if shown == total else f"{shown:,} of ") + plural(total, "finding")
-    note = f"   {below:,} more below" if below else "   worst first" * bool(total)
+    above, below = hidden
     if outside:
         return (number + f", {below:,} below" * bool(below), ""), (f", {outside:,} outside the scope", "warn")
+    if above and below:
+        note = f"   {above:,} above, {below:,} below"
+    elif above or below:
+        note = f"   {above or below:,} more {'above' if above else 'below'}"
+    else:
+        note = "   worst first" * bool(total)
     return (number, ""), (note, "muted")
 
 

@@ -189,7 +189,7 @@ async def test_only_a_first_list_that_arrives_holds_other_work(is_failing: bool)
 @pytest.mark.parametrize("is_typing", [False, True])
 async def test_the_time_that_keys_take_is_not_blamed_on_the_manager(is_typing: bool) -> None:
     engine, store = ScriptedEngine(ManualClock()), Store()
-    engine.hangs.add("list service")
+    engine.hangs.update(("list service", "swarm"))
     feed = Feed(engine, store, clock=engine.clock, turns=turns.Turns())
     feed.start()
     for _ in range(15):

@@ -143,7 +143,7 @@ def test_the_scope_limits_the_stacks_and_counts_the_problems_outside() -> None:
     ctx = replace(ctx, stack_scope="observe")
     assert "shop" not in joined(overview(ctx, 160, 26))
     assert "outside the scope" in plain(problem_counts(ctx, 1, 1))
-    assert ", 2 below, " in plain(problem_counts(ctx, 1, 1, 2))
+    assert ", 2 below, " in plain(problem_counts(ctx, 1, 1, (0, 2)))
 
 
 def test_a_number_stays_with_its_unit() -> None:
