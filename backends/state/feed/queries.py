@@ -74,8 +74,8 @@ COUNTS = PollRate(40_000, 1.0, 120.0)
 COUNTS_BACKGROUND = PollRate(20_000, 15.0, 120.0)
 #: Poll rate for the list of all tasks, which is fetched only while the screen needs it.
 TASKS = PollRate(80_000, 2.0, 300.0)
-#: Minimum seconds between lists of all tasks that replace the polls for more than ``FEW_IDS`` changed services.
-TASKS_SWAMPED = 60.0
+#: Poll rate for the list of all tasks where it replaces the polls for very many changed services.
+TASKS_SWAMPED = PollRate(400_000, 15.0, 60.0)
 #: Poll rate for the tasks of services that have just changed.
 TASKS_HOT = PollRate(40_000, 1.0, 10.0)
 #: Poll rate for the tasks of services on screen.

@@ -316,9 +316,9 @@ class QuerySchedule:
         if Kind.TASK in self.interest.kinds:
             full_at = kind.not_before if kind.needs_full else kind.full_at + TASKS.interval(kind.size)
         flooded = self._kinds[Kind.SERVICE].flooded
-        if kind.full_at > NEVER and not flooded and (since := self.tasks.swamped_since) is not None:
+        if not flooded and (since := self.tasks.swamped_since) is not None:
             # Polling in turns would take minutes, as after the failure of many nodes.
-            full_at = min(full_at or math.inf, max(since + ROLLOUT, kind.full_at + TASKS_SWAMPED))
+            full_at = min(full_at or math.inf, max(since + ROLLOUT, kind.full_at + TASKS_SWAMPED.interval(kind.size)))
         when, services = self.tasks.due(now, snapshot, self.interest.services, flooded)
         if when is not None and (full_at is None or (when < full_at and now < full_at)):
             # The engine looks up each service of a filter separately.

@@ -8,7 +8,6 @@ from itertools import chain, islice
 from backends.model import Kind, Mode, Service, Snapshot
 from backends.state.feed.queries import (
     DEBOUNCE,
-    FEW_IDS,
     NEVER,
     TASKS_HOT,
     TASKS_SHORT,
@@ -54,8 +53,8 @@ class TaskPolls:
 
     @property
     def swamped_since(self) -> float | None:
-        """If more than ``FEW_IDS`` changed services are waiting, the time since which the first one has been."""
-        return next(iter(self._dirty.values())) if len(self._dirty) > FEW_IDS else None
+        """If more than ``MAX_HOT`` changed services are waiting, the time since which the first one has been."""
+        return next(iter(self._dirty.values())) if len(self._dirty) > MAX_HOT else None
 
     def mark_dirty(self, services: Iterable[str], now: float) -> None:
         """Marks services as changed. Their tasks are polled soon, and then frequently for ``ROLLOUT`` seconds."""

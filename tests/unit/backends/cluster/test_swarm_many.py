@@ -101,8 +101,24 @@ async def test_a_long_task_list_is_merged_in_parts_and_replaces_the_polls_after_
         engine.put(*(replace(task, state="orphaned") for task in tasks))
         engine.drop(tasks[-1].key)
         engine.event("node", "update", "w", scope="swarm", **{"state.new": "down"})
-        await engine.clock.advance(TASKS_SWAMPED + 1)
+        await engine.clock.advance(TASKS_SWAMPED.shortest + 1)
         assert Counter(task.state for task in cluster.snapshot.tasks.values()) == {"running": 2, "orphaned": 2099}
+
+
+async def test_a_failure_lists_all_tasks_even_if_no_screen_has_needed_them() -> None:
+    engine, ids = ScriptedEngine(ManualClock()), [f"s{number}" for number in range(250)]
+    populate(engine)
+    services = [Service(id=id, name=id, replicas=1, running=1, desired=1, has_counts=True) for id in ids]
+    engine.put(Node(id="w", hostname="w", state="ready"), *services)
+    async with running(engine, Interest()) as cluster:
+        assert Kind.TASK not in cluster.snapshot.listed
+        engine.put(*(replace(service, running=0) for service in services))
+        engine.event("node", "update", "w", scope="swarm", **{"state.new": "down"})
+        await engine.clock.advance(3)
+        # WHEN Swarm has replaced the tasks, of which no event tells
+        engine.put(*services, *(Task(id=f"{id}.1", service_id=id, slot=1, state="running") for id in ids))
+        await engine.clock.advance(TASKS_SWAMPED.shortest)
+        assert {task.service_id for task in cluster.snapshot.tasks.values()} >= set(ids)
 
 
 async def test_the_lists_of_many_nodes_are_applied_together_unless_cancelled() -> None:

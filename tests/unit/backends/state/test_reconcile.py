@@ -336,7 +336,10 @@ def test_service_flood_polls_tasks_of_degraded_or_visible_services() -> None:
         sim.schedule.mark(dirty, sim.snapshot, sim.now)
         turns.append(sim.run(1))
     assert read([one for turn in turns[3:] for one in turn]) == {"s500", "s600"}
-    assert len(read([*turns[0], *turns[1], *turns[2], *sim.run(600)])) == 1000
+    # THEN one list of all tasks catches up, but only after the flood
+    assert all(scope for turn in turns for _, scope in of(Kind.TASK, turn))
+    assert [scope for _, scope in of(Kind.TASK, sim.run(20))].count(None) == 1
+    assert all(scope for _, scope in of(Kind.TASK, sim.run(600)))
 
 
 def test_larger_flood_halves_the_query_rate() -> None:
