@@ -347,6 +347,8 @@ def _from_findings(
         preexisting = now - (max(first_read.values()) if finding.kind is Kind.NETWORK else read) < STARTUP_GRACE
         if (old := current.get((rule.id, finding.key.id))) is not None and not old.reason:
             preexisting = True
+        if finding.check == "nodes" and now > first_read[""]:  # the nodes are known from the first evaluation on
+            preexisting = False
         if finding.check == "data" and (finding.since or now) < first_read[""]:  # the evidence may be read much later
             preexisting = True
         started = (finding.since or finding.began_before) if preexisting else now

@@ -12,12 +12,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from textual import events
 
 from backends.model import Changes, Event, Key, Kind, LinkState, Node, Snapshot
 from backends.model.load import NodeLoad
 from backends.state.alarms import RULES
 from tests.tui.stage import NOW, cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
+from tui.actions.keys.input_guard import IDLE_TIME, KeyClock
 from tui.app import alarms
 from tui.app.alarms import AlarmWatcher
 from tui.app.app import DnetApp
@@ -93,6 +95,17 @@ async def test_notification_stays_until_a_key_and_jumps_to_the_object() -> None:
         # WHEN no message is there THEN the same key opens the list
         await s.press("!")
         assert s.app.workspace.location.view == "alarms"
+
+
+async def test_notification_stays_until_typing_has_paused() -> None:
+    async with stage("services") as s:
+        await s.fire_alarm()
+        toast, key = s.app.main.toast, events.Key("j", "j")
+        key.time, s.app.main.input_guard.clock = toast._since, KeyClock()
+        for pause, stays in (*[(IDLE_TIME / 2, True)] * 5, (2 * IDLE_TIME, False)):
+            key.time += pause
+            toast.dismiss_on_input(key)
+            assert bool(toast.text) == stays
 
 
 async def test_metric_alarm_fires_without_other_changes(monkeypatch: pytest.MonkeyPatch) -> None:

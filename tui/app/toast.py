@@ -167,12 +167,17 @@ class Toast(_Popup):
         self.display = False
 
     def dismiss_on_input(self, event: events.Event) -> None:
-        """Dismisses the toast on a key press or paste. A toast that has just appeared is dismissed only by ``esc``."""
+        """Dismisses the toast on a key press or paste. A toast that has just appeared is dismissed only by ``esc``.
+
+        An alarm interrupts typing, so it counts as new until the keys have paused.
+        """
         self.dismissed = ()
         is_escape = isinstance(event, events.Key) and event.key == "escape"
         if self.messages and (is_escape or self._clock.event_time(event) - self._since >= IDLE_TIME):
             self.dismissed = self.messages
             self.hide()
+        elif any(message.alarms_of for message in self.messages):
+            self._since = self._clock.event_time(event)
 
     def fit(self) -> None:
         if not self.messages or not self.is_attached:

@@ -95,6 +95,13 @@ def test_alarm_fires_once_after_delay_and_resolves() -> None:
     assert [one.resolved_at for one in watch.state.listed] == [NOW + 60]
 
 
+def test_a_node_that_fails_just_after_the_start_fires() -> None:
+    watch = Watch(world("m3"))
+    for second in range(2, 20):
+        watch.at(second, world("m3", "w1"))
+    assert watch.fired == [("node-down", "w1", 12)]
+
+
 def test_brief_problem_does_not_fire() -> None:
     # WHEN a node is down for a few seconds THEN nothing fires, and nothing stays listed
     watch = Watch()
