@@ -24,7 +24,6 @@ class Process:
         self.calls = []
         spy = {name: lambda name=name: self.calls.append(name) for name in ("freeze", "unfreeze", "enable")}
         self.gc = SimpleNamespace(**spy, collect=lambda: self.sweeps.append(self.now), callbacks=[])
-        self.gc.set_threshold = lambda number: setattr(self, "threshold", number)
         monkeypatch.setattr(heap, "clear_large_caches", lambda: self.calls.append("clear"))
         monkeypatch.setattr(heap, "_trim", lambda: self.calls.append("trim"))
         loop = SimpleNamespace(call_later=self.call_later, call_soon_threadsafe=lambda call: call(), is_closed=bool)
@@ -62,16 +61,6 @@ def test_sweep_waits_longer_for_a_large_heap_and_for_keys(monkeypatch, blocks, k
     assert process.calls == ["freeze", "enable", "freeze", "unfreeze", "clear", "freeze", "trim"]
     process.heap.stop()
     assert not process.gc.callbacks
-
-
-@pytest.mark.parametrize(("seconds", "since_key", "is_rare"), [(1, 60, True), (1, 1, False), (0, 60, False)])
-def test_slow_collections_are_rarer_while_no_keys_are_pressed(monkeypatch, seconds, since_key, is_rare):
-    process = Process(monkeypatch)
-    usual, heap.TYPING.last_key = process.threshold, process.now - since_key
-    process.gc.callbacks[0]("start", {})
-    process.now += seconds
-    process.gc.callbacks[0]("stop", {})
-    assert (process.threshold > usual) == is_rare
 
 
 def test_heap_is_swept_again_only_after_it_has_grown(monkeypatch):

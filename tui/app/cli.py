@@ -119,7 +119,8 @@ def _run(options: StartOptions) -> int:
         import gc
 
         gc.disable()
-        # Reduce input latency: a key press passes through three threads, each of which waits for the GIL.
+        # Reduce input latency: a key press passes through three threads, each of which waits for the GIL and the GC.
+        gc.set_threshold(5000)
         sys.setswitchinterval(0.0005)
         from tui.config.first_requests import send_first_requests
 

@@ -18,9 +18,6 @@ from backends.util.keys import TYPING
 RELEASE_DELAY = 2.0
 #: What survives a collection that takes this many seconds is frozen. A large swarm adds a million objects.
 SLOW = 0.01
-#: Allocations between collections. After a slow one, they are further apart unless the user is pressing keys: that
-#: saves a twentieth of the time to load a large swarm.
-_THRESHOLD, _IDLE_THRESHOLD = 5000, 50_000
 #: Frozen objects may become garbage. A sweep scans them all, once the heap has grown by this factor since the last.
 _GROWTH = 1.15
 #: A sweep waits one second for this many memory blocks, which limits it to about 0.25 % of the time.
@@ -63,7 +60,6 @@ class Heap:
             gc.freeze()
         if self._on_collection not in gc.callbacks:
             gc.callbacks.append(self._on_collection)
-        gc.set_threshold(_THRESHOLD)
         gc.enable()
 
     def stop(self) -> None:
@@ -83,10 +79,7 @@ class Heap:
         """Runs on whichever thread has triggered the collection."""
         if phase == "start":
             self._started = time.thread_time()
-            return
-        is_slow = time.thread_time() - self._started > SLOW
-        gc.set_threshold(_IDLE_THRESHOLD if is_slow and time.monotonic() - TYPING.last_key > _IDLE else _THRESHOLD)
-        if self._may_freeze and is_slow and not self._loop.is_closed():
+        elif self._may_freeze and time.thread_time() - self._started > SLOW and not self._loop.is_closed():
             self._loop.call_soon_threadsafe(self._freeze)
 
     def _freeze(self) -> None:
