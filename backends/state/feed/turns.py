@@ -23,7 +23,7 @@ QUIET = 0.5
 #: network, their responses arrive together.
 MAX_WHILE_TYPING, MAX_NOT_URGENT = 4, 16
 #: Seconds after which a turn no longer counts as running, since its node may hang.
-PATIENCE = 1.0
+TURN_TIMEOUT = 1.0
 
 
 class Turns:
@@ -69,6 +69,6 @@ class Turns:
 
     def _delay(self, is_urgent: bool) -> float:
         running = self._running[is_urgent]
-        count = len(running) - bisect(running, time.monotonic() - PATIENCE)
+        count = len(running) - bisect(running, time.monotonic() - TURN_TIMEOUT)
         limit = MAX_WHILE_TYPING if TYPING.is_active else inf if is_urgent else MAX_NOT_URGENT
         return POLL if count >= limit else TYPING.step_delay()

@@ -160,7 +160,7 @@ async def test_other_work_waits_while_urgent_responses_keep_arriving(monkeypatch
 )
 async def test_few_turns_run_at_once_unless_the_user_waits_for_them(is_typing, is_urgent, at_once, monkeypatch) -> None:
     monkeypatch.setattr(keys, "PAUSE", 3600.0)
-    monkeypatch.setattr(turns, "PATIENCE", 3600.0)
+    monkeypatch.setattr(turns, "TURN_TIMEOUT", 3600.0)
     monkeypatch.setattr(turns, "POLL", 1e-9)
     monkeypatch.setattr(turns, "_IDLE_ITERATION", 3600.0)
     if is_typing:
@@ -178,7 +178,7 @@ async def test_few_turns_run_at_once_unless_the_user_waits_for_them(is_typing, i
     assert len(started) == at_once
     # AND hanging work does not block the other queue
     async with queue.take(MANY_NODES, not is_urgent):
-        monkeypatch.setattr(turns, "PATIENCE", 0.0)
+        monkeypatch.setattr(turns, "TURN_TIMEOUT", 0.0)
     # AND it stops counting after a while
     for _ in range(400):
         await asyncio.sleep(0)
