@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import asyncio
 import threading
 import time
+from collections.abc import Callable
 from functools import partial
 from math import inf
 
@@ -48,18 +48,24 @@ class Typing:
 
     async def before_step(self) -> None:
         """Waits until ``step_delay`` is 0. If it already is, this does not yield to the event loop."""
-        for seconds in iter(self.step_delay, 0.0):
-            await asyncio.sleep(seconds)
+        await wait_out(self.step_delay)
 
     async def before_long_job(self) -> None:
         """Waits for a pause in the keys, but at most ``LONG_JOB_INTERVAL``."""
-        for seconds in iter(partial(self.long_job_delay, time.monotonic()), 0.0):
-            await asyncio.sleep(seconds)
+        await wait_out(partial(self.long_job_delay, time.monotonic()))
 
     def before_step_on_thread(self) -> None:
         """Never blocks the main thread."""
         while (delay := self.step_delay()) and threading.current_thread() is not threading.main_thread():
             time.sleep(delay)
+
+
+async def wait_out(delay: Callable[[], float]) -> None:
+    """Sleeps for ``delay()`` seconds until that is 0."""
+    import asyncio  # the first paint imports this module, and must not wait for asyncio
+
+    for seconds in iter(delay, 0.0):
+        await asyncio.sleep(seconds)
 
 
 TYPING = Typing()

@@ -11,7 +11,7 @@ from functools import partial
 from math import inf
 
 from backends.state.feed.queries import MANY_NODES
-from backends.util.keys import POLL, TYPING
+from backends.util.keys import POLL, TYPING, wait_out
 
 #: Seconds within which an iteration of the event loop counts as idle.
 _IDLE_ITERATION = 0.0005
@@ -64,8 +64,7 @@ class Turns:
             await asyncio.sleep(0)
             if time.perf_counter() - started < _IDLE_ITERATION:
                 break
-        for seconds in iter(partial(self._delay, is_urgent), 0.0):
-            await asyncio.sleep(seconds)
+        await wait_out(partial(self._delay, is_urgent))
 
     def _delay(self, is_urgent: bool) -> float:
         running = self._running[is_urgent]

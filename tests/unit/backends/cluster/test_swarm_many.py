@@ -106,7 +106,7 @@ async def test_a_long_task_list_is_merged_in_parts_and_replaces_the_polls_after_
 
 
 async def test_a_failure_lists_all_tasks_even_if_no_screen_has_needed_them() -> None:
-    engine, ids = ScriptedEngine(ManualClock()), [f"s{number}" for number in range(250)]
+    engine, ids = ScriptedEngine(ManualClock()), [f"s{number}" for number in range(600)]
     populate(engine)
     services = [Service(id=id, name=id, replicas=1, running=1, desired=1, has_counts=True) for id in ids]
     engine.put(Node(id="w", hostname="w", state="ready"), *services)
