@@ -210,7 +210,9 @@ class Fetcher:
         items = await self._engine.list(query.kind, query.filters)
         self.status.mark_alive()
         already_listed = query.kind in self._store.snapshot.listed
-        if query.scope is None and self.status.first_at is not None and not already_listed:
+        # A list that follows polls of single services was not requested during startup, and must override them.
+        is_first = not already_listed and not (query.kind is Kind.TASK and self._store.snapshot.tasks_of)
+        if query.scope is None and self.status.first_at is not None and is_first:
             at = min(at, self.status.first_at)
         authority = self._schedule.manager and not self._schedule.swarm_unavailable
         if query.kind is Kind.NETWORK and query.scope is None and authority and self._lost_swarm(items):
