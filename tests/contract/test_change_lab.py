@@ -21,7 +21,6 @@ from backends.engine.client import SdkEngine
 from tests.contract.conftest import connectable
 from tests.lab.images import BOX, BOX_NEXT
 from tests.lab.lab import Lab
-from tests.lab.node import CommandError
 from tests.lab.sample import NETWORK
 from tests.unit.backends.change.support import UNORDERED_ON_CREATE, unordered
 
@@ -219,14 +218,6 @@ async def test_network_create_matches_docker_cli(lab: Lab, engine: SdkEngine, fl
 
 
 def _docker(lab: Lab, line: str) -> None:
-    """Runs the docker CLI, retrying while the swarm is still allocating the service's addresses."""
-    for _ in range(9):
-        try:
-            lab.manager.docker(*shlex.split(line))
-            return
-        except CommandError as error:
-            if "out of sequence" not in str(error):
-                raise
     lab.manager.docker(*shlex.split(line))
 
 

@@ -150,8 +150,18 @@ class LabNode:
         return _run(self.enter(argv), timeout, stdin)
 
     def docker(self, *args: str, timeout: float = TIMEOUT, stdin: str = "") -> str:
-        """Run the docker CLI against this node's engine."""
-        return _run(["docker", "-H", f"unix://{self.socket}", *args], timeout, stdin)
+        """Run the docker CLI against this node's engine.
+
+        The CLI reads an object and then writes it. It is run again if Swarm has changed the object in between.
+        """
+        argv = ["docker", "-H", f"unix://{self.socket}", *args]
+        for _ in range(9):
+            try:
+                return _run(argv, timeout, stdin)
+            except CommandError as error:
+                if "update out of sequence" not in str(error):
+                    raise
+        return _run(argv, timeout, stdin)
 
     def api(self, method: str, url: str, body: object = None, timeout: float = TIMEOUT) -> object:
         """Sends a request to this node's engine."""

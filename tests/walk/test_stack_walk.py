@@ -90,8 +90,10 @@ def test_stack_deploy_plan_export_and_remove(lab: Lab, stack: Path, tmp_path: Pa
     assert {**old_web, "Mode": web["Mode"]} == web
     assert before["walk_cache"] == after["walk_cache"]
     # WHEN the running stack is written to a file, and that is deployed by the docker CLI
-    wait_for(lambda: len(_tasks(lab)) == 2, "two tasks", TIMEOUT)
+    state = ("service", "inspect", "-f", "{{json .UpdateStatus}}", "walk_web")
+    wait_for(lambda: '"completed"' in lab.manager.docker(*state), "the update to end", TIMEOUT)
     tasks = _tasks(lab)
+    assert len(tasks) == 2
     written = str(tmp_path / "back.yaml")
     _dnet(lab, "compose", "walk", written)
     assert "sends      nothing" in _dnet(lab, "plan", "--", "docker", "stack", "deploy", "-c", written, "walk")
