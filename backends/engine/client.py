@@ -130,6 +130,12 @@ class SdkEngine:
     def report_slow(self, since: float) -> None:
         self._counter.slow(since)
 
+    def prefetch_age(self, kind: Kind) -> float:
+        prefetch = self._prefetch
+        if prefetch is None or prefetch.socket_path != self.link.socket_path or kind.value not in paths.LISTINGS:
+            return 0.0
+        return prefetch.age(paths.listing(kind))
+
     async def accepts_connections(self) -> bool:
         try:
             with contextlib.closing(HttpClient(self.link, self.http.defaults, self._counter)) as fresh:
@@ -405,7 +411,7 @@ class SdkEngine:
                 self._counter.request("GET", path)
                 self._counter.received(len(body))
                 finish = partial(parse, body, "", prefetched.started)
-                return (cached or finish()) if small is not None else await self._helpers.compute(finish)
+                return (cached or finish()) if small is not None else await self._decode_on_thread(finish)
         await self._wait_for_first_paint()
         sent = self._clock()
         response = await self._send("GET", self._target(path) if prefix else path, limit)
@@ -419,7 +425,11 @@ class SdkEngine:
     async def _decode(self, response: EngineResponse, decode: Callable[[EngineResponse], _T]) -> _T:
         if len(response.body) <= _MAX_INLINE_BYTES:
             return decode(response)
-        return await self._helpers.compute(partial(decode, response))
+        return await self._decode_on_thread(partial(decode, response))
+
+    async def _decode_on_thread(self, decode: Callable[[], _T]) -> _T:
+        with self._counter.decoding():
+            return await self._helpers.compute(decode)
 
     async def _send(
         self,

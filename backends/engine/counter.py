@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import time
+from collections.abc import Iterator
 from types import MappingProxyType
 
 from backends.engine.paths import path_template
@@ -20,6 +22,7 @@ class Counter:
         self._by_path: dict[str, int] = {}
         self._arriving = self._arrived = 0.0
         self._parts = 0
+        self._decoding_since: list[float] = []
 
     def request(self, method: str, path: str) -> None:
         """Counts one API request under its endpoint, such as ``/services``.
@@ -49,6 +52,16 @@ class Counter:
         """
         self._add_transfer_time(since, float("inf"))
 
+    @contextlib.contextmanager
+    def decoding(self) -> Iterator[None]:
+        """Adds the time in the block to the transfer time as it passes. Decoding gives way to keys, so may be slow."""
+        self._decoding_since.append(since := time.monotonic())
+        try:
+            yield
+        finally:
+            self._decoding_since.remove(since)
+            self.slow(since)
+
     def _add_transfer_time(self, since: float, max_seconds: float) -> None:
         now = time.monotonic()
         self._arriving += min(max(0.0, now - max(since, self._arrived)), max_seconds)
@@ -61,9 +74,11 @@ class Counter:
         Request timeouts are extended by this time, so that a response that is still arriving over a slow connection
         does not time out.
         """
+        if self._decoding_since:
+            self.slow(self._decoding_since[0])
         return self._arriving
 
     @property
     def request_stats(self) -> RequestStats:
         by_path = MappingProxyType(dict(self._by_path))
-        return RequestStats(sum(by_path.values()), self._bytes, by_path, self._arriving, self._parts)
+        return RequestStats(sum(by_path.values()), self._bytes, by_path, self.arriving, self._parts)

@@ -78,6 +78,13 @@ class Prefetch:
         """Returns whether ``path`` was prefetched and ``take`` has not consumed it yet."""
         return path in self._responses
 
+    def age(self, path: str) -> float:
+        """Returns the seconds since ``path`` was requested, or 0 if its response is missing or too old."""
+        response = self._responses.get(path)
+        if response is None or (response.done.is_set() and time.monotonic() - response.arrived > MAX_AGE):
+            return 0.0
+        return max(0.0, time.time() - self.started)
+
     def take_small(self, path: str) -> bytes | None:
         """Returns the prefetched response body for ``path``, or ``None`` if it has not arrived. Never blocks.
 

@@ -390,6 +390,9 @@ class Engine(Protocol):
     def request_stats(self) -> RequestStats:
         """Counts of the API requests sent to this engine so far, and of the bytes received."""
 
+    def prefetch_age(self, kind: Kind) -> float:
+        """Returns the seconds since the next unfiltered list of ``kind`` was requested at start-up; 0 if it was not."""
+
     def report_slow(self, since: float) -> None:
         """Extends request timeouts, so that a slow connection is not mistaken for a dead one.
 
@@ -583,6 +586,6 @@ class RequestStats(Struct, frozen=True):
     bytes: int = 0
     by_path: Mapping[str, int] = msgspec.field(default_factory=dict)
     transfer_seconds: float = 0.0
-    """Seconds spent receiving responses; close to zero except on a slow connection."""
+    """Seconds spent receiving responses, and decoding large ones."""
     parts: int = 0
     """Number of response chunks received."""

@@ -24,13 +24,10 @@ class Typing:
 
     def __init__(self) -> None:
         self.last_key = self._free_until = -inf
-        self.reserved_seconds = 0.0
-        """The running total of the time in which steps had to wait. A timeout around steps must exclude it."""
 
     def on_key_drawn(self) -> None:
         now = time.monotonic()
         gap = min(now - self.last_key, PAUSE)
-        self.reserved_seconds += (1 - STEP_SHARE) * gap
         self._free_until, self.last_key = max(self._free_until, now + STEP_SHARE * gap), now
 
     @property

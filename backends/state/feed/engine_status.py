@@ -11,8 +11,6 @@ from backends.state.manager_problems import plain_error, why_no_manager
 from backends.state.store import Store
 from backends.util.errors import WrongEngine
 
-#: Maximum age in seconds of the responses that ``backends.engine.prefetch`` requests early during startup.
-PREFETCH_AGE = 1.0
 #: Seconds by which an engine's clock must fall behind the known offset to count as set back.
 _STEP = 1.0
 #: An event that is up to this many seconds old may only have been delayed, by a busy engine or by dnet-tui.
@@ -51,12 +49,6 @@ class EngineStatus:
         self._left_since: float | None = None
         self.problem = ""
         """Status message while the engine is shutting down; otherwise empty."""
-        self.first_at: float | None = None
-        """Time at which dnet-tui first connected, by the engine's clock; ``None`` after a reconnect.
-
-        The first list of each kind of object is dated no later than this, because it may have been requested early
-        during startup.
-        """
         self.node_id = ""
         self.fresh = 0.0
         """When data was last received from the engine, in seconds since the epoch on this machine's clock."""
@@ -96,16 +88,10 @@ class EngineStatus:
 
     # -- swarm role -------------------------------------------------------------------------------------
 
-    def start_session(self, info: EngineInfo, *, first: bool) -> list[Input]:
-        """Records a new connection to the engine, and turns its ``docker info`` into updates for the cached cluster
-        state.
-
-        ``first`` is ``False`` after a reconnect.
-        """
+    def start_session(self, info: EngineInfo) -> list[Input]:
+        """Like ``on_info``, for a new connection."""
         self.mark_alive()
-        inputs = self.on_info(info)
-        self.first_at = self.engine_time() - PREFETCH_AGE if first else None
-        return inputs
+        return self.on_info(info)
 
     def on_info(self, info: EngineInfo) -> list[Input]:
         """Turns a ``docker info`` response into updates for the cached cluster state.

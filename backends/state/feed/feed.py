@@ -202,14 +202,15 @@ class Feed:
             info = await self.engine.info()
         self._fetcher.reset()
         self._watchdog.problem = ""
-        inputs = self._status.start_session(info, first=not self._has_connected)
+        inputs = self._status.start_session(info)
         self.schedule.on_sent(EngineQuery(Kind.ENGINE), self._clock.monotonic())
         self.schedule.on_response(EngineQuery(Kind.ENGINE), self._clock.monotonic(), 0, 1)
         self.wrong_engine = None
         self._store.apply([*inputs, *self._on_connected()])
         self._has_connected, self._up_since = True, self._clock.monotonic()
         broken: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        parts = (self._listener.listen(), self._listener.deliver(), self._dispatch(broken), self._watchdog.watch())
+        listen = self._listener.listen(max(map(self.engine.prefetch_age, Kind)))
+        parts = (listen, self._listener.deliver(), self._dispatch(broken), self._watchdog.watch())
         running = {broken, *map(self._spawn, parts)}
         try:
             done, _ = await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)

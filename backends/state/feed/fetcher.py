@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from itertools import pairwise
 from typing import TYPE_CHECKING, cast
 
@@ -56,6 +57,8 @@ _MAX_SWARM_QUERIES = 2
 #: Timeout in seconds for a swarm query, and the bytes per second assumed for a large response over a slow link. An
 #: engine waiting for a leader takes more than twice as long to report the error.
 _SWARM_TIMEOUT, _MIN_RATE = 8.0, 200_000.0
+#: All other queries may have to wait for the swarm's leader.
+_WITHOUT_LEADER = (Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE)
 
 #: Seconds for which a connection is treated as slow after it was last found to be slow.
 _SLOW_FOR = 60.0
@@ -169,21 +172,23 @@ class Fetcher:
             self._store.apply([ManagerProblem(text)])
 
     async def _send_limited(self, query: EngineQuery) -> None:
-        if query.kind in (Kind.CONTAINER, Kind.VOLUME, Kind.IMAGE):
+        if query.kind in _WITHOUT_LEADER:
             await self._send(query)
             return
-        # All other queries may have to wait for the swarm's leader.
         async with self._gate:
-            limit = _SWARM_TIMEOUT + self._schedule.size_of(query.kind) / _MIN_RATE
-            try:
-                async with clock_timeout(self._clock, limit, self._untimed_seconds):
-                    await self._send(query)
-            except TimeoutError as error:
-                raise TimedOut(f"The engine did not list its {query.kind.value}s in time.") from error
+            await self._send(query)
 
-    def _untimed_seconds(self) -> float:
-        """The engine is not to blame for a slow transfer, or for decoding and folding that wait for keys."""
-        return self._engine.request_stats.transfer_seconds + TYPING.reserved_seconds
+    @contextlib.asynccontextmanager
+    async def _waiting_for_leader(self, kind: Kind) -> AsyncIterator[None]:
+        if kind in _WITHOUT_LEADER:
+            yield
+            return
+        limit = _SWARM_TIMEOUT + self._schedule.size_of(kind) / _MIN_RATE
+        try:
+            async with clock_timeout(self._clock, limit, lambda: self._engine.request_stats.transfer_seconds):
+                yield
+        except TimeoutError as error:
+            raise TimedOut(f"The engine did not list its {kind.value}s in time.") from error
 
     async def _send(self, query: EngineQuery) -> None:
         sent_at, at = self._clock.monotonic(), self.status.engine_time() - _MARGIN
@@ -191,7 +196,8 @@ class Fetcher:
         self._in_flight.append(sent_at)
         try:
             if query.network:
-                network = await self._engine.network(query.network)
+                async with self._waiting_for_leader(Kind.NETWORK):
+                    network = await self._engine.network(query.network)
                 if isinstance(network, Network):
                     self._store.apply([NetworkInspected(network, at, self.status.node_id)])
             elif query.kind is Kind.ENGINE:
@@ -207,13 +213,12 @@ class Fetcher:
         self._schedule.on_response(query, sent_at, 0, 1, self._clock.monotonic() - sent_at)
 
     async def _list(self, query: EngineQuery, at: float, sent_at: float, bytes_before: int | None) -> None:
-        items = await self._engine.list(query.kind, query.filters)
+        if not query.filters:
+            at -= self._engine.prefetch_age(query.kind)
+        async with self._waiting_for_leader(query.kind):
+            items = await self._engine.list(query.kind, query.filters)
         self.status.mark_alive()
         already_listed = query.kind in self._store.snapshot.listed
-        # A list that follows polls of single services was not requested during startup, and must override them.
-        is_first = not already_listed and not (query.kind is Kind.TASK and self._store.snapshot.tasks_of)
-        if query.scope is None and self.status.first_at is not None and is_first:
-            at = min(at, self.status.first_at)
         authority = self._schedule.manager and not self._schedule.swarm_unavailable
         if query.kind is Kind.NETWORK and query.scope is None and authority and self._lost_swarm(items):
             # Without a leader, a manager silently omits the swarm's networks.
@@ -297,7 +302,8 @@ class Fetcher:
         return [replace(i, node_id=node_id) if isinstance(i, (Container, Volume, Image)) else i for i in items]
 
     async def _engine_info(self) -> None:
-        info = await self._engine.info()
+        async with self._waiting_for_leader(Kind.ENGINE):
+            info = await self._engine.info()
         if self.status.may_be_stopping(info) and await self._engine.accepts_connections():
             self.status.confirm_running()
         old = self.status.node_id
@@ -309,7 +315,8 @@ class Fetcher:
             self._schedule.mark(local, self._store.snapshot, now)
 
     async def _swarm(self, at: float) -> None:
-        swarm: Swarm = await self._engine.swarm()
+        async with self._waiting_for_leader(Kind.SWARM):
+            swarm: Swarm = await self._engine.swarm()
         inputs: list[SwarmReceived | ManagerProblem] = [SwarmReceived(swarm, at)]
         if self._schedule.swarm_unavailable:
             self._schedule.swarm_unavailable = False

@@ -12,7 +12,7 @@ from backends.model import Event, EventSource, Kind
 from backends.model.api import Engine
 from backends.state.event_times import FIRST_START, fix_removal_times
 from backends.state.feed.clock import YIELD_DELAY, Clock, WakeableTimer
-from backends.state.feed.engine_status import PREFETCH_AGE, EngineStatus
+from backends.state.feed.engine_status import EngineStatus
 from backends.state.feed.schedule import QuerySchedule
 from backends.state.fold.draft import BY_NODE
 from backends.state.fold.inputs import EngineEvents, Gap
@@ -37,6 +37,8 @@ HISTORY = 3600.0
 OVERLAP = 5.0
 #: Events that arrive within this many seconds of opening the stream may be past events rather than live ones.
 REPLAY_WITHIN = 2.0
+#: An event that precedes a list by up to this many seconds may still be missing from it.
+_LIST_MARGIN = 1.0
 #: Seconds until the next attempt to open a stream.
 RETRY_DELAY = 5.0
 NO_EVENTS = "No events: cannot open the engine's event stream; lists are polled every few seconds instead."
@@ -118,16 +120,17 @@ class EventListener:
         """
         self._knows_start = False
 
-    async def listen(self) -> None:
+    async def listen(self, prefetch_age: float) -> None:
         """Reads Docker events until the stream ends, then raises the error that ended it.
 
         An engine may serve other requests even though its event stream cannot be opened. In that case this sets
         ``self.problem`` and keeps retrying. Meanwhile, objects such as containers are polled more often.
+        ``prefetch_age`` is the age in seconds of the oldest list that is yet to be applied.
         """
         self._set_problem("")
         while True:
             try:
-                await self._read()
+                await self._read(prefetch_age)
             except TimedOut:
                 self._set_problem(NO_EVENTS)
             except (Disconnected, Unreachable):
@@ -144,9 +147,9 @@ class EventListener:
             self._on_problem()
             self._on_dirty()
 
-    async def _read(self) -> None:
+    async def _read(self, prefetch_age: float) -> None:
         now = self._status.engine_time()
-        self._listed_until = now - PREFETCH_AGE
+        self._listed_until = now - max(_LIST_MARGIN, prefetch_age)
         self._replay_until = 0.0
         newest = self._newest or self._newest_of_swarm
         since = min(newest, now) - OVERLAP if newest else self._listed_until - HISTORY

@@ -161,6 +161,9 @@ class ScriptedEngine:
         self._parts += 1
         self._bytes += size
 
+    def prefetch_age(self, kind: Kind) -> float:
+        return 0.0
+
     def report_slow(self, since: float) -> None:
         self.slow_reports.append(since)
 

@@ -202,16 +202,13 @@ async def test_only_a_first_list_that_arrives_holds_other_work(is_failing: bool)
     assert queue.hold.call_count == (0 if is_failing else 1)
 
 
-@pytest.mark.parametrize("is_typing", [False, True])
-async def test_the_time_that_keys_take_is_not_blamed_on_the_manager(is_typing: bool) -> None:
+async def test_typing_does_not_delay_the_report_of_a_hung_manager() -> None:
     engine, store = ScriptedEngine(ManualClock()), Store()
     engine.hangs.update(("list service", "swarm"))
     feed = Feed(engine, store, clock=engine.clock, turns=turns.Turns())
     feed.start()
-    for _ in range(15):
+    for _ in range(10):
         await engine.clock.advance(1)
-        keys.TYPING.reserved_seconds += is_typing * (1 - keys.STEP_SHARE)
-        if store.snapshot.manager_problem:
-            break
+        keys.TYPING.on_key_drawn()
     await feed.aclose()
-    assert bool(store.snapshot.manager_problem) != is_typing
+    assert store.snapshot.manager_problem

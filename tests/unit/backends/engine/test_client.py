@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import json
+import threading
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -25,6 +27,7 @@ from backends.util.errors import (
     Unreachable,
     Unsupported,
 )
+from backends.util.keys import TYPING
 from tests.unit.backends.engine.engine_double import Exchange, engine_double
 
 SHORT = Timeouts(read=0.3, listing=0.3, write=0.3, stream=0.3)
@@ -301,3 +304,20 @@ async def test_closed_engine_raises_disconnected() -> None:
             await engine.inspect(Key(Kind.NODE, "n1"))
         with pytest.raises(Disconnected):
             await engine.connect()
+
+
+async def test_the_time_to_decode_a_large_list_is_excluded_from_timeouts_as_it_passes(monkeypatch) -> None:
+    started, resume, now = threading.Event(), threading.Event(), [100.0]
+    monkeypatch.setattr("backends.engine.counter.time", SimpleNamespace(monotonic=lambda: now[0]))
+    monkeypatch.setattr("backends.engine.client._MAX_INLINE_BYTES", 10_000)
+    monkeypatch.setattr(TYPING, "before_step_on_thread", lambda: (started.set(), resume.wait(30)))
+    async with engine_double() as double, double.engine() as engine:
+        double.replies("GET /containers/json", [{"Id": "c" * 20_000}])
+        listing = asyncio.ensure_future(engine.list(Kind.CONTAINER))
+        assert await asyncio.to_thread(started.wait, 30)
+        now[0] += 20
+        assert engine.request_stats.transfer_seconds == 20
+        resume.set()
+        await listing
+        now[0] += 20
+        assert engine.request_stats.transfer_seconds == 20

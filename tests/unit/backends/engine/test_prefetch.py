@@ -124,3 +124,19 @@ async def test_small_prefetched_response_needs_no_thread(monkeypatch: pytest.Mon
         assert responses.take_small("/version") is None
         assert responses.has("/version")
         assert responses.take_small("/nothing") is None
+
+
+async def test_only_a_valid_prefetched_list_has_an_age(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with engine_double() as double:
+        double.replies("GET /containers/json", [])
+        responses = prefetch(double.socket_path, ["/version", "/info", LISTING])
+        await asyncio.to_thread(responses.wait_all, 30)
+        responses.started -= 3
+        async with double.engine(prefetch=responses) as engine:
+            assert [kind for kind in Kind if engine.prefetch_age(kind)] == [Kind.CONTAINER]
+            assert engine.prefetch_age(Kind.CONTAINER) >= 3
+            with monkeypatch.context() as expired:
+                expired.setattr(prefetches, "MAX_AGE", -1.0)
+                assert engine.prefetch_age(Kind.CONTAINER) == 0
+            await engine.list(Kind.CONTAINER)
+            assert engine.prefetch_age(Kind.CONTAINER) == 0
