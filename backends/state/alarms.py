@@ -24,7 +24,7 @@ from backends.state.severity import Severity
 
 #: Seconds an alarm must stay resolved before it can fire again, so that a flapping alarm fires once.
 REFIRE_DELAY = 60.0
-#: Problems seen within this many seconds of first loading the data count as pre-existing: shown, but not fired.
+#: By default, problems seen within this many seconds of first loading the data are shown, but do not fire.
 STARTUP_GRACE = 10.0
 #: Seconds between rechecks of a disk or load alarm while its node reports no metrics.
 _NO_METRICS_RECHECK = 5.0
@@ -49,6 +49,10 @@ class Rule:
     """What a cluster in the background must fetch for this rule. Metrics include the containers."""
     wait: float = 0.0
     """Seconds for which the condition must last before the alarm fires."""
+    grace: float = STARTUP_GRACE
+    """Seconds from the first evaluation until this rule's data is complete. A problem seen by then is pre-existing."""
+    is_dated: bool = False
+    """Whether the findings have a reliable start, which may make one pre-existing although it is seen much later."""
     severe: bool = False
     """Whether the rule rings the terminal bell by default."""
     only_errors: bool = False
@@ -79,7 +83,7 @@ class Rule:
 
 RULES: tuple[Rule, ...] = (
     Rule(id="replicas", when="a service is missing replicas", check="replicas", wait=30.0, severe=True, cause="memory"),
-    Rule(id="node-down", when="a node is down", check="nodes", wait=10.0, severe=True),
+    Rule(id="node-down", when="a node is down", check="nodes", wait=10.0, grace=0.0, severe=True),
     Rule(id="quorum", when="the swarm has no quorum", check="quorum", wait=10.0, severe=True, only_errors=True),
     Rule(id="leader", when="another manager becomes leader"),
     Rule(id="memory", when="a container is OOM-killed", severe=True),
@@ -101,7 +105,14 @@ RULES: tuple[Rule, ...] = (
         notify=(),
     ),
     Rule(id="certificate", when="the root certificate expires within 30 days", check="certificate"),
-    Rule(id="data", when="a task left its data behind, or a volume is split", check="data", wait=5.0, severe=True),
+    Rule(
+        id="data",
+        when="a task left its data behind, or a volume is split",
+        check="data",
+        wait=5.0,
+        is_dated=True,
+        severe=True,
+    ),
 )
 
 _SWARM = frozenset({Kind.NODE, Kind.SERVICE})
@@ -344,13 +355,14 @@ def _from_findings(
         container = snapshot.containers.get(finding.key.id)
         # A network's address count gets more accurate with each node that reports its containers.
         read = first_read.get(container.node_id if container else "", now)
-        preexisting = now - (max(first_read.values()) if finding.kind is Kind.NETWORK else read) < STARTUP_GRACE
-        if (old := current.get((rule.id, finding.key.id))) is not None and not old.reason:
-            preexisting = True
-        if finding.check == "nodes" and now > first_read[""]:  # the nodes are known from the first evaluation on
-            preexisting = False
-        if finding.check == "data" and (finding.since or now) < first_read[""]:  # the evidence may be read much later
-            preexisting = True
+        read = max(first_read.values()) if finding.kind is Kind.NETWORK else read
+        old = current.get((rule.id, finding.key.id))
+        preexisting = (
+            now == read
+            or now - read < rule.grace
+            or (old is not None and not old.reason)
+            or (rule.is_dated and (finding.since or now) < first_read[""])
+        )
         started = (finding.since or finding.began_before) if preexisting else now
         yield Alarm(
             rule=rule.id,

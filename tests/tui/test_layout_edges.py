@@ -300,6 +300,6 @@ async def test_an_alarm_message_keeps_its_key_with_the_label() -> None:
     app = make_app(world(), view="overview", clock=lambda: NOW)
     async with app.run_test(size=(80, 24)) as pilot:
         for length in range(45, 62, 2):
-            app.main.toast.show_alarms(app.workspace, f"web: {'x' * length}   ! go to it", "err")
+            app.main.toast.show_alarms(app.workspace, f"web: {'x' * length}", "err", "! go to it")
             await until(pilot, lambda length=length: "x" * length in screen_text(app))
             assert "! go to it" in screen_text(app)

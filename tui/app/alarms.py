@@ -22,7 +22,6 @@ from backends.model import Changes, Key, Kind, LinkState
 from backends.model.api import Interest
 from backends.state.alarms import CHANNELS, Alarm, Alarms, advance
 from backends.util import folders
-from backends.util.keys import TYPING
 from backends.util.wording import listing
 from tui.config.saving import mute_alarm
 from tui.terminal.notice import notification_sequence
@@ -31,6 +30,7 @@ from tui.text.clean import clean
 from tui.views.bridge import COSTLY
 from tui.views.details.objects import get
 from tui.views.locations import Location
+from tui.views.long_job import LongJob
 
 if TYPE_CHECKING:
     from tui.app.workspace import Workspace
@@ -61,15 +61,14 @@ class AlarmWatcher:
         days.
         """
         self._command_slots = asyncio.Semaphore(MAX_COMMANDS)
-        self._next: asyncio.TimerHandle | None = None
+        self._next_check = LongJob(self.check, lambda: not self._is_behind)
         self._interval = CHECK_INTERVAL
         self._unsubscribe = self._session.cluster.subscribe(self._changed)
         self.check()
 
     def close(self) -> None:
         self._unsubscribe()
-        if self._next is not None:
-            self._next.cancel()
+        self._next_check.cancel()
 
     def with_needs(self, interest: Interest) -> Interest:
         """Returns ``interest``, the list of data to fetch from Docker, extended by the data that the alarms need.
@@ -92,26 +91,14 @@ class AlarmWatcher:
         return self._session.cluster.events.total - self._seen > MAX_PENDING_EVENTS
 
     def _schedule_check(self, seconds: float) -> None:
-        """Schedules a check for alarms in ``seconds``, unless one is already scheduled sooner."""
-        loop = asyncio.get_running_loop()
-        if self._next is not None:
-            if self._next.when() <= loop.time() + seconds:
-                return
-            self._next.cancel()
-        self._next = loop.call_later(seconds, self._check_between_keys, loop.time() + seconds)
-
-    def _check_between_keys(self, due: float) -> None:
-        if not self._is_behind and (delay := TYPING.long_job_delay(due)):
-            self._next = asyncio.get_running_loop().call_later(delay, self._check_between_keys, due)
-        else:
-            self.check()
+        self._next_check.schedule(asyncio.get_running_loop().time() + seconds)
 
     def check(self) -> None:
         """Evaluates the alarm rules against the current cluster state and new events.
 
         Sends a notification for each alarm that fires.
         """
-        self._next = None
+        self._next_check.cancel()
         cluster, now = self._session.cluster, self._session.clock()
         if cluster.snapshot.link.state is not LinkState.LIVE:
             return  # the events stay queued
@@ -166,7 +153,7 @@ class AlarmWatcher:
         action = "go to it" if len(self._unread) == 1 else "show all"
         listed = self._workspace.labelled(_format_alarms(self._unread, self._more))
         style = "err" if any(one.severity == "err" for one in self._unread) else "warn"
-        toast.show_alarms(self._workspace, listed + (f"   {key} {action}" if key else "   :alarms"), style)
+        toast.show_alarms(self._workspace, listed, style, f"{key} {action}" if key else ":alarms")
 
     async def _run(self, alarm: Alarm) -> None:
         """Runs the user's alarm command without a shell, passing the alarm as JSON on stdin.

@@ -36,6 +36,8 @@ class ToastMessage(Struct, frozen=True):
     text: str
     alarms_of: Workspace | None = None
     """If the message announces alarms, the cluster in which they fired; otherwise ``None``."""
+    hint: str = ""
+    """A key and its label, which follow the text and stay on one row."""
 
 
 class _Popup(Widget):
@@ -124,7 +126,7 @@ class Toast(_Popup):
 
     @property
     def text(self) -> str:
-        return "\n".join(message.text for message in self.messages)
+        return "\n".join(message.text + (message.hint and f"   {message.hint}") for message in self.messages)
 
     def show_message(self, text: str, color: str = "err") -> None:
         """Shows ``text`` in the pop-up, replacing any messages that it shows now."""
@@ -139,12 +141,12 @@ class Toast(_Popup):
         else:
             self._show(color, ToastMessage(text), *self.messages)
 
-    def show_alarms(self, workspace: Workspace, text: str, color: str) -> None:
+    def show_alarms(self, workspace: Workspace, text: str, color: str, hint: str) -> None:
         """Shows ``text``, a summary of one cluster's alarms, below any other messages. Replaces that cluster's last
         summary.
         """
         others = [message for message in self.messages if message.alarms_of is not workspace]
-        self._show("err" if others else color, *others, ToastMessage(text, workspace))
+        self._show("err" if others else color, *others, ToastMessage(text, workspace, hint))
 
     def _show(self, color: str, *messages: ToastMessage) -> None:
         """Displays ``messages``. If this widget is not mounted yet, they appear as soon as it is."""
@@ -187,9 +189,9 @@ class Toast(_Popup):
         texts = wrap(self.text, max(8, min(WIDTH, width - 6)))
         if len(texts) > limit:
             texts = wrap(self.text, max(8, min(2 * WIDTH, width - 6)), limit=limit)
-        head, _, hint = self.text.rpartition("   ")
-        if self.messages[-1].alarms_of and len(texts) < limit and not texts[-1].endswith(hint):
-            texts = [*wrap(head, max(map(cell_width, texts))), hint]  # keeps the key with its label
+        hint = self.messages[-1].hint
+        if len(texts) < limit and not texts[-1].endswith(hint):
+            texts = [*wrap(self.text.removesuffix(hint).rstrip(), max(map(cell_width, texts))), hint]
         self._place([(), *(((text, ""),) for text in texts), ()], self._bottom)
         self._main.chrome.status.fit()
 

@@ -18,7 +18,6 @@ import asyncio
 import logging
 import time
 from collections.abc import Callable
-from functools import partial
 
 from msgspec import Struct
 
@@ -26,6 +25,7 @@ from backends.model import Changes, Kind
 from backends.nodes.cluster_api import Cluster
 from backends.state.feed.listening import STEADY_RATE
 from backends.util.keys import TYPING
+from tui.views.long_job import LongJob
 from tui.views.render import RenderContext
 
 _log = logging.getLogger(__name__)
@@ -108,10 +108,9 @@ class Bridge:
         """Earliest time of the next screen update. It implements a token bucket that holds ``BURST`` updates and gains
         one per interval.
         """
-        self._next: asyncio.TimerHandle | None = None
-        self._due = 0.0
+        self._next_frame = LongJob(self.flush, self._is_costly)
         self._burst_end: asyncio.TimerHandle | None = None
-        self._tick_next: asyncio.TimerHandle | None = None
+        self._next_tick = LongJob(self._on_tick, self._is_costly)
         self._tick_delay = TICK
         self._paused = False
         self._unsubscribe: Callable[[], None] | None = None
@@ -129,10 +128,9 @@ class Bridge:
         if self._unsubscribe is not None:
             self._unsubscribe()
             self._unsubscribe = None
-        for handle in (self._next, self._burst_end, self._tick_next):
-            if handle is not None:
-                handle.cancel()
-        self._next = self._tick_next = None
+        for timer in (self._next_frame, self._burst_end, self._next_tick):
+            if timer is not None:
+                timer.cancel()
 
     def pause(self) -> None:
         """Stops sending cluster updates to the UI while another program, such as a shell, uses the terminal.
@@ -146,20 +144,12 @@ class Bridge:
         self._paused = False
         self.flush(whole=True)
 
-    def _delay_for_keys(self, due: float) -> float:
-        return TYPING.long_job_delay(due) if max(self._costs) > COSTLY else 0.0
-
-    def _flush_between_keys(self) -> None:
-        if delay := self._delay_for_keys(self._due):
-            self._next = asyncio.get_running_loop().call_later(delay, self._flush_between_keys)
-        else:
-            self.flush()
+    def _is_costly(self) -> bool:
+        return max(self._costs) > COSTLY
 
     def flush(self, *, whole: bool = False) -> None:
         """Delivers the pending cluster changes to the screen now; ``whole`` forces a full redraw."""
-        if self._next is not None:
-            self._next.cancel()
-            self._next = None
+        self._next_frame.cancel()
         now, events = asyncio.get_running_loop().time(), sum(part.events for part in self._pending)
         elapsed = max(DEBOUNCE, now - self._flushed)
         self._rate += (events / elapsed - self._rate) * min(1.0, elapsed / STORM_INTERVAL)
@@ -204,10 +194,7 @@ class Bridge:
             if self._burst_end is not None:
                 self._burst_end.cancel()
             self._burst_end = loop.call_at(end, self._on_burst_end)
-        if self._next is None or due < self._due:
-            if self._next is not None:
-                self._next.cancel()
-            self._next, self._due = loop.call_at(due, self._flush_between_keys), due
+        self._next_frame.schedule(due)
 
     def _on_burst_end(self) -> None:
         if len(self._pending) >= BURST_CHANGES and not TYPING.is_active:
@@ -215,23 +202,19 @@ class Bridge:
             self.flush()
 
     def _schedule_tick(self) -> None:
-        loop = asyncio.get_running_loop()
-        self._tick_next = loop.call_later(self._tick_delay, partial(self._on_tick, loop.time() + self._tick_delay))
+        self._next_tick.schedule(asyncio.get_running_loop().time() + self._tick_delay)
 
     def _reset_tick(self) -> None:
         """Resets the timer that refreshes displayed ages, such as ``3s``, to fire every second.
 
         The timer gradually slows down whenever its refreshes change nothing on screen.
         """
-        if self._tick_delay > TICK and self._tick_next is not None:
-            self._tick_next.cancel()
+        if self._tick_delay > TICK and self._unsubscribe is not None:
+            self._next_tick.cancel()
             self._tick_delay = TICK
             self._schedule_tick()
 
-    def _on_tick(self, due: float) -> None:
-        if delay := self._delay_for_keys(due):
-            self._tick_next = asyncio.get_running_loop().call_later(delay, partial(self._on_tick, due))
-            return
+    def _on_tick(self) -> None:
         moved = False if self._paused else self._tick(self._get_context().now)
         storm = self._rate > STORM_RATE and asyncio.get_running_loop().time() < self._flushed + 2 * STORM_INTERVAL
         self._tick_delay = TICK if moved and not storm else min(SLOWEST_TICK, self._tick_delay + TICK)

@@ -100,7 +100,7 @@ class ResourceTable(Scrolled, can_focus=True):
         self._connecting: bool | None = None
         self._wide: bool | None = None
         self._screen: list[Painted] = []
-        self._last_key = float("-inf")
+        self._cursor_moved_at = float("-inf")
         self._next_sort_at = float("-inf")
         """Earliest time at which the whole list may be sorted again."""
         self._jumped = float("-inf")
@@ -136,12 +136,12 @@ class ResourceTable(Scrolled, can_focus=True):
         self._table.rendered = old.rendered
         self._table.resize(old.width, old.height, self.wide)
         self._look = replace(self._look, notice=(), filter_text="")
-        self._last_key = self._next_sort_at = self._jumped = float("-inf")
+        self._cursor_moved_at = self._next_sort_at = self._jumped = float("-inf")
 
     def update(self, ctx: RenderContext, changes: Changes | None = None) -> None:
         """Updates the rows that ``changes`` affects, or all rows if it is ``None``."""
         model = self._table.model
-        hold = self._clock() - self._last_key < HOLD
+        hold = self._clock() - self._cursor_moved_at < HOLD
         self._apply(lambda: model.set(ctx, hold) if changes is None else model.update(ctx, changes, hold))
         if not model.settled and self._settle_timer is None:
             self._settle()
@@ -475,7 +475,7 @@ class ResourceTable(Scrolled, can_focus=True):
     def _moved(self) -> None:
         """Scrolls the table to the cursor and redraws it. Called after the cursor has moved."""
         self._jumped = float("-inf")
-        self._last_key = self._clock()
+        self._cursor_moved_at = self._clock()
         self._table.moved_by_user = True
         self._table.reveal()
         self._sync()
@@ -494,7 +494,7 @@ class ResourceTable(Scrolled, can_focus=True):
         table, model, was_at_top = self._table, self._table.model, not self._scroll.top
         is_reversed = (column == model.sort and not model.reverse) if reverse is None else reverse
         self._apply(lambda: Delta(moved=model.sort_by(column, is_reversed)), by_user=True)
-        self._last_key = self._next_sort_at = float("-inf")
+        self._cursor_moved_at = self._next_sort_at = float("-inf")
         if was_at_top:
             table.scroll.top = 0
         if table.first or (model.ranked and not model.chosen and model.index(model.cursor) not in table.visible()):
@@ -586,7 +586,7 @@ class ResourceTable(Scrolled, can_focus=True):
         """
         self._settle_timer = None
         started = self._clock()
-        wait = max(self._last_key + HOLD, self._next_sort_at) - started
+        wait = max(self._cursor_moved_at + HOLD, self._next_sort_at) - started
         if wait > 0:
             self._settle_timer = self.set_timer(wait, self._settle)
             return

@@ -91,8 +91,9 @@ class Recap(Struct, frozen=True):
         hint = hints.keys((key, "timeline") if key else (":timeline", "details"))
         first = [f"{sources[0]} etc."] if len(sources) > 1 else []
         notes = [f"; gaps in {names}" for names in (listing(sources), *first, "data")] if sources else [""]
-        texts = (f"{part}{count}{note}" for note in notes for count in (plural(total, "incident"), total))
+        notes += ["; gaps"] * bool(sources)
         shortest = f"{part}{total}{'+' * bool(sources)}"
+        texts = (*(f"{part}{plural(total, 'incident')}{note}" for note in notes), f"{shortest} incidents")
         text = next((text for text in texts if len(text) + 3 + line_width(hint) <= cells), shortest)
         return ((f"{text}   " if total else "", ""), *hint)
 

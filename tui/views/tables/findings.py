@@ -109,7 +109,8 @@ def problem_counts(ctx: RenderContext, shown: int, total: int, hidden: tuple[int
     number = ("" if shown == total else f"{shown:,} of ") + plural(total, "finding")
     above, below = hidden
     if outside:
-        return (number + f", {below:,} below" * bool(below), ""), (f", {outside:,} outside the scope", "warn")
+        sides = f", {above:,} above" * bool(above) + f", {below:,} below" * bool(below)
+        return (number + sides, ""), (f", {outside:,} outside the scope", "warn")
     if above and below:
         note = f"   {above:,} above, {below:,} below"
     elif above or below:

@@ -346,7 +346,7 @@ def test_data_of_removed_alarms_is_dropped() -> None:
 async def test_unread_alarms_are_counted_with_bounded_storage() -> None:
     workspace = MagicMock(labelled=str)
     toast = workspace.screen.toast
-    toast.show_alarms.side_effect = lambda of, text, _: setattr(toast, "messages", [ToastMessage(text, of)])
+    toast.show_alarms.side_effect = lambda of, text, *_: setattr(toast, "messages", [ToastMessage(text, of)])
     watch = AlarmWatcher(workspace)
     watch.state = Alarms()
     alarm = Alarm(rule="leader", subject_id="", key=Key(Kind.NODE, ""), name="", severity="warn", reason="", since=NOW)

@@ -22,6 +22,9 @@ class Handle:
     def __init__(self, at: float, call: Callable[[], Any]) -> None:
         self.at, self.call, self.cancelled = at, call, False
 
+    def when(self) -> float:
+        return self.at
+
     def cancel(self) -> None:
         self.cancelled = True
 

@@ -234,7 +234,13 @@ def test_a_newer_version_and_an_unwritable_folder_are_left_alone(tmp_path: Path)
 
 
 @pytest.mark.parametrize(
-    ("cells", "text"), [(41, "3 of 10; gaps in events etc."), (37, "3 of 10; gaps in data"), (31, "3 of 10+")]
+    ("cells", "text"),
+    [
+        (51, "3 of 10 incidents; gaps in events etc."),
+        (41, "3 of 10 incidents; gaps"),
+        (31, "3 of 10+ incidents"),
+        (30, "3 of 10+"),
+    ],
 )
 def test_the_recap_shortens_its_count_to_leave_room_for_the_title(cells: int, text: str) -> None:
     assert plain(Recap(replace(NIGHT, incidents=(DEPLOY,) * 10), True).counts(3, "h", cells)) == f"{text}   h timeline"
