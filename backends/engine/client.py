@@ -132,7 +132,7 @@ class SdkEngine:
 
     def prefetch_age(self, kind: Kind) -> float:
         prefetch = self._prefetch
-        if prefetch is None or prefetch.socket_path != self.link.socket_path or kind.value not in paths.LISTINGS:
+        if prefetch is None or prefetch.socket_path != self.link.socket_path or kind.value not in listings.LISTINGS:
             return 0.0
         return prefetch.age(paths.listing(kind))
 
