@@ -24,7 +24,6 @@ from msgspec import Struct
 from backends.model import Changes, Kind
 from backends.nodes.cluster_api import Cluster
 from backends.state.feed.listening import STEADY_RATE
-from backends.util.keys import TYPING
 from tui.views.long_job import LongJob
 from tui.views.render import RenderContext
 
@@ -44,9 +43,8 @@ STORM_RATE, STORM_INTERVAL = 600, 2.0
 #: With more than ``LARGE`` services, tasks and containers, frames are ``COST_FACTOR`` times their CPU time apart.
 #: The maximum is below ``LONG_JOB_INTERVAL``, so that typing delays no frame by a whole interval.
 LARGE, COST_FACTOR, MAX_COST_INTERVAL = 3000, 20, 2.5
-#: There, a frame is due ``NODE_INTERVAL`` seconds after the last if a node has changed. It is also due once a burst of
-#: ``BURST_CHANGES`` has been over for ``BURST_END`` seconds, as when the last node has listed its containers.
-NODE_INTERVAL, BURST_CHANGES, BURST_END = 0.5, 20, 0.3
+#: There, a frame is due ``NODE_INTERVAL`` seconds after the last if a node has changed.
+NODE_INTERVAL = 0.5
 #: Work that takes this many seconds waits for a pause in the keys.
 COSTLY = 0.015
 #: Seconds to wait after a first change for related ones.
@@ -109,7 +107,6 @@ class Bridge:
         one per interval.
         """
         self._next_frame = LongJob(self.flush, self._is_costly)
-        self._burst_end: asyncio.TimerHandle | None = None
         self._next_tick = LongJob(self._on_tick, self._is_costly)
         self._tick_delay = TICK
         self._paused = False
@@ -128,9 +125,8 @@ class Bridge:
         if self._unsubscribe is not None:
             self._unsubscribe()
             self._unsubscribe = None
-        for timer in (self._next_frame, self._burst_end, self._next_tick):
-            if timer is not None:
-                timer.cancel()
+        self._next_frame.cancel()
+        self._next_tick.cancel()
 
     def pause(self) -> None:
         """Stops sending cluster updates to the UI while another program, such as a shell, uses the terminal.
@@ -190,16 +186,7 @@ class Bridge:
             due = max(due, self._flushed + STORM_INTERVAL)
         if any(self._costs) and Kind.NODE in changes.kinds and any(key.kind is Kind.NODE for key in changes.keys):
             due = self._next_allowed = min(due, max(self._flushed + NODE_INTERVAL, loop.time() + DEBOUNCE))
-        if any(self._costs) and len(self._pending) >= BURST_CHANGES and due > (end := loop.time() + BURST_END):
-            if self._burst_end is not None:
-                self._burst_end.cancel()
-            self._burst_end = loop.call_at(end, self._on_burst_end)
         self._next_frame.schedule(due)
-
-    def _on_burst_end(self) -> None:
-        if len(self._pending) >= BURST_CHANGES and not TYPING.is_active:
-            self._next_allowed = 0.0
-            self.flush()
 
     def _schedule_tick(self) -> None:
         self._next_tick.schedule(asyncio.get_running_loop().time() + self._tick_delay)

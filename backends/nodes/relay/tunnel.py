@@ -99,6 +99,7 @@ async def log_in(
             agent_path=None,
             gss_host=None,
             x509_trusted_certs=None,
+            x509_trusted_cert_paths=[],
             kex_algs=["curve25519-sha256", "ecdh-sha2-nistp256"],
             encryption_algs=["aes128-gcm@openssh.com"],
             compression_algs=None,

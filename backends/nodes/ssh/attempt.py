@@ -167,6 +167,7 @@ class Attempt:
             host_key_alias=target.host_key_alias or None,
             compression_algs=None,
             x509_trusted_certs=None,
+            x509_trusted_cert_paths=[],
             client_keys=None,  # Login offers the keys itself, including the agent's
             agent_path=None,
             gss_host=None,

@@ -36,6 +36,7 @@ def _import_and_patch() -> None:
     importlib.import_module("asyncssh")
     try:
         _patch()
+        _patch_scheduling()
         from backends.nodes.ssh import batching
 
         batching.install()
@@ -69,6 +70,29 @@ def _patch() -> None:
     SSHConnection.send_packet = send_packet  # type: ignore[method-assign]
     SSHLogger.log = log_if_enabled  # type: ignore[method-assign]
     SSHPacketLogger.log_sent_packet = SSHPacketLogger.log_received_packet = lambda *_, **__: None  # type: ignore[method-assign]
+
+
+def _patch_scheduling() -> None:
+    """Saves a thread switch per connection, and a new keepalive timer per packet.
+
+    asyncssh builds a connection's options on a thread, because they may name files. With ``config=None``, ours do not.
+    """
+    from asyncssh.connection import SSHClientConnectionOptions, SSHConnection
+
+    construct_on_thread, reset = SSHClientConnectionOptions.construct, SSHConnection._reset_keepalive_timer
+
+    async def construct(options: Any = None, **kwargs: Any) -> Any:
+        if kwargs.get("config", ()) is None:
+            return SSHClientConnectionOptions(options, loop=asyncio.get_running_loop(), **kwargs)
+        return await construct_on_thread(options, **kwargs)
+
+    def reset_unless_recent(self: SSHConnection) -> None:
+        timer = self._keepalive_timer
+        if timer is None or timer.when() - self._loop.time() < 0.9 * self._keepalive_interval:
+            reset(self)
+
+    SSHClientConnectionOptions.construct = construct  # type: ignore[method-assign]
+    SSHConnection._reset_keepalive_timer = reset_unless_recent  # type: ignore[method-assign]
 
 
 def silence_loggers() -> None:

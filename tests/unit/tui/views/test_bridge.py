@@ -12,7 +12,7 @@ import pytest
 from backends.model import EMPTY, Changes, Key, Kind
 from backends.nodes.cluster_api import Cluster
 from backends.util.keys import PAUSE, TYPING
-from tui.views.bridge import BURST, BURST_END, DEBOUNCE, FLOOD, INTERVAL, NODE_INTERVAL, STORM_INTERVAL, Bridge, Frame
+from tui.views.bridge import BURST, DEBOUNCE, FLOOD, INTERVAL, NODE_INTERVAL, STORM_INTERVAL, Bridge, Frame
 from tui.views.render import RenderContext
 
 
@@ -225,17 +225,6 @@ def test_a_changed_node_does_not_wait_for_the_next_costly_frame(harness: Harness
     harness.change()
     harness.cluster.notify(Changes(frozenset(keys), frozenset({Kind.NODE})))
     harness.loop.advance(NODE_INTERVAL)
-    assert len(harness.frames) == 3 + is_shown
-
-
-@pytest.mark.parametrize(("count", "is_shown"), [(100, True), (10, False)])
-def test_the_end_of_a_burst_is_shown_promptly(harness: Harness, monkeypatch, count, is_shown) -> None:
-    make_costly(harness, monkeypatch)
-    for _ in range(count):
-        harness.change()
-        harness.loop.advance(0.01)
-    assert len(harness.frames) == 3
-    harness.loop.advance(BURST_END)
     assert len(harness.frames) == 3 + is_shown
 
 
