@@ -64,7 +64,8 @@ def effects(count: int) -> None:
         for view, tab in _VIEWS.items():
             for action, key in _keys(view).items():
                 if action not in times:
-                    # After a prompt, keys are ignored until the keyboard has been idle.
+                    # After a prompt opens or closes, keys are ignored until the keyboard has been idle.
+                    time.sleep(IDLE_TIME)
                     for back, still in ((b"\x1b", 0.1), (b"\x1b", IDLE_TIME + 0.1), (tab, 0.1)):
                         app.send(back)
                         time.sleep(still)
