@@ -72,6 +72,13 @@ class DemoTransport(SocketLink):
             raise Unreachable("The demo has ended.")
         return await self._server.simulate(lambda world: host_logs(world, node_id))
 
+    async def socket_tables(self, node_id: str) -> str:
+        from backends.demo.sockets import listening_tables
+
+        if self._server is None:
+            raise Unreachable("The demo has ended.")
+        return await self._server.simulate(lambda world: listening_tables(world, node_id))
+
     def open_recording(self) -> RecordedHistory | None:
         """Returns the demo swarm's made-up history for the night before the demo started.
 
@@ -190,6 +197,9 @@ class DemoNodes:
         if "dnet-tui-logs" in command:
             await self._cluster.engine_at(node_id)
             return Completed(0, (await self._cluster.transport.host_logs(node_id)).encode(), b"")
+        if "dnet-tui-ports" in command:
+            await self._cluster.engine_at(node_id)
+            return Completed(0, (await self._cluster.transport.socket_tables(node_id)).encode(), b"")
         request, blank = self._login(node_id, ExecRequest((command,), tty=False)), ExecResult("", "", "", node_id)
         try:
             async with asyncio.timeout(limit):

@@ -106,10 +106,7 @@ def sockets(world: World, node_id: str, now: float) -> dict[str, SocketChanges]:
     by_container = {"": SocketChanges(listens=(("tcp", _socket("0.0.0.0", 22)), ("tcp", _socket("0.0.0.0", 7946))))}
     for key, container in host.containers.items():
         if container["State"]["Running"]:
-            ports = [
-                ("tcp", _socket("0.0.0.0" if port > 0 else "127.0.0.1", abs(port)))
-                for port in listens(world, container)
-            ]
+            ports = [("tcp", _listening_socket(port)) for port in listens(world, container)]
             new = [
                 ("tcp", _socket(conn.local, conn.port), _socket(conn.remote, conn.remote_port), conn.state)
                 for conn in rows.get(key, ())
@@ -117,6 +114,21 @@ def sockets(world: World, node_id: str, now: float) -> dict[str, SocketChanges]:
             ]
             by_container[key[:ID_LENGTH]] = SocketChanges(listens=tuple(ports), new=tuple(new))
     return by_container
+
+
+def listening_tables(world: World, node_id: str) -> str:
+    """Returns what the script of ``backends.nodes.listeners.open_ports`` would print for all containers of a node."""
+    host = world.host_of(node_id)
+    lines = []
+    for key, container in host.containers.items() if host else ():
+        lines += [f"container {key}", "  sl  local_address rem_address   st"]
+        for number, port in enumerate(listens(world, container)):
+            lines.append(f"{number:4}: {_listening_socket(port)} {_socket('0.0.0.0', 0)} 0A 00000000:00000000")
+    return "".join(f"{line}\n" for line in lines)
+
+
+def _listening_socket(port: int) -> str:
+    return _socket("0.0.0.0" if port > 0 else "127.0.0.1", abs(port))
 
 
 def connections(world: World, now: float) -> dict[str, list[FakeConnection]]:

@@ -58,7 +58,7 @@ STOPPED_LABEL = "dnet-tui.stopped"
 HELD_LABEL = "dnet-tui.held"
 #: Lists the temporary constraints that keep such a service with its data.
 HELD_CONSTRAINTS_LABEL = f"{HELD_LABEL}.constraints"
-#: Set by users on a service that must never get a temporary extra replica.
+#: Set by users: ``true`` forbids a temporary extra replica, and ``false`` asks for one even without an open port.
 SINGLETON_LABEL = "dnet-tui.singleton"
 #: On a service that is scaled for a moment: its own replica count and the temporary one, as in ``1:2``.
 SURGE_LABEL = "dnet-tui.surge"

@@ -21,7 +21,7 @@ MAINTENANCE: tuple[ActionSpec, ...] = (
     _action(
         id="maintenance.drain",
         title="drain without an outage",
-        help="Drains the node once extra replicas run elsewhere; services with local data wait, or are moved.",
+        help="Drains the node; services that take requests get extra replicas first, and local data waits or moves.",
         verb="drain",
         arguments="[NODE]",
         synonyms="evacuate empty cordon",

@@ -1,8 +1,9 @@
 """Takes nodes out of service without an outage, and brings them back: drain, activate, rebalance and maintain.
 
 Swarm stops a drained node's tasks before their replacements run. So the node is paused first, and a service that would
-be left with too few replicas gets a *surge*: extra replicas elsewhere, until the replacements run. A service with local
-data is *confined* to its nodes instead, so that its next task waits for the drained one.
+be left with too few replicas for its requests gets a *surge*: extra replicas elsewhere, until the replacements run. A
+service with local data is *confined* to its nodes instead, so that its next task waits for the drained one.
 
-``handling`` decides this for each service, ``planning`` predicts it, and ``steps`` does it.
+``extra_replicas`` says who may and who should get a surge, from what ``request_signs`` has read. ``handling`` chooses
+each service's method, ``planning`` predicts it, and ``steps`` does it.
 """

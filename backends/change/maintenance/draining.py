@@ -14,6 +14,7 @@ from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect
 from backends.change.maintenance import planning, steps
 from backends.change.maintenance.handling import Method, handlings
+from backends.change.maintenance.request_signs import read_signs
 from backends.change.maintenance.requests import NodeActivate, NodeDrain
 from backends.change.names import node_named
 from backends.change.plan_summary import PlanSummary, ServiceRow, Undo
@@ -59,7 +60,8 @@ async def draft(request: NodeDrain, inspector: Inspector, cluster: Cluster, env:
     if node.state != "ready":
         command = command_line("docker node update --availability drain", node.name)
         raise refuse(f"{node.name} is {node.state}, so Swarm has already replaced its tasks", "NODE", f"use {command}")
-    plans = handlings(node, snapshot, planning.methods_of(choices))
+    signs = await read_signs({node.id}, choices, inspector, cluster)
+    plans = handlings(node, snapshot, planning.methods_of(choices), signs)
     rows = {plan.service.id: planning.checked_row(plan, choices) for plan in plans}
     calls, warnings, moves = list[ApiCall](), list[str](), dict[str, str]()
     needed = DrainState(node=node.id, name=node.name, availability=node.availability)
@@ -75,12 +77,13 @@ async def draft(request: NodeDrain, inspector: Inspector, cluster: Cluster, env:
                 rows[user.id] = replace(rows[user.id], after=after, note=f"with its data; {note}", needs_decision=False)
             calls, warnings = [*calls, *move.steps], [*warnings, *move.warnings]
             needed = replace(needed, nodes=(*needed.nodes, *move.procedure.nodes), spare_image=service.image)
-    plans = handlings(node, snapshot, planning.methods_of(choices) | dict.fromkeys(moves, Method.MOVE))
+    plans = handlings(node, snapshot, planning.methods_of(choices) | dict.fromkeys(moves, Method.MOVE), signs)
     calls += await planning.emptying_steps(request, node, plans, inspector)
     calls = await planning.with_lost_rollbacks(calls, (p.service for p in plans if p.changes_spec), inspector)
     state = replace(
         needed.allowing(plans),
         choices={id: method for id, method in planning.methods_of(choices).items() if method != Method.MOVE},
+        signs=signs,
         failing=planning.failing_services(snapshot),
         moves=moves,
         rows=tuple(rows.values()),
@@ -113,7 +116,7 @@ async def _drafted_move(
 def summary(request: NodeDrain, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     title = f"Drain {request.name}"
     if compiled is None:
-        text = "Starts extra replicas first, if too few run elsewhere. Services with local data wait, or are moved."
+        text = "Starts extra replicas first, where that saves requests. Services with local data wait, or are moved."
         return PlanSummary(title, (text,), action="Drain")
     if (state := compiled.procedure) is None:
         return PlanSummary(title, (f"{request.name} is already drained; nothing changes.",), action="Drain")

@@ -8,13 +8,19 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from backends.change.effects import RiskLevel
+from backends.change.maintenance.extra_replicas import (
+    RequestSigns,
+    SurgeDefault,
+    change_obstacle,
+    surge_default,
+    surge_obstacle,
+)
 from backends.change.plan_summary import ServiceRow
 from backends.change.predict.capacity import with_new_tasks
 from backends.change.predict.drain import DisplacedTasks, drain, emptied
 from backends.change.predict.tasks import will_restart
 from backends.model import Mode, Node, Service, Snapshot
-from backends.model.base import CONFINED_LABEL, SINGLETON_LABEL
-from backends.model.storage import is_set
+from backends.model.base import CONFINED_LABEL
 from backends.state.data.advice import can_leave_data
 from backends.state.data.stores import local_data
 from backends.state.placement import placement
@@ -38,6 +44,8 @@ class Handling:
     method: Method
     obstacles: Mapping[Method, str]
     """Why each of the other methods is impossible, if it is."""
+    default: SurgeDefault | None = None
+    """``None`` if the user has chosen the method, or an extra replica is impossible."""
     has_data: bool = False
     restarts: bool = True
     """False if Swarm does not replace a task that the drain stops."""
@@ -62,6 +70,10 @@ class Handling:
     @property
     def extra(self) -> int:
         return max(1, self.shortfall) if self.method is Method.SURGE else 0
+
+    @property
+    def surges_if_needed(self) -> bool:
+        return self.default is not None and self.default.surges
 
     @property
     def changes_spec(self) -> bool:
@@ -100,32 +112,10 @@ class Handling:
         return self.method in (Method.SURGE, Method.DRAIN) and self.service.mode is Mode.REPLICATED and self.room > 0
 
 
-def change_obstacle(service: Service, snapshot: Snapshot) -> str:
-    """Says why a service must not be scaled or confined now. Any update would resume a paused one."""
-    if service.is_updating or (service.update is not None and service.update.state.endswith("paused")):
-        return "its update is unfinished"
-    tasks = relations(snapshot).tasks_of(service.id)
-    is_pending = any(task.is_active and not task.node_id for task in tasks)
-    return "it has pending tasks" if is_pending else ""
-
-
-def surge_obstacle(service: Service, snapshot: Snapshot) -> str:
-    """Says why a replicated service must not get an extra replica, wherever that would run."""
-    if local_data(service, snapshot):
-        return "it has local data"
-    if is_set(service.labels, SINGLETON_LABEL):
-        return "it must never run twice"
-    is_up = sum(task.is_up for task in relations(snapshot).tasks_of(service.id)) == service.replicas
-    return change_obstacle(service, snapshot) or ("" if is_up else "not all of its replicas run")
-
-
-def uses_slot(service: Service) -> bool:
-    texts = (service.hostname, *service.env, *(mount.source for mount in service.mounts))
-    return any(".Task.Slot" in text for text in texts)
-
-
-def handlings(node: Node, snapshot: Snapshot, choices: Mapping[str, str]) -> list[Handling]:
-    """Returns one for each service on ``node``. ``choices`` has methods by service ID; impossible ones are ignored."""
+def handlings(
+    node: Node, snapshot: Snapshot, choices: Mapping[str, str], signs: Mapping[str, RequestSigns]
+) -> list[Handling]:
+    """Returns one for each service on ``node``. Both mappings are by service ID. Impossible choices are ignored."""
     after, result = emptied({node.id}, snapshot), []
     drained = drain([node], snapshot)
     for moved in sorted((*drained.moved, *drained.jobs), key=lambda moved: moved.service.name):
@@ -143,7 +133,8 @@ def handlings(node: Node, snapshot: Snapshot, choices: Mapping[str, str]) -> lis
             homes=tuple(task.node_id for task in tasks or moved.tasks),  # those may have just failed
         )
         if service.mode is Mode.REPLICATED and not service.is_one_off:
-            plan = _chosen(replace(plan, has_data=bool(local_data(service, snapshot))), node, snapshot, choices)
+            plan = replace(plan, has_data=bool(local_data(service, snapshot)))
+            plan = _chosen(plan, node, snapshot, choices, signs.get(service.id, RequestSigns()))
         after = after if plan.method is Method.WAIT or service.is_job else filled
         result.append(plan)
     return result
@@ -154,7 +145,9 @@ def _no_room(service: Service, node: Node, snapshot: Snapshot) -> str:
     return placement(service, replace(snapshot, nodes=others)).summary if others else "there is no other node"
 
 
-def _chosen(plan: Handling, node: Node, snapshot: Snapshot, choices: Mapping[str, str]) -> Handling:
+def _chosen(
+    plan: Handling, node: Node, snapshot: Snapshot, choices: Mapping[str, str], signs: RequestSigns
+) -> Handling:
     service, homes = plan.service, Counter(plan.homes)
     is_alone = len(homes) == 1
     confines = CONFINED_LABEL not in service.labels and (
@@ -172,15 +165,22 @@ def _chosen(plan: Handling, node: Node, snapshot: Snapshot, choices: Mapping[str
         Method.MOVE: ("" if is_alone else "it runs on several nodes") if plan.has_data else "it has no data",
     }
     plan = replace(plan, obstacles={method: why for method, why in obstacles.items() if why})
-    if plan.has_data:
-        wanted = [choices.get(LOCAL_DATA), Method.WAIT]
-    elif plan.restarts:
-        wanted = [Method.SURGE] * (plan.shortfall > 0)
-    else:
-        wanted = [Method.SURGE, *[Method.WAIT] * (not plan.room)]
-    candidates = (choices.get(service.id), *wanted, Method.DRAIN)
+    if Method.SURGE not in plan.obstacles and service.id not in choices:
+        plan = replace(plan, default=surge_default(service, snapshot, signs))
+    candidates = (choices.get(service.id), *_preferred_methods(plan, choices), Method.DRAIN)
     method = Method(next(each for each in candidates if each in set(Method) and each not in plan.obstacles))
     return replace(plan, method=method, confines=confines and method is Method.WAIT)
+
+
+def _preferred_methods(plan: Handling, choices: Mapping[str, str]) -> tuple[str, ...]:
+    """Returns the methods to try before a plain drain, if the user has chosen none for the service."""
+    if plan.has_data:
+        return choices.get(LOCAL_DATA, Method.WAIT), Method.WAIT
+    if plan.surges_if_needed and (plan.shortfall > 0 or not plan.restarts):
+        return (Method.SURGE,)
+    if not plan.restarts and (plan.service.replicas == 1 or not plan.room):
+        return (Method.WAIT,)  # a plain drain would stop it for good
+    return ()
 
 
 def row_of(plan: Handling) -> ServiceRow:
@@ -206,7 +206,10 @@ def _outcome(plan: Handling) -> tuple[str, str, RiskLevel]:
     if service.mode.is_global:
         return "stops here", f"global; {until_back}", risk
     if plan.method is Method.SURGE:
-        return "extra replica" if plan.extra == 1 else f"{plan.extra} extra replicas", "no downtime", risk
+        after = "extra replica" if plan.extra == 1 else f"{plan.extra} extra replicas"
+        return after, with_surge_reason("no downtime", plan), risk
+    if plan.method is Method.WAIT and plan.room and not (plan.restarts or plan.has_data):
+        return "waits for node", with_surge_reason(until_back, plan), risk
     if plan.method is Method.WAIT:
         return "waits for node", f"{'local data; ' * plan.has_data}{until_back}", risk
     if plan.method is Method.MOVE:
@@ -217,7 +220,12 @@ def _outcome(plan: Handling) -> tuple[str, str, RiskLevel]:
         return "moves", "data stays behind", RiskLevel.LOSES
     if plan.no_room:
         return f"{'only some' if plan.room else 'cannot'} move", f"{until_back}: {plan.no_room}", risk
-    why = plan.obstacles.get(Method.SURGE, "") if plan.shortfall > 0 else ""
     is_known = plan.moved.start_time is not None and not plan.moved.failing
     note = up if plan.elsewhere else f"down {plan.moved.downtime if is_known else 'until it starts'}"
-    return "moves", f"{note}: {why}" if why else note, risk
+    return "moves", with_surge_reason(note, plan) if plan.shortfall > 0 else note, risk
+
+
+def with_surge_reason(note: str, plan: Handling) -> str:
+    """Adds why the service gets an extra replica, or why it gets none."""
+    reason = plan.default.reason if plan.default else plan.obstacles.get(Method.SURGE, "")
+    return f"{note}: {reason}" if reason else note

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.effects import Action, PredictedEffect
-from backends.change.maintenance.handling import LOCAL_DATA, Handling, Method, row_of, uses_slot
+from backends.change.maintenance.extra_replicas import uses_slot
+from backends.change.maintenance.handling import LOCAL_DATA, Handling, Method, row_of
+from backends.change.maintenance.request_signs import is_health_checked
 from backends.change.maintenance.steps import read_swarm
 from backends.change.names import find_service
 from backends.change.plan_summary import ServiceRow
@@ -18,15 +19,13 @@ from backends.change.predict.tasks import deleted
 from backends.change.prediction import predicted
 from backends.change.request import Request
 from backends.change.stack.surging import confined, own_spec, surged
-from backends.change.steps import ApiCall, Recorder, image_segments, segment
+from backends.change.steps import ApiCall, Recorder, segment
 from backends.model import Node, Service, Snapshot
 from backends.model.base import MAINTENANCE_LABEL
-from backends.model.spec import Spec, nested
+from backends.model.spec import Spec
 from backends.nodes.cluster_api import Cluster
 from backends.state.evaluation import services_health
-from backends.state.health_checks import effective_check
 from backends.state.relations import relations
-from backends.util.errors import BackendError
 from backends.util.quoting import command_line
 from backends.util.wording import listing
 
@@ -168,16 +167,11 @@ async def missing_health_checks(
     services: Mapping[str, Service], node_ids: Mapping[str, str], inspector: Inspector
 ) -> list[str]:
     """Warns of the services that get requests before they are ready. ``node_ids`` has a node with each one's image."""
-    names = []
-    for id, service in services.items():
-        config = None
-        for node_id in ("", node_ids[id]):
-            with contextlib.suppress(BackendError):
-                if config is None and not (service.healthcheck and service.healthcheck.test):
-                    image = await inspector.read(f"/images/{image_segments(service.image)}/json", node_id)
-                    config = nested(image, "Config")
-        if not effective_check(service, config).test:
-            names.append(service.name)
+    names = [
+        service.name
+        for id, service in services.items()
+        if not await is_health_checked(service, node_ids[id], inspector)
+    ]
     text = f"No health check found for {listing(sorted(names), 8)}: a new task may get requests before it is ready."
     return [text] if names else []
 
@@ -190,7 +184,23 @@ async def emptying_warnings(plans: Collection[Handling], inspector: Inspector) -
     nodes = {plan.service.id: plan.moved.tasks[0].node_id for plan in serving}
     down = sorted({plan.service.name for plan in plans if plan.is_down})
     outage = [f"Will have an outage: {listing(down, 8)}."] * bool(down)
-    return [*outage, *await missing_health_checks(services, nodes, inspector), *_warnings(moving)]
+    unchecked = await missing_health_checks(services, nodes, inspector)
+    return [*outage, *_guesses(plans), *unchecked, *_warnings(moving)]
+
+
+def _guesses(plans: Iterable[Handling]) -> Iterator[str]:
+    """Warns of the rows that rest on a guess about requests."""
+    guessed = [plan for plan in plans if plan.default is not None and plan.default.is_guess]
+    if names := sorted({plan.service.name for plan in guessed if plan.extra}):
+        yield (
+            f"The sockets of {listing(names, 8)} could not be read. "
+            "If one is a scheduler, which must not run twice, use --service NAME=drain."
+        )
+    if names := sorted({plan.service.name for plan in guessed if plan.is_down}):
+        yield (
+            f"The sockets of {listing(names, 8)} could not be read. "
+            "If one takes requests and may run twice, use --service NAME=surge."
+        )
 
 
 def _warnings(moving: Iterable[Handling]) -> Iterator[str]:

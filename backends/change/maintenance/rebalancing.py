@@ -14,7 +14,7 @@ from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect
 from backends.change.maintenance import planning, steps
-from backends.change.maintenance.handling import surge_obstacle, uses_slot
+from backends.change.maintenance.extra_replicas import surge_obstacle, uses_slot
 from backends.change.maintenance.requests import Rebalance
 from backends.change.names import find_service
 from backends.change.plan_summary import PlanSummary, ServiceRow

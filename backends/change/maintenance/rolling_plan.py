@@ -12,8 +12,9 @@ from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect, RiskLevel
 from backends.change.maintenance import planning, rolling
-from backends.change.maintenance.handling import Handling, Method, handlings
+from backends.change.maintenance.handling import Handling, Method, handlings, with_surge_reason
 from backends.change.maintenance.overlays import check_overlays
+from backends.change.maintenance.request_signs import read_signs
 from backends.change.maintenance.requests import Maintain
 from backends.change.maintenance.rolling_state import MaintainState, NodeStep, QueuedNode, Reboot
 from backends.change.names import node_named
@@ -101,7 +102,8 @@ async def draft(request: Maintain, inspector: Inspector, cluster: Cluster, env: 
     if has_secret and reboot is not Reboot.NEVER and own_node in (node.id for node in nodes[:-1]):
         message = f"The command has a sensitive value, which the reboot of {snapshot.node_name(own_node)} would erase"
         raise refuse(message, "run", "maintain that node by itself, or read the value from a file on each node")
-    plans = {node.id: handlings(node, snapshot, choices) for node in nodes}
+    signs = await read_signs({node.id for node in nodes}, choices, inspector, cluster)
+    plans = {node.id: handlings(node, snapshot, choices, signs) for node in nodes}
     everything = [plan for own in plans.values() for plan in own]
     linked = replace(snapshot, links=cluster.snapshot.links)
     checks = await asyncio.gather(*(check_overlays(cluster, linked, node.id) for node in nodes))
@@ -125,7 +127,8 @@ async def draft(request: Maintain, inspector: Inspector, cluster: Cluster, env: 
         reboot=reboot,
         uses_helpers=any(hosts[node.id][0].method is PrivilegeMethod.HELPER for node in nodes),
         choices=choices,
-        may_stop=tuple(plan.service.id for plan in everything if _may_gather(plan, choices, plans)),
+        signs=signs,
+        may_stop=tuple(plan.service.id for plan in everything if _may_gather(plan, plans)),
         failing=failing,
         ready=tuple(node.id for node in snapshot.nodes.values() if node.state == "ready"),
         known_faults=tuple({fault.key for check in checks for fault in check.faults}),
@@ -133,7 +136,7 @@ async def draft(request: Maintain, inspector: Inspector, cluster: Cluster, env: 
     ).allowing(everything)
     state = replace(state, healthy=tuple(snapshot.services.keys() - {*failing, *state.may_lose}))
     calls = [call for node in nodes for call in await _steps(request, state, node, plans[node.id], inspector)]
-    surgeable = (plan for plan in everything if nodes[1:] and _may_surge(plan, choices))
+    surgeable = (plan for plan in everything if nodes[1:] and plan.surges_if_needed)
     written = [plan.service for plan in (*surgeable, *(plan for plan in everything if plan.changes_spec))]
     calls = await planning.with_lost_rollbacks(calls, written, inspector)
     warnings = [*_warnings(state, snapshot, own_node)]
@@ -144,13 +147,9 @@ async def draft(request: Maintain, inspector: Inspector, cluster: Cluster, env: 
     return Compiled(request, tuple(calls), tuple(warnings), procedure=state)
 
 
-def _may_surge(plan: Handling, choices: Mapping[str, str]) -> bool:
-    return Method.SURGE not in plan.obstacles and plan.service.id not in choices
-
-
-def _may_gather(plan: Handling, choices: Mapping[str, str], node_ids: Collection[str]) -> bool:
+def _may_gather(plan: Handling, node_ids: Collection[str]) -> bool:
     """Whether all replicas may have moved to one node by its turn, without a surge to keep the service up then."""
-    is_plain = plan.method is Method.DRAIN and plan.is_replaced and not _may_surge(plan, choices)
+    is_plain = plan.method is Method.DRAIN and plan.is_replaced and not plan.surges_if_needed
     return is_plain and {*plan.homes} <= {*node_ids}
 
 
@@ -166,11 +165,13 @@ def _rows(
         ]
         row, worst = max(own, key=lambda pair: (pair[0].risk, pair[1].extra))
         row = replace(row, now=f"{sum(home in node_ids for home in worst.homes)} of {len(worst.homes)} here")
-        if row.risk is RiskLevel.NONE and _may_gather(worst, choices, node_ids):
-            row = replace(row, note="down if its tasks gather on one node", risk=RiskLevel.STOPS)
+        if row.risk is RiskLevel.NONE and _may_gather(worst, node_ids):
+            note = with_surge_reason("down if its tasks gather on one node", worst)
+            row = replace(row, note=note, risk=RiskLevel.STOPS)
         if len(node_ids) > 1 and Method.SURGE not in worst.obstacles:
-            if worst.method is Method.DRAIN and _may_surge(worst, choices):
-                row = replace(row, after="extra if needed", note="no downtime", choices=(planning.AUTO, *row.choices))
+            if worst.method is Method.DRAIN and worst.surges_if_needed:
+                note = with_surge_reason("no downtime", worst)
+                row = replace(row, after="extra if needed", note=note, choices=(planning.AUTO, *row.choices))
             else:
                 row = replace(row, choices=(*row.choices, planning.AUTO))
         yield row

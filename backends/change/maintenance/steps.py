@@ -10,7 +10,10 @@ from typing import Any, Self
 
 from msgspec.structs import replace as changed
 
+from backends.change.maintenance.extra_replicas import RequestSigns
 from backends.change.maintenance.handling import Handling, handlings
+from backends.change.maintenance.request_signs import read_signs
+from backends.change.predict.inspector import Inspector, engine_in_time
 from backends.change.run.moves import MoveWatch
 from backends.change.run.procedure import ProcedureRun, ProcedureState
 from backends.change.run.watch import NodeWatch
@@ -48,6 +51,8 @@ class SurgeState(ProcedureState):
 class EmptyingState(SurgeState):
     choices: dict[str, str] = field(default_factory=dict)
     """The methods that the user chose, by service ID."""
+    signs: dict[str, RequestSigns] = field(default_factory=dict)
+    """What the plan saw, by service ID. A paused node may be out of reach, and the confirmed rows must not change."""
     may_stop: tuple[str, ...] = ()
     """IDs of the services whose downtime the plan has shown."""
     may_lose: tuple[str, ...] = ()
@@ -197,7 +202,7 @@ async def empty(
             await scale_back(run, run.state.written)
             await _await_jobs(run, node_id, snapshot)
             snapshot = await read_swarm(run.cluster, with_data=True)
-            plans = handlings(node_in(snapshot, node_id), snapshot, run.state.choices)
+            plans = await _current_handlings(run, node_id, snapshot)
             _require_planned(plans, run.state)
             await stack.enter_async_context(run.locking(locks_of(p.service for p in plans if p.changes_spec)))
             for plan in (plan for plan in plans if plan.confines):
@@ -212,6 +217,14 @@ async def empty(
             run.save(expected={plan.service.id: plan.expected for plan in plans if plan.is_replaced})
         await set_availability(run, node_id, "drain")
         await _await_replacements(run, node_id, snapshot)
+
+
+async def _current_handlings(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) -> list[Handling]:
+    """Services may have been changed, or have come to the node, since the plan."""
+    state: EmptyingState = run.state
+    inspector = Inspector(snapshot, run.cluster.engine, partial(engine_in_time, run.cluster))
+    newcomers = await read_signs({node_id}, {*state.choices, *state.signs}, inspector, run.cluster)
+    return handlings(node_in(snapshot, node_id), snapshot, state.choices, state.signs | newcomers)
 
 
 async def _await_jobs(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) -> None:

@@ -187,8 +187,8 @@ def local_data(service: Service, snapshot: Snapshot) -> list[MountSpec]:
 
 
 def nodes_to_classify(services: Iterable[Service], snapshot: Snapshot) -> set[str]:
-    """Returns the nodes that can tell whether the services' stores are shared, where that is unknown."""
-    stores = (data for service in services for _, data in stores_at_risk(service, snapshot))
+    """Returns the nodes that can tell whether the services' writable stores are shared, where that is unknown."""
+    stores = (data for service in services for mount, data in stores_of(service, snapshot) if not mount.read_only)
     return {id for data in stores if data.sharing == "unknown" for id in data.nodes_to_ask(snapshot)}
 
 
@@ -329,9 +329,13 @@ def _has_left(snapshot: Snapshot, service: Service, use: DataUse, here: DataCopy
     return away > _ESTABLISHED and not _only(node, service.constraints, snapshot)
 
 
-def _may_predate(copy: DataCopy, service: Service, snapshot: Snapshot) -> bool:
+def reports_creation(node: Node) -> bool:
     """Before version 23, Docker reports a volume's last change as its creation."""
-    is_old_engine = is_older(snapshot.nodes[copy.node_id].engine_version, (23, 0))
+    return not is_older(node.engine_version, (23, 0))
+
+
+def _may_predate(copy: DataCopy, service: Service, snapshot: Snapshot) -> bool:
+    is_old_engine = not reports_creation(snapshot.nodes[copy.node_id])
     return copy.volume is not None and (is_old_engine or (copy.volume.created or 0.0) < (service.created or 0.0))
 
 

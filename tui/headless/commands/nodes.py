@@ -20,10 +20,12 @@ class NodeCommand(StackCommand):
 
 class DrainCommand(NodeCommand):
     name = "drain"
-    summary = "drain a node without an outage"
+    summary = "drain a node, and keep serving requests"
     notes = (
-        "Starts extra replicas elsewhere first, and removes them afterwards. The label dnet-tui.singleton=true keeps a "
-        "service from running twice. With --yes, services with local data need --local-data or --service."
+        "A service with a published, routed or listening port gets extra replicas elsewhere first. They are removed "
+        "afterwards. The label dnet-tui.singleton=true forbids them, and =false asks for them without a port. A single "
+        "replica that writes to shared storage stops first; it may surge only if its update order is start-first. "
+        "With --yes, services with local data need --local-data or --service."
     )
 
 

@@ -179,12 +179,12 @@ async def test_each_service_has_a_row_that_says_why(swarm):
         "single": "--label dnet-tui.singleton=true",
         "pinned": f"--constraint node.hostname=={HOME}",
         "once": "--restart-condition none --replicas 2",
-        "many": "--replicas 5",
-        "reader": "--mount src=pages,dst=/www,ro --hostname n{{.Task.Slot}}",
+        "many": "--replicas 5 -p 8098:80",
+        "reader": "-p 8097:80 --mount src=pages,dst=/www,ro --hostname n{{.Task.Slot}}",
     }.items():
         await swarm.create(name, flags)
     found = await rows(swarm)
-    assert found["web"] == ("extra replica", "no downtime")
+    assert found["web"] == ("extra replica", "no downtime: publishes a port")
     assert found["many"][0] == "3 extra replicas"
     assert found["db"] == ("waits for node", "local data; down meanwhile")
     assert found["single"][1].endswith("it must never run twice")
@@ -206,7 +206,7 @@ async def test_services_share_the_room_that_is_left(swarm):
     # GIVEN two services, of which the other node can take one
     node = next(node for node in swarm.cluster.snapshot.nodes.values() if node.name == OTHER)
     for name in ("first", "second"):
-        await swarm.create(name, f"--reserve-memory {node.memory * 4 // 10}")
+        await swarm.create(name, f"-p 80 --reserve-memory {node.memory * 4 // 10}")
     await swarm.docker(
         f"service create -d --name guest --constraint node.id=={node.id} --reserve-memory {node.memory * 3 // 10} nginx"
     )
