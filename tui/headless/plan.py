@@ -31,7 +31,7 @@ from backends.model import Kind, Snapshot
 from backends.model.api import Interest
 from backends.state.fold.inputs import LOCAL_KINDS
 from backends.util import folders
-from backends.util.errors import TimedOut
+from backends.util.errors import BackendError, TimedOut
 from backends.util.redaction import redacted
 from tui.headless import plain
 from tui.headless.commands.data import ArchiveCommand
@@ -89,7 +89,7 @@ async def prepare(
 ) -> tuple[Changer, Prepared] | None:
     """Parses the docker command in ``args`` and works out its API requests and effects, without applying it.
 
-    If the command is invalid, prints the errors and returns ``None``.
+    If the command is invalid, prints the errors and returns ``None``. If it is refused, raises ``BackendError``.
     """
     await _wait_for_connection(connection, args.timeout)
     environment = replace(_environment(connection), has_pipe=isinstance(args, ArchiveCommand))
@@ -110,6 +110,8 @@ async def prepare(
     if not isinstance(prepared, Prepared) and (offer := await _accepted_takeover(prepared[0], args)):
         prepared = await changer.prepare(offer, environment, expected=())
     if not isinstance(prepared, Prepared):
+        if prepared[0].is_refusal:
+            raise BackendError(format_diagnostic(prepared[0]))
         _print_errors(prepared, args)
         return None
     return changer, prepared

@@ -43,6 +43,9 @@ class Backup(SingleTargetRequest):
         (
             Flag("live", types.BOOL, "Do not stop writers; a database may be corrupt", Section.BASIC),
             Flag(
+                "replace", types.BOOL, "Replace FILE even with an empty, far smaller or displaced copy", Section.BASIC
+            ),
+            Flag(
                 "from", types.STRING, "Node whose copy to read, if several have one", Section.BASIC, source=Source.NODE
             ),
             Flag(

@@ -40,7 +40,8 @@ class BackupCommand(ArchiveCommand):
     notes = (
         "Stops the writers, saves their volumes and writable bind mounts, and starts them again. Includes specs with "
         "their environment variables, configs and networks, but no secret's value. FILE is replaced only by a complete "
-        "backup. With -, stdout has only the archive.\n"
+        "backup. If that would be empty, under half the size or from a displaced service, FILE is kept and the exit "
+        "code is 1, also with --plan. With -, stdout has only the archive.\n"
         "In a crontab: 0 3 * * * dnet-tui backup --yes shop /backups/shop.tar"
     )
 

@@ -50,9 +50,9 @@ def _member(name: str, content: bytes) -> bytes:
     return info.tobuf(tarfile.USTAR_FORMAT) + content.ljust(padded(len(content)), b"\0")
 
 
-async def _batches(path: str, chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
+async def _batches(path: str, scanner: MemberScanner, chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
     """Yields a tar stream in large pieces, without its end."""
-    scanner, rest, batch, size = MemberScanner(path), b"", [], 0
+    rest, batch, size = b"", [], 0
     async for chunk in chunks:
         try:
             count = scanner.scan(rest := rest + chunk)
@@ -93,17 +93,20 @@ class ArchiveWriter(_Archive):
         await self._write(_member(MANIFEST, content))
         await self._write(self._checksum())
 
-    async def add(self, path: str, chunks: AsyncIterator[bytes]) -> None:
-        """Appends the members of a complete tar stream, which must all lie in ``path``."""
+    async def add(self, path: str, chunks: AsyncIterator[bytes]) -> int:
+        """Appends the members of a complete tar stream, which must all lie in ``path``. Returns their number."""
+        scanner = MemberScanner(path)
         pending = asyncio.create_task(self._write(b""))
         try:
-            async for batch in _batches(path, chunks):  # the next one arrives while this one is hashed and written
+            # The next batch arrives while this one is hashed and written.
+            async for batch in _batches(path, scanner, chunks):
                 await pending
                 pending = asyncio.create_task(self._write(batch))
             await pending
         finally:
             pending.cancel()
         await self._write(self._checksum())
+        return scanner.count
 
     async def end(self) -> None:
         """Marks the backup as complete. No reader accepts it before."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import re
 import time
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from msgspec import structs
@@ -20,17 +20,17 @@ from backends.change.service.check import checked_service
 from backends.change.stack.history import operator
 from backends.change.steps import Compiled
 from backends.change.transfer.anonymous import check_anonymous
-from backends.change.transfer.archive.files import (
-    PIPE,
-    check_output,
-    has_content,
-    reading,
-    remove_partial,
-    resolved,
-    writing,
-)
+from backends.change.transfer.archive.files import PIPE, check_output, remove_partial, resolved, writing
 from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
 from backends.change.transfer.backup import selection
+from backends.change.transfer.backup.earlier import (
+    EarlierBackup,
+    objections_to_copy,
+    objections_to_plan,
+    read_earlier,
+    refusal,
+    replacement_warning,
+)
 from backends.change.transfer.backup.objects import with_objects
 from backends.change.transfer.downtime import check_stopped, start_in_order, stop
 from backends.change.transfer.requests import Backup
@@ -47,7 +47,6 @@ from backends.nodes.cluster_api import Cluster
 from backends.nodes.volumes.data import NodeData
 from backends.nodes.volumes.measurement import estimate_seconds
 from backends.state.data.stores import store
-from backends.util.errors import BackendError
 from backends.util.wording import duration, listing, plural, size
 
 
@@ -66,9 +65,12 @@ async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: Co
         manifest = await with_objects(manifest, ids, inspector.engine)
     services = [checked_service(spec, ids[name]).service for name, spec in manifest.services.items()]
     await selection.read_tasks(inspector, cluster)
-    manifest = await _with_parts(manifest, services, request.options.text("from"), inspector, cluster)
+    earlier = await read_earlier(file, manifest)
+    source = request.options.text("from")
+    # With an earlier backup, _check_plan decides about a displaced service.
+    manifest = await _with_parts(manifest, services, source, inspector, cluster, allows_strays=earlier is not None)
     selection.check_outside(file, manifest.parts, inspector.snapshot)
-    await _check_earlier(file, manifest, selection.saved_stores(services, inspector.snapshot))
+    warnings = await _check_plan(request, earlier, manifest, services, inspector, cluster) if earlier else []
     check_output(file, sum(part.measurement.stream_bytes for part in manifest.parts))
     users = DataUsers(places=tuple(Place(part.node, part.kind, part.name) for part in manifest.parts))
     if not manifest.live:
@@ -83,28 +85,42 @@ async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: Co
         users=users,
         depends_on=await read_depends_on(users, inspector),
     )
-    return Compiled(replace(request, file=file, manifest=manifest), (*stops, helper_step(), *starts), procedure=state)
+    steps = (*stops, helper_step(), *starts)
+    return Compiled(replace(request, file=file, manifest=manifest), steps, tuple(warnings), procedure=state)
 
 
-async def _check_earlier(file: str, manifest: Manifest, mounted: Collection[str]) -> None:
-    """Refuses to replace a backup that may be the last copy of some data."""
-    if not has_content(file):
-        return
-    hint = "name another file, or remove it"
-    try:
-        with reading(file) as archive:
-            earlier = await archive.begin()
-    except BackendError as error:
-        raise refuse(str(error).rstrip("."), "FILE", hint) from error
-    if (earlier.kind, earlier.name) != (manifest.kind, manifest.name):
-        raise refuse(f"{file} is a backup of the {earlier.kind} {earlier.name}", "FILE", hint)
-    gone = {part.name for part in earlier.parts if part.name in mounted} - {part.name for part in manifest.parts}
-    if gone:
-        raise refuse(f"{file} holds {listing(sorted(gone))}, which this backup would lack", "FILE", hint)
+async def _check_plan(
+    request: Backup,
+    earlier: EarlierBackup,
+    manifest: Manifest,
+    services: Sequence[Service],
+    inspector: Inspector,
+    cluster: Cluster,
+) -> list[str]:
+    """Raises ``BadCommand`` if the earlier backup is better. With ``--replace``, returns a warning instead."""
+    await selection.read_sharing(manifest.parts, inspector, cluster)
+    mounted = selection.saved_stores(services, inspector.snapshot)
+    objections = objections_to_plan(earlier, manifest, mounted, inspector.snapshot)
+    if objections and not request.options.flag("replace"):
+        raise refusal(earlier, objections)
+    return [replacement_warning(earlier, objections)] if objections else []
+
+
+async def _check_copy(file: str, manifest: Manifest, written: int, empty: Sequence[BackupPart]) -> None:
+    """Raises ``BadCommand`` if the earlier backup is better. The data, or the file, may have changed since the plan."""
+    earlier = await read_earlier(file, manifest)
+    if earlier is not None and (objections := objections_to_copy(earlier, written, empty)):
+        raise refusal(earlier, objections)
 
 
 async def _with_parts(
-    manifest: Manifest, services: Sequence[Service], source: str, inspector: Inspector, cluster: Cluster
+    manifest: Manifest,
+    services: Sequence[Service],
+    source: str,
+    inspector: Inspector,
+    cluster: Cluster,
+    *,
+    allows_strays: bool,
 ) -> Manifest:
     snapshot, parts = inspector.snapshot, list[BackupPart]()
     chosen = node_named(snapshot, source, "from") if source else None
@@ -112,7 +128,7 @@ async def _with_parts(
     stores = stores if services else {manifest.name: [*store(snapshot, manifest.name).services]}
     omitted = [*selection.omissions(services, stores, snapshot)]
     for name, users in stores.items():
-        nodes = await selection.source_nodes(name, users, chosen, inspector, cluster)
+        nodes = await selection.source_nodes(name, users, chosen, inspector, cluster, allows_strays=allows_strays)
         omitted += [] if nodes else [f"{name} (does not exist)"]
         data = store(inspector.snapshot, name)
         others = (copy.node_id for copy in data.copies if copy.in_use and data.at_risk and copy.node_id not in nodes)
@@ -192,15 +208,20 @@ async def forward(run: ProcedureRun[BackupState]) -> str:
         await archive.begin(structs.replace(manifest, created=time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())))
         if not manifest.live:
             await stop(run, users)
+        empty = []
         for part in manifest.parts:
             data = NodeData(await run.cluster.engine_at(part.node), part.name, manifest.nodes[part.node].hostname)
             label = f"reading {part.name} on {data.node}"
             async with contextlib.aclosing(data.read(prefix=part.path, live=manifest.live)) as chunks:
-                await archive.add(part.path, run.metered(chunks, label, part.measurement.stream_bytes))
+                members = await archive.add(part.path, run.metered(chunks, label, part.measurement.stream_bytes))
+            if members == 1 and not part.is_file:  # only its root directory
+                empty.append(part)
             for text in data.warnings:
                 run.warn(f"{part.name}: {text}")
         if not manifest.live:
             await check_stopped(run, users)
+        if not run.request.options.flag("replace"):
+            await _check_copy(run.state.file, manifest, archive.offset, empty)
     run.state = replace(run.state, committed=True)  # not saved: the backup may have filled the disk
     done = f"{manifest.name} backed up to {archive.name} ({size(archive.offset)})"
     await start_in_order(run, users, run.state.depends_on, f"{done}.")

@@ -6,6 +6,7 @@ import asyncio
 import os
 import time
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import Literal
 
 from backends.change.cli.flag_error import did_you_mean, refuse
@@ -22,7 +23,7 @@ from backends.nodes.volumes.data import NodeData
 from backends.state.constraints import matching_nodes
 from backends.state.data.current import copies_to_read, is_spread
 from backends.state.data.mounts import store_name
-from backends.state.data.stores import store, stores_of
+from backends.state.data.stores import Stray, store, stores_of
 from backends.state.data.uses import uses_of
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Listing
@@ -43,6 +44,15 @@ async def read_nodes(inspector: Inspector, cluster: Cluster, node_ids: Iterable[
 async def read_tasks(inspector: Inspector, cluster: Cluster) -> None:
     if ids := [service.id for service in inspector.snapshot.services.values() if service.mounts]:
         inspector.snapshot = await with_fresh_tasks(cluster.engine, inspector.snapshot, ids)
+
+
+async def read_sharing(parts: Iterable[BackupPart], inspector: Inspector, cluster: Cluster) -> None:
+    """Finds out which of the parts lie on a network mount, where that is unknown."""
+    unknown = [part for part in parts if store(inspector.snapshot, part.name).sharing == "unknown"]
+    if unknown:
+        paths = {bound_path(part.options) or part.name for part in unknown}
+        await cluster.read_storage(inspector.snapshot.nodes, paths=paths, connects=False)
+        inspector.snapshot = replace(inspector.snapshot, network_mounts=cluster.snapshot.network_mounts)
 
 
 async def subject_of(request: Backup, inspector: Inspector, cluster: Cluster) -> tuple[Subject, list[Service]]:
@@ -103,15 +113,25 @@ def check_outside(file: str, parts: Iterable[BackupPart], snapshot: Snapshot) ->
 
 
 async def source_nodes(
-    name: str, users: Sequence[Service], chosen: str | None, inspector: Inspector, cluster: Cluster
+    name: str,
+    users: Sequence[Service],
+    chosen: str | None,
+    inspector: Inspector,
+    cluster: Cluster,
+    *,
+    allows_strays: bool,
 ) -> list[str]:
-    """Returns the nodes to read a store from. ``chosen`` wins if it has a copy. Raises if there is any doubt."""
+    """Returns the nodes to read a store from. ``chosen`` wins if it has a copy. Raises if there is any doubt.
+
+    With ``allows_strays``, a displaced service counts with its new copy.
+    """
 
     async def having(ids: Iterable[str]) -> list[str]:
         engines, name_of = await reach(cluster, ids), inspector.snapshot.node_name
         return [id for id, at in engines.items() if (await NodeData(at, name, name_of(id)).measure()).exists]
 
     if chosen is not None and await having([chosen]):
+        await read_nodes(inspector, cluster, [chosen])
         return [chosen]
     snapshot = inspector.snapshot
     data = store(snapshot, name)
@@ -121,10 +141,10 @@ async def source_nodes(
         searched = sorted(fitting or snapshot.nodes or [snapshot.node_id])
     await read_nodes(inspector, cluster, searched or known)
     data = store(snapshot := inspector.snapshot, name)
-    for stray in (each for each in data.strays if each.witnessed):
-        home, here = snapshot.node_name(stray.home), snapshot.node_name(stray.use.node_id)
-        message = f"{stray.use.name} left {name} behind on {home}, and has another copy on {here}"
-        raise refuse(message, "from", "choose the copy with --from NODE, or see dnet-tui check")
+    for stray in (each for each in data.strays if each.witnessed and not allows_strays):
+        raise refuse(
+            displacement(stray, name, snapshot), "from", "choose the copy with --from NODE, or see dnet-tui check"
+        )
     nodes = copies_to_read(data, users, snapshot)
     if not nodes or (searched and any(map(is_spread, users))):
         nodes = await having(searched)
@@ -133,6 +153,11 @@ async def source_nodes(
             message = f"{listing([*map(snapshot.node_name, nodes)])} have a copy of {name}, and none is in use"
             raise refuse(message, "from", "choose one with --from NODE")
     return nodes[:1] if data.sharing == "shared" else nodes
+
+
+def displacement(stray: Stray, name: str, snapshot: Snapshot) -> str:
+    home, here = snapshot.node_name(stray.home), snapshot.node_name(stray.use.node_id)
+    return f"{stray.use.name} left {name} behind on {home}, and has another copy on {here}"
 
 
 async def users_of(
