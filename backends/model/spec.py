@@ -11,6 +11,8 @@ from typing import Any
 Spec = dict[str, Any]
 #: Swarm refuses a config or secret whose content has this size in KiB, or more.
 DATA_LIMITS = MappingProxyType({"config": 1000, "secret": 500})
+#: Seconds for which Docker lets a container stop by default.
+DEFAULT_GRACE = 10.0
 
 
 def ensure_dict(spec: Spec, key: str) -> Spec:
@@ -47,6 +49,11 @@ def assign(spec: Spec, key: str, value: Any) -> None:
 def mapping(texts: Iterable[str]) -> dict[str, str]:
     """Parses ``KEY=VALUE`` strings; a bare key gets an empty value."""
     return {key: value for key, _, value in (text.partition("=") for text in texts)}
+
+
+def stop_grace(spec: Spec) -> float:
+    """Returns the seconds after which a stopping task of a service is killed."""
+    return (nested(spec, "TaskTemplate", "ContainerSpec", "StopGracePeriod") or 0) / 1e9 or DEFAULT_GRACE
 
 
 def replicas(spec: Any) -> int | None:

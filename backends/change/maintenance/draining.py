@@ -120,7 +120,7 @@ def summary(request: NodeDrain, snapshot: Snapshot, compiled: Compiled | None) -
         return PlanSummary(title, (text,), action="Drain")
     if (state := compiled.procedure) is None:
         return PlanSummary(title, (f"{request.name} is already drained; nothing changes.",), action="Drain")
-    main = [f"Drains {state.name} once the extra replicas run, then removes them."]
+    main = [f"Drains {state.name} after the extra replicas have started, then removes them."]
     if not any(row.choices[0] == Method.SURGE for row in state.rows):
         main = [f"Drains {state.name}; no service gets an extra replica."]
     if moved := [snapshot.services[id].name for id in state.moves]:

@@ -7,16 +7,17 @@ from dataclasses import dataclass
 
 from backends.model import Service, Snapshot
 from backends.model.base import SINGLETON_LABEL
-from backends.model.storage import is_set
 from backends.state.data.stores import local_data
-from backends.state.data.writers import writable_shared_mounts
+from backends.state.data.writers import written_sharing
 from backends.state.relations import relations
 
 #: The labels with which Traefik and caddy-docker-proxy route to a service.
 _ROUTE_LABEL = re.compile(
     r"traefik\.(enable$|port$|frontend\.|(http|tcp|udp)\.(routers|services)\.)|caddy(_\d+)?(\.|$)"
 )
-_FALSE = ("0", "false", "no")
+_FALSE = ("0", "false", "no", "off")
+#: Short enough for a row of the plan at 80 columns, like all reasons here.
+_SHARING = {"shared": "it has shared data", "unknown": "may share its data"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -52,7 +53,7 @@ def surge_obstacle(service: Service, snapshot: Snapshot) -> str:
     """Says why a replicated service must not get an extra replica, whatever the user chooses."""
     if obstacle := _storage_obstacle(service, snapshot):
         return obstacle
-    if is_set(_labels(service), SINGLETON_LABEL):
+    if is_singleton(service):
         return "it must never run twice"
     if obstacle := change_obstacle(service, snapshot):
         return obstacle
@@ -64,14 +65,14 @@ def _storage_obstacle(service: Service, snapshot: Snapshot) -> str:
     """A second task may write to storage only if the service's own spec already runs two there."""
     if local_data(service, snapshot):
         return "it has local data"
-    mounts = writable_shared_mounts(service, snapshot)
-    if not mounts:
+    sharing = written_sharing(service, snapshot)
+    if sharing == "local":
         return ""
-    if uses_slot(service) or any(".Node." in mount.source for mount in mounts):
-        return "each replica has its own data"
+    if uses_slot(service) or any(".Node." in mount.source for mount in service.mounts):
+        return "it has data per task"
     if _has_several_replicas(service) or _starts_first(service):
         return ""
-    return "one writer on shared storage"
+    return _SHARING[sharing]
 
 
 def surge_default(service: Service, snapshot: Snapshot, signs: RequestSigns) -> SurgeDefault:
@@ -79,9 +80,9 @@ def surge_default(service: Service, snapshot: Snapshot, signs: RequestSigns) -> 
     if declared := declared_default(service, snapshot):
         return declared
     if signs.ports:
-        return SurgeDefault(surges=True, reason=f"listens on port {signs.ports[0]}")
+        return SurgeDefault(surges=True, reason=f"port {signs.ports[0]} is open")
     if signs.ports is not None:
-        return SurgeDefault(surges=False, reason="listens on no port")
+        return SurgeDefault(surges=False, reason="no port is open")
     if signs.has_health_check:
         return SurgeDefault(surges=True, reason="has a health check", is_guess=True)
     return SurgeDefault(surges=False, reason="no known port", is_guess=True)
@@ -89,26 +90,34 @@ def surge_default(service: Service, snapshot: Snapshot, signs: RequestSigns) -> 
 
 def declared_default(service: Service, snapshot: Snapshot) -> SurgeDefault | None:
     """Returns the default that follows from the spec; ``None`` if it depends on the ``RequestSigns``."""
-    if _labels(service).get(SINGLETON_LABEL, "").lower() in _FALSE:
-        return SurgeDefault(surges=True, reason="its label allows it")
+    if is_singleton(service) is False:
+        return SurgeDefault(surges=True, reason="set by its label")
     # A whole stack is often start-first, its database included. Docker's own drain ignores that order.
-    if writable_shared_mounts(service, snapshot) and not _has_several_replicas(service):
-        return SurgeDefault(surges=False, reason="one writer on shared storage")
+    sharing = written_sharing(service, snapshot)
+    if sharing != "local" and not _has_several_replicas(service):
+        return SurgeDefault(surges=False, reason=_SHARING[sharing])
     if service.ports:
         return SurgeDefault(surges=True, reason="publishes a port")
     if _is_routed(service):
-        return SurgeDefault(surges=True, reason="a proxy routes to it")
+        return SurgeDefault(surges=True, reason="has a proxy route")
     return None
 
 
 def uses_slot(service: Service) -> bool:
-    texts = (service.hostname, *service.env, *(mount.source for mount in service.mounts))
+    paths = (text for mount in service.mounts for text in (mount.source, mount.device))
+    texts = (service.hostname, *service.env, *paths)
     return any(".Task.Slot" in text for text in texts)
 
 
 def _labels(service: Service) -> dict[str, str]:
     """In a Compose file, ``labels`` outside ``deploy`` go to the containers."""
     return service.container_labels | service.labels
+
+
+def is_singleton(service: Service) -> bool | None:
+    """``None`` without the label. A mistyped value counts as true, which is the safe one."""
+    value = _labels(service).get(SINGLETON_LABEL)
+    return None if value is None else value.lower() not in _FALSE
 
 
 def _has_several_replicas(service: Service) -> bool:

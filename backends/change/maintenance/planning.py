@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.effects import Action, PredictedEffect
-from backends.change.maintenance.extra_replicas import uses_slot
+from backends.change.maintenance.extra_replicas import is_singleton, uses_slot
 from backends.change.maintenance.handling import LOCAL_DATA, Handling, Method, row_of
 from backends.change.maintenance.request_signs import is_health_checked
 from backends.change.maintenance.steps import read_swarm
@@ -21,7 +21,7 @@ from backends.change.request import Request
 from backends.change.stack.surging import confined, own_spec, surged
 from backends.change.steps import ApiCall, Recorder, segment
 from backends.model import Node, Service, Snapshot
-from backends.model.base import MAINTENANCE_LABEL
+from backends.model.base import MAINTENANCE_LABEL, SINGLETON_LABEL
 from backends.model.spec import Spec
 from backends.nodes.cluster_api import Cluster
 from backends.state.evaluation import services_health
@@ -185,21 +185,22 @@ async def emptying_warnings(plans: Collection[Handling], inspector: Inspector) -
     down = sorted({plan.service.name for plan in plans if plan.is_down})
     outage = [f"Will have an outage: {listing(down, 8)}."] * bool(down)
     unchecked = await missing_health_checks(services, nodes, inspector)
-    return [*outage, *_guesses(plans), *unchecked, *_warnings(moving)]
+    return [*outage, *_surge_warnings(plans), *unchecked, *_warnings(moving)]
 
 
-def _guesses(plans: Iterable[Handling]) -> Iterator[str]:
-    """Warns of the rows that rest on a guess about requests."""
-    guessed = [plan for plan in plans if plan.default is not None and plan.default.is_guess]
-    if names := sorted({plan.service.name for plan in guessed if plan.extra}):
+def _surge_warnings(plans: Collection[Handling]) -> Iterator[str]:
+    """Says where the plan cannot know whether an extra replica is right."""
+    singles = [plan.service for plan in plans if plan.extra and plan.service.replicas == 1]
+    if names := sorted({service.name for service in singles if is_singleton(service) is None}):
         yield (
-            f"The sockets of {listing(names, 8)} could not be read. "
-            "If one is a scheduler, which must not run twice, use --service NAME=drain."
+            f"Will run twice for a moment: {listing(names, 8)}. "
+            f"If one must not, like a scheduler or Redis, label it {SINGLETON_LABEL}=true."
         )
-    if names := sorted({plan.service.name for plan in guessed if plan.is_down}):
+    guessed = [plan for plan in plans if plan.default is not None and plan.default.is_guess]
+    if names := sorted({plan.service.name for plan in guessed if plan.extra or plan.is_down}):
         yield (
-            f"The sockets of {listing(names, 8)} could not be read. "
-            "If one takes requests and may run twice, use --service NAME=surge."
+            f"The open ports of {listing(names, 8)} could not be read, so it is a guess whether an extra replica "
+            "is needed. Without SSH, the relay service (--via-swarm) can read them."
         )
 
 

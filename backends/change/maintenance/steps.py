@@ -21,7 +21,7 @@ from backends.change.stack.history import operator
 from backends.change.stack.surging import confined, extra_of, own_spec, surged, unsurged
 from backends.model import Kind, Mode, Node, Service, Snapshot, Task
 from backends.model.base import CONFINED_LABEL, MAINTENANCE_LABEL, SURGE_LABEL
-from backends.model.spec import Spec, nested, replicas
+from backends.model.spec import Spec, nested, replicas, stop_grace
 from backends.nodes.cluster_api import Cluster
 from backends.state.constraints import matching_nodes
 from backends.state.data.stores import nodes_to_classify
@@ -107,11 +107,14 @@ async def set_availability(run: ProcedureRun[Any], node_id: str, availability: s
     await run.update_node(node_id, change)
 
 
-async def _active_tasks(run: ProcedureRun[Any], service_id: str) -> list[Task]:
+async def _tasks(run: ProcedureRun[Any], service_id: str) -> list[Task]:
     with contextlib.suppress(NotFound):
-        tasks = await fetch_tasks(run.cluster.engine, run.cluster.snapshot, {"service": [service_id]})
-        return [task for task in tasks.values() if task.is_active]
+        return [*(await fetch_tasks(run.cluster.engine, run.cluster.snapshot, {"service": [service_id]})).values()]
     return []
+
+
+async def _active_tasks(run: ProcedureRun[Any], service_id: str) -> list[Task]:
+    return [task for task in await _tasks(run, service_id) if task.is_active]
 
 
 async def require_healthy(run: ProcedureRun[Any], service_ids: Iterable[str], snapshot: Snapshot) -> None:
@@ -224,7 +227,9 @@ async def _current_handlings(run: ProcedureRun[Any], node_id: str, snapshot: Sna
     state: EmptyingState = run.state
     inspector = Inspector(snapshot, run.cluster.engine, partial(engine_in_time, run.cluster))
     newcomers = await read_signs({node_id}, {*state.choices, *state.signs}, inspector, run.cluster)
-    return handlings(node_in(snapshot, node_id), snapshot, state.choices, state.signs | newcomers)
+    # A guess needs the warning of a plan.
+    certain = {id: signs for id, signs in newcomers.items() if signs.ports is not None}
+    return handlings(node_in(snapshot, node_id), snapshot, state.choices, state.signs | certain)
 
 
 async def _await_jobs(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) -> None:
@@ -338,8 +343,23 @@ async def _revive(run: ProcedureRun[Any], service_id: str) -> None:
     spec = (await run.service(service_id)).get("Spec", {})
     if not (count := replicas(spec)) or await _active_tasks(run, service_id):
         return
+    ended = await _await_exit(run, service_id, spec)
+    if ended and max(ended, key=lambda task: task.created or 0.0).state == "complete":
+        return  # it finished by itself before the drain, as a migration does
     await run.update_service(service_id, partial(surged, extra=-count))
     deadline, wanted = run.clock.monotonic() + _RECONCILE_TIMEOUT, {"service": [service_id]}
     while await run.cluster.engine.list(Kind.TASK, wanted) and run.clock.monotonic() < deadline:
         await run.clock.sleep(POLL)
     await run.update_service(service_id, unsurged)
+
+
+async def _await_exit(run: ProcedureRun[Any], service_id: str, spec: Spec) -> list[Task]:
+    """Returns a service's tasks once none runs. Swarm would start a new one while the old one still writes."""
+    deadline = run.clock.monotonic() + stop_grace(spec) + _RECONCILE_TIMEOUT
+    while True:
+        tasks = await _tasks(run, service_id)
+        if not any(task.holds_resources for task in tasks):
+            return tasks
+        if run.clock.monotonic() > deadline:
+            raise BackendError(f"{spec['Name']} was not started, because its old task has not stopped.")
+        await run.clock.sleep(POLL)

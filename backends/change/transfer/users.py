@@ -23,13 +23,10 @@ from backends.change.stack_change import DependsOn
 from backends.change.steps import ApiCall, Recorder, inspect, segment
 from backends.model import STACK_LABEL, Container, Kind, Service, Snapshot, Task
 from backends.model.api import Engine
-from backends.model.spec import Spec, nested, replicas
+from backends.model.spec import DEFAULT_GRACE, Spec, nested, replicas, stop_grace
 from backends.nodes.cluster_api import Cluster
 from backends.state.fresh_tasks import with_fresh_tasks
 from backends.state.relations import relations
-
-#: Docker's default for the seconds between SIGTERM and SIGKILL.
-_GRACE = 10.0
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -58,7 +55,7 @@ class ServiceUser:
     homes: tuple[str, ...] = ()
     """The node of each replica, in the order of the slots."""
     was_up: bool = True
-    grace: float = _GRACE
+    grace: float = DEFAULT_GRACE
     digest: str = ""
     """Of the spec that the plan saw."""
 
@@ -68,7 +65,7 @@ class ContainerUser:
     id: str
     name: str
     node: str
-    grace: float = _GRACE
+    grace: float = DEFAULT_GRACE
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,7 +159,7 @@ async def _container_user(engine: Engine, node_id: str, container: Container) ->
     if nested(details, "HostConfig", "AutoRemove"):
         raise refuse(f"{container.name} uses the data, and a stop would remove it (--rm)", "", "stop it yourself first")
     return ContainerUser(
-        container.id, container.name, node_id, max(_GRACE, nested(details, "Config", "StopTimeout") or 0)
+        container.id, container.name, node_id, max(DEFAULT_GRACE, nested(details, "Config", "StopTimeout") or 0)
     )
 
 
@@ -191,7 +188,7 @@ def _service_user(service: Service, spec: Spec | None, snapshot: Snapshot, data_
         replicas=count,
         homes=homes,
         was_up=any(task.is_up for task in tasks),
-        grace=(nested(spec, "TaskTemplate", "ContainerSpec", "StopGracePeriod") or 0) / 1e9 or _GRACE,
+        grace=stop_grace(spec),
         digest=digest(spec),
     )
 

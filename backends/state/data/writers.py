@@ -4,18 +4,21 @@ from __future__ import annotations
 
 from backends.model import MountSpec, Service, Snapshot
 from backends.model.storage import is_shared
-from backends.state.data.stores import stores_of
+from backends.state.data.stores import Sharing, stores_of
 
 
-def writable_shared_mounts(service: Service, snapshot: Snapshot) -> list[MountSpec]:
-    """Returns the writable mounts whose storage is shared between nodes, or may be. Disposable ones count too."""
-    stores = stores_of(service, snapshot)
-    named = {mount for mount, _ in stores}
-    shared = {mount for mount, data in stores if data.sharing != "local"}
-    shared |= {mount for mount in service.mounts if mount not in named and _leads_outside(mount)}
-    return [mount for mount in service.mounts if mount in shared and not mount.read_only]
+def written_sharing(service: Service, snapshot: Snapshot) -> Sharing:
+    """Returns ``local`` only if no writable mount can be shared between nodes. Disposable ones count too."""
+    stores = dict(stores_of(service, snapshot))
+    writable = [mount for mount in service.mounts if not mount.read_only]
+    kinds = {stores[mount].sharing if mount in stores else _unnamed_sharing(mount) for mount in writable}
+    if "shared" in kinds:
+        return "shared"
+    return "unknown" if "unknown" in kinds else "local"
 
 
-def _leads_outside(mount: MountSpec) -> bool:
+def _unnamed_sharing(mount: MountSpec) -> Sharing:
     """An anonymous volume is new for each task, but its options can name the same export or path every time."""
-    return is_shared(mount.driver, mount.filesystem) or bool(mount.device)
+    if is_shared(mount.driver, mount.filesystem):
+        return "shared"
+    return "unknown" if mount.device else "local"

@@ -23,9 +23,10 @@ class DrainCommand(NodeCommand):
     summary = "drain a node, and keep serving requests"
     notes = (
         "A service with a published, routed or listening port gets extra replicas elsewhere first. They are removed "
-        "afterwards. The label dnet-tui.singleton=true forbids them, and =false asks for them without a port. A single "
-        "replica that writes to shared storage stops first; it may surge only if its update order is start-first. "
-        "With --yes, services with local data need --local-data or --service."
+        "afterwards. Label a service dnet-tui.singleton=true if it must never run twice. Label it "
+        "dnet-tui.singleton=false to give it an extra replica although it has no port. A single replica that writes to "
+        "shared storage stops first; it may surge only if its update order is start-first. With --yes, services with "
+        "local data need --local-data or --service."
     )
 
 

@@ -40,6 +40,8 @@ class BackupPart(Struct, frozen=True, kw_only=True):
     driver: str = "local"
     options: dict[str, str] = {}
     labels: dict[str, str] = {}
+    inner: tuple[BackupPart, ...] = ()
+    """The bind sources that lie inside this one, and so have no place of their own in the archive."""
 
     def __post_init__(self) -> None:
         is_path = self.name == posixpath.normpath(f"/{self.name.lstrip('/')}")
@@ -82,7 +84,7 @@ class Manifest(Struct, frozen=True, kw_only=True):
     declared: dict[str, str] = {}
 
     def __post_init__(self) -> None:
-        if any(part.node not in self.nodes for part in self.parts):
+        if any(part.node not in self.nodes for outer in self.parts for part in (outer, *outer.inner)):
             raise ValueError("it does not list the node of each part")
         for name, spec in self.services.items():
             if spec.get("Name") != name or not isinstance(spec.get("TaskTemplate"), dict):

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Iterator, Sequence
+import time
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
@@ -33,6 +34,10 @@ class EarlierBackup:
     def created(self) -> float:
         return rfc3339.parse(self.manifest.created) or 0.0
 
+    def size_of(self, part: BackupPart) -> int:
+        """A part's own size includes the temporary files of a running program, which may not have been copied."""
+        return min(part.size, self.file_size)
+
 
 async def read_earlier(path: str, new: Manifest) -> EarlierBackup | None:
     """Returns the backup at ``path``, if any. Raises ``BadCommand`` if it is unreadable, or of something else."""
@@ -50,40 +55,43 @@ async def read_earlier(path: str, new: Manifest) -> EarlierBackup | None:
     return EarlierBackup(path, manifest, file_size)
 
 
-def objections_to_plan(
-    earlier: EarlierBackup, new: Manifest, mounted: Collection[str], snapshot: Snapshot
-) -> list[str]:
-    """Says in which ways the planned backup is worse. ``mounted`` has the stores that its services use."""
-    objections = [text for part in new.parts for text in _displacements(part, snapshot)]
-    for old in earlier.manifest.parts:
-        if (part := _successor(old, new.parts)) is not None:
-            objections += _losses(earlier, old, part, snapshot)
-        elif old.name in mounted:
+def objections_to_plan(earlier: EarlierBackup, new: Manifest, snapshot: Snapshot) -> list[str]:
+    """Says in which ways the planned backup is worse."""
+    parts = _all_parts(new)
+    objections = [text for part in parts for text in _displacements(part, snapshot)]
+    for old in _all_parts(earlier.manifest):
+        if not (old.size or old.entries) or store(snapshot, old.name).disposable:
+            continue
+        if (part := _successor(old, parts)) is None:
             objections.append(f"it holds {old.name}, which this backup would lack")
-    before = min(_data_size(earlier.manifest), earlier.file_size)
-    if not objections and _is_far_smaller(_data_size(new), before):
-        objections.append(f"the data has shrunk from {size(before)} to {size(_data_size(new))}")
+        elif objection := _shrinkage(earlier, old, part) or _other_copy(earlier, old, part, snapshot):
+            objections.append(objection)
     return objections
 
 
-def objections_to_copy(earlier: EarlierBackup, file_size: int, empty: Sequence[BackupPart]) -> list[str]:
+def objections_to_copy(
+    earlier: EarlierBackup, file_size: int, empty: Sequence[BackupPart], snapshot: Snapshot
+) -> list[str]:
     """Like ``objections_to_plan``, for the size that was written and the parts that turned out empty.
 
     Parts are measured while their writers run, so one that held only lock files is empty once they have stopped.
     """
-    objections = []
+    objections, before = [], earlier.file_size
     for old in earlier.manifest.parts:
         was_emptied = any((part.name, part.node) == (old.name, old.node) for part in empty)
-        if was_emptied and old.size > _TOLERATED_LOSS:
+        if store(snapshot, old.name).disposable:
+            before -= old.measurement.stream_bytes
+        elif was_emptied and earlier.size_of(old) > _TOLERATED_LOSS:
             objections.append(_emptied(old))
-    if not objections and _is_far_smaller(file_size, earlier.file_size):
-        objections.append(f"the backup has shrunk from {size(earlier.file_size)} to {size(file_size)}")
+    if not objections and _is_far_smaller(file_size, before):
+        objections.append(f"the backup has shrunk from {size(before)} to {size(file_size)}")
     return objections
 
 
 def refusal(earlier: EarlierBackup, objections: Sequence[str]) -> BadCommand:
-    message = f"{earlier.path} is kept, and no new backup is saved: {_joined(objections)}"
-    hint = "if that is intended, add --replace; otherwise back up to another file, and see dnet-tui check"
+    when = time.strftime("%Y-%m-%d %H:%M", time.localtime(earlier.created))
+    message = f"{earlier.path} is kept, because a new backup would be worse than that of {when}: {_joined(objections)}"
+    hint = "if that is intended, add --replace; if not, dnet-tui restore can bring the data back"
     return BadCommand(FlagError(message, "replace", suggestion=hint, is_refusal=True))
 
 
@@ -110,30 +118,27 @@ def _successor(old: BackupPart, parts: Sequence[BackupPart]) -> BackupPart | Non
     return max(candidates, key=lambda part: (part.node == old.node, part.name == old.name), default=None)
 
 
-def _losses(earlier: EarlierBackup, old: BackupPart, part: BackupPart, snapshot: Snapshot) -> list[str]:
-    """Returns the first reason, if any, to prefer the earlier copy of one store."""
-    if not (old.size or old.entries):
-        return []
+def _shrinkage(earlier: EarlierBackup, old: BackupPart, part: BackupPart) -> str:
     if not part.entries or (old.size and not part.size):
-        return [_emptied(old)]
-    # A size includes the temporary files of a running program, so it can exceed what was copied.
-    before = min(old.size, earlier.file_size)
-    if _is_far_smaller(part.size, before):
-        return [f"{old.name} has shrunk from {size(before)} to {size(part.size)}"]
-    # A database that has set itself up anew is neither empty nor small.
-    data = store(snapshot, part.name)
+        return _emptied(old)
+    if _is_far_smaller(part.size, earlier.size_of(old)):
+        return f"{old.name} has shrunk from {size(earlier.size_of(old))} to {size(part.size)}"
+    return ""
+
+
+def _other_copy(earlier: EarlierBackup, old: BackupPart, part: BackupPart, snapshot: Snapshot) -> str:
+    """Says why ``part`` may not descend from ``old``. A database that has set itself up anew is not small."""
     if marked_at(snapshot.nodes.get(part.node), part.name) >= earlier.created:
-        return []  # a move, a restore or the user has declared this copy current
-    if (
-        part.node != old.node
-        and not (old.shared or data.sharing == "shared")
-        and not any(_displacements(part, snapshot))
-    ):
+        return ""  # a move, a restore or the user has declared this copy current
+    if any(_displacements(part, snapshot)):
+        return ""  # which is an objection already
+    data = store(snapshot, part.name)
+    if part.node != old.node and not (old.shared or data.sharing == "shared"):
         there, here = earlier.manifest.nodes[old.node].hostname, snapshot.node_name(part.node)
-        return [f"it holds {old.name} from {there}, but this is the copy on {here}"]
+        return f"it holds {old.name} from {there}, but this is the copy on {here}"
     if part.size < old.size and _creation_time(data, part, snapshot) > earlier.created + 1:
-        return [f"{old.name} has since been created anew, and is smaller"]
-    return []
+        return f"{old.name} has since been created anew, and is smaller"
+    return ""
 
 
 def _creation_time(data: DataStore, part: BackupPart, snapshot: Snapshot) -> float:
@@ -148,8 +153,8 @@ def _emptied(old: BackupPart) -> str:
     return f"{old.name} is empty, and had {size(old.size)}"
 
 
-def _data_size(manifest: Manifest) -> int:
-    return sum(part.size for part in manifest.parts)
+def _all_parts(manifest: Manifest) -> list[BackupPart]:
+    return [each for part in manifest.parts for each in (part, *part.inner)]
 
 
 def _is_far_smaller(new: int, old: int) -> bool:

@@ -70,7 +70,7 @@ async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: Co
     # With an earlier backup, _check_plan decides about a displaced service.
     manifest = await _with_parts(manifest, services, source, inspector, cluster, allows_strays=earlier is not None)
     selection.check_outside(file, manifest.parts, inspector.snapshot)
-    warnings = await _check_plan(request, earlier, manifest, services, inspector, cluster) if earlier else []
+    warnings = await _check_plan(request, earlier, manifest, inspector, cluster) if earlier else []
     check_output(file, sum(part.measurement.stream_bytes for part in manifest.parts))
     users = DataUsers(places=tuple(Place(part.node, part.kind, part.name) for part in manifest.parts))
     if not manifest.live:
@@ -90,26 +90,24 @@ async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: Co
 
 
 async def _check_plan(
-    request: Backup,
-    earlier: EarlierBackup,
-    manifest: Manifest,
-    services: Sequence[Service],
-    inspector: Inspector,
-    cluster: Cluster,
+    request: Backup, earlier: EarlierBackup, manifest: Manifest, inspector: Inspector, cluster: Cluster
 ) -> list[str]:
     """Raises ``BadCommand`` if the earlier backup is better. With ``--replace``, returns a warning instead."""
     await selection.read_sharing(manifest.parts, inspector, cluster)
-    mounted = selection.saved_stores(services, inspector.snapshot)
-    objections = objections_to_plan(earlier, manifest, mounted, inspector.snapshot)
+    objections = objections_to_plan(earlier, manifest, inspector.snapshot)
     if objections and not request.options.flag("replace"):
         raise refusal(earlier, objections)
     return [replacement_warning(earlier, objections)] if objections else []
 
 
-async def _check_copy(file: str, manifest: Manifest, written: int, empty: Sequence[BackupPart]) -> None:
+async def _check_copy(
+    request: Backup, manifest: Manifest, written: int, empty: Sequence[BackupPart], snapshot: Snapshot
+) -> None:
     """Raises ``BadCommand`` if the earlier backup is better. The data, or the file, may have changed since the plan."""
-    earlier = await read_earlier(file, manifest)
-    if earlier is not None and (objections := objections_to_copy(earlier, written, empty)):
+    earlier = await read_earlier(request.file, manifest)
+    if earlier is None or request.options.flag("replace"):
+        return
+    if objections := objections_to_copy(earlier, written, empty, snapshot):
         raise refusal(earlier, objections)
 
 
@@ -170,7 +168,8 @@ def _add(parts: list[BackupPart], new: BackupPart) -> None:
     """Adds a part under an unused path, unless it lies inside an earlier one."""
     for index, part in enumerate(parts):
         if (part.kind, part.node) == ("bind", new.node) and new.name.startswith(f"{part.name}/"):
-            parts[index] = structs.replace(part, users=tuple(sorted({*part.users, *new.users})))
+            users = tuple(sorted({*part.users, *new.users}))
+            parts[index] = structs.replace(part, users=users, inner=(*part.inner, new))
             return
     while any(part.path == new.path for part in parts):
         new = structs.replace(new, path=f"{new.path}_")
@@ -220,8 +219,7 @@ async def forward(run: ProcedureRun[BackupState]) -> str:
                 run.warn(f"{part.name}: {text}")
         if not manifest.live:
             await check_stopped(run, users)
-        if not run.request.options.flag("replace"):
-            await _check_copy(run.state.file, manifest, archive.offset, empty)
+        await _check_copy(run.request, manifest, archive.offset, empty, run.prepared.snapshot)
     run.state = replace(run.state, committed=True)  # not saved: the backup may have filled the disk
     done = f"{manifest.name} backed up to {archive.name} ({size(archive.offset)})"
     await start_in_order(run, users, run.state.depends_on, f"{done}.")

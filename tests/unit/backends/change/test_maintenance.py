@@ -83,9 +83,9 @@ class Swarm:
             self._progress, self._watch
         )
 
-    async def create(self, name, flags=""):
+    async def create(self, name, flags="", image="nginx"):
         await self.docker(f"node update --availability pause {OTHER}")
-        await self.docker(f"service create -d --name {name} --constraint node.labels.pool==a {flags} nginx")
+        await self.docker(f"service create -d --name {name} --constraint node.labels.pool==a {flags} {image}")
         while sum((await self.nodes(name)).values()) < (await self.spec(name))["Mode"]["Replicated"]["Replicas"]:
             await asyncio.sleep(0.01)
         await self.docker(f"node update --availability active {OTHER}")
