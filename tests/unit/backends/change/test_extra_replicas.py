@@ -155,13 +155,14 @@ async def test_a_health_check_counts_only_without_the_sockets(swarm, monkeypatch
 
 @pytest.mark.parametrize("line", [DRAIN, MAINTAIN])
 async def test_a_drain_keeps_to_the_sockets_that_its_plan_saw(swarm, monkeypatch, line):
-    # GIVEN a plan for a scheduler with a health check, after which the sockets cannot be read
+    # GIVEN a plan for a server and a scheduler with a health check, after which the sockets cannot be read
+    await create_server(swarm, "redis")
     await swarm.create("cron", f"{CHECKED} --update-monitor 50ms")
     prepared = await swarm.plan(line)
     cut_off_sockets(monkeypatch)
-    # WHEN it runs THEN the scheduler gets no extra replica
+    # WHEN it runs THEN only the server gets an extra replica
     assert (await swarm.changer.apply(prepared, swarm._progress, on_accepted=swarm._watch)).ok
-    assert any(text.endswith("adding replicas to web") for text in swarm.messages)
+    assert any(text.endswith("adding replicas to redis and web") for text in swarm.messages)
 
 
 async def test_a_server_that_comes_after_the_plan_gets_an_extra_replica(swarm):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import subprocess
 from types import SimpleNamespace
 
@@ -34,7 +33,18 @@ async def test_only_ports_that_others_can_reach_are_open():
     assert found == {"server": (80, 8125, 50000), "cron": ()}
 
 
-async def test_a_process_on_the_network_of_the_host_is_not_read():
-    # GIVEN this process, with text from its cgroup in place of a container ID
-    nodes = nodes_that(lambda command: subprocess.run(command, shell=True, capture_output=True).stdout)
-    assert await open_ports(nodes, "node", {":": os.getpid()}, limit=1) == {}
+async def test_only_the_own_sockets_of_a_container_are_read(tmp_path):
+    # GIVEN a /proc with a container, another on the host's network, and a PID that has been reused
+    for pid, cgroup in {1: "init", 2: "own", 3: "host", 4: "sshd"}.items():
+        (tmp_path / f"{pid}/net").mkdir(parents=True)
+        (tmp_path / f"{pid}/cgroup").write_text(f"0::/system.slice/docker-{cgroup}.scope\n")
+        if cgroup == "host":
+            (tmp_path / f"{pid}/net/tcp").hardlink_to(tmp_path / "1/net/tcp")
+        else:
+            (tmp_path / f"{pid}/net/tcp").write_text(f"{_HEADER}   0: 00000000:0050 00000000:0000 0A 0\n")
+
+    def run(command):
+        return subprocess.run(command.replace("/proc/", f"{tmp_path}/"), shell=True, capture_output=True).stdout
+
+    # WHEN their ports are read THEN only the first has a result
+    assert await open_ports(nodes_that(run), "node", {"own": 2, "host": 3, "gone": 4}, limit=1) == {"own": (80,)}

@@ -109,6 +109,13 @@ async def test_data_that_has_become_disposable_may_be_left_out(swarm, file):
     assert file.stat().st_size < len(ROWS["table"])
 
 
+@pytest.mark.parametrize("flags", ["", f"--from {SOURCE}"])
+async def test_a_new_volume_that_is_only_a_little_smaller_replaces_nothing(swarm, file, flags):
+    add_volume(swarm.server.world, swarm.host(SOURCE), "tables", age=-10)
+    swarm.host(SOURCE).data["tables"] = {"table": bytes(190_000)}
+    assert "created anew" in await refusal(swarm, f"backup {flags} db {file}")
+
+
 async def test_a_moved_service_replaces_its_backup(swarm, file):
     await run(swarm, f"move db {TARGET}")
     await run(swarm, f"backup --live db {file}")
