@@ -180,6 +180,8 @@ class Service(Value, frozen=True, kw_only=True):
     hostname: str = ""
     read_only: bool = False
     init: bool = False
+    stop_grace: float = 0.0
+    """Seconds between the stop signal and SIGKILL; 0 if the spec does not say."""
     cap_add: tuple[str, ...] = ()
     cap_drop: tuple[str, ...] = ()
     mounts: tuple[MountSpec, ...] = ()

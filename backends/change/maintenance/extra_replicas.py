@@ -16,6 +16,8 @@ _ROUTE_LABEL = re.compile(
     r"traefik\.(enable$|port$|frontend\.|(http|tcp|udp)\.(routers|services)\.)|caddy(_\d+)?(\.|$)"
 )
 _FALSE = ("0", "false", "no", "off")
+#: Swarm waits a minute for a stopping task, and then starts its replacement anyway. A kill takes a moment too.
+_SAFE_GRACE = 55.0
 #: Short enough for a row of the plan at 80 columns, like all reasons here.
 _SHARING = {"shared": "it has shared data", "unknown": "may share its data"}
 
@@ -73,6 +75,13 @@ def _storage_obstacle(service: Service, snapshot: Snapshot) -> str:
     if _has_several_replicas(service) or _starts_first(service):
         return ""
     return _SHARING[sharing]
+
+
+def may_outlast_drain(service: Service, snapshot: Snapshot) -> bool:
+    """Whether a plain drain could start the replacement on the same files while the old task is still stopping."""
+    if service.stop_grace <= _SAFE_GRACE or written_sharing(service, snapshot) == "local":
+        return False
+    return not _has_several_replicas(service) or uses_slot(service)
 
 
 def surge_default(service: Service, snapshot: Snapshot, signs: RequestSigns) -> SurgeDefault:

@@ -12,6 +12,7 @@ from backends.change.maintenance.extra_replicas import (
     RequestSigns,
     SurgeDefault,
     change_obstacle,
+    may_outlast_drain,
     surge_default,
     surge_obstacle,
 )
@@ -57,6 +58,8 @@ class Handling:
     homes: tuple[str, ...] = ()
     """The node of each of its tasks."""
     confines: bool = False
+    stops_slowly: bool = False
+    """True if Swarm might start a replacement beside the old task. With ``confines``, that is held back."""
 
     @property
     def service(self) -> Service:
@@ -74,6 +77,11 @@ class Handling:
     @property
     def surges_if_needed(self) -> bool:
         return self.default is not None and self.default.surges
+
+    @property
+    def is_held_back(self) -> bool:
+        """True if the service is confined only until its old task has stopped."""
+        return self.stops_slowly and self.confines
 
     @property
     def changes_spec(self) -> bool:
@@ -169,6 +177,9 @@ def _chosen(
         plan = replace(plan, default=surge_default(service, snapshot, signs))
     candidates = (choices.get(service.id), *_preferred_methods(plan, choices), Method.DRAIN)
     method = Method(next(each for each in candidates if each in set(Method) and each not in plan.obstacles))
+    if method is Method.DRAIN and plan.restarts and plan.room and may_outlast_drain(service, snapshot):
+        can_hold = is_alone and CONFINED_LABEL not in service.labels and not change_obstacle(service, snapshot)
+        return replace(plan, method=method, stops_slowly=True, confines=can_hold)
     return replace(plan, method=method, confines=confines and method is Method.WAIT)
 
 

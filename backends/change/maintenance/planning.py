@@ -27,7 +27,7 @@ from backends.nodes.cluster_api import Cluster
 from backends.state.evaluation import services_health
 from backends.state.relations import relations
 from backends.util.quoting import command_line
-from backends.util.wording import listing
+from backends.util.wording import duration, listing
 
 #: Leaves the choice to the plan.
 AUTO = "auto"
@@ -120,7 +120,7 @@ async def emptying_steps(
 ) -> list[ApiCall]:
     """Returns the writes that empty a node. Of the two that restore a spec, only one is listed."""
     snapshot, recorder = inspector.snapshot, Recorder(inspector.engine)
-    for plan in (plan for plan in plans if plan.confines):
+    for plan in (plan for plan in plans if plan.confines and not plan.is_held_back):
         current = await inspector.service(plan.service.id)
         spec = confined(current["Spec"], plan.homes, snapshot.nodes, plan.per_node)
         recorder.update("service", current, spec, plan.service.name)
@@ -130,8 +130,17 @@ async def emptying_steps(
     inspector.snapshot = snapshot
     draining = replace(draining, effects=tuple(_as_handled(draining.effects, plans)))
     surges = [await surge_steps(plan.service, plan.extra, inspector) for plan in plans if plan.extra]
+    holds = [await _hold_steps(plan, inspector) for plan in plans if plan.is_held_back]
     pause = [node_step(node, current["Spec"], "pause")] * (node.availability == "active")
-    return [*pause, *confining, *(up for up, _ in surges), draining, *(down for _, down in surges)]
+    pairs = (*holds, *surges)
+    return [*pause, *confining, *(before for before, _ in pairs), draining, *(after for _, after in pairs)]
+
+
+async def _hold_steps(plan: Handling, inspector: Inspector) -> tuple[ApiCall, ApiCall]:
+    """Returns the writes that hold a replacement back, and that release it. In the end it moves as in a plain drain."""
+    spec = (await inspector.service(plan.service.id))["Spec"]
+    held = confined(spec, plan.homes, inspector.snapshot.nodes)
+    return service_step(plan.service, held), service_step(plan.service, spec)
 
 
 def _as_handled(effects: Iterable[PredictedEffect], plans: Sequence[Handling]) -> Iterator[PredictedEffect]:
@@ -213,5 +222,10 @@ def _warnings(moving: Iterable[Handling]) -> Iterator[str]:
         local = (m for m in mounts if m.type == "volume" and m.driver in ("", "local") and not m.filesystem)
         if volumes_read := [mount.source for mount in local if mount.read_only and mount.source]:
             yield f"{name} reads the volume {listing(volumes_read)}, which may be empty on another node."
+        grace = duration(plan.service.stop_grace)
+        if plan.is_held_back:
+            yield f"{name} may take {grace} to stop. A temporary constraint keeps its replacement waiting until then."
+        elif plan.stops_slowly:
+            yield f"{name} may take {grace} to stop, but Swarm starts its replacement on the same files after 1 min."
         if plan.extra and uses_slot(plan.service):
             yield f"{name} uses {{{{.Task.Slot}}}}, which has a new value in an extra replica."

@@ -21,7 +21,7 @@ from backends.change.stack.history import operator
 from backends.change.stack.surging import confined, extra_of, own_spec, surged, unsurged
 from backends.model import Kind, Mode, Node, Service, Snapshot, Task
 from backends.model.base import CONFINED_LABEL, MAINTENANCE_LABEL, SURGE_LABEL
-from backends.model.spec import Spec, nested, replicas, stop_grace
+from backends.model.spec import DEFAULT_GRACE, Spec, nested, replicas
 from backends.nodes.cluster_api import Cluster
 from backends.state.constraints import matching_nodes
 from backends.state.data.stores import nodes_to_classify
@@ -61,6 +61,8 @@ class EmptyingState(SurgeState):
     """IDs of those that were not healthy at the start, and so are not waited for."""
     expected: dict[str, int] = field(default_factory=dict)
     """``Handling.expected`` by service ID, once the node may have been drained."""
+    held_back: tuple[str, ...] = ()
+    """IDs of the services that are confined only until the node is empty."""
 
     def allowing(self, plans: Collection[Handling]) -> Self:
         """Adds the downtime and the losses of ``plans`` to those that the user confirms."""
@@ -217,9 +219,27 @@ async def empty(
             if before_drain is not None:
                 await before_drain()
             await run.confirm_locks()
-            run.save(expected={plan.service.id: plan.expected for plan in plans if plan.is_replaced})
+            run.save(
+                expected={plan.service.id: plan.expected for plan in plans if plan.is_replaced},
+                held_back=tuple(plan.service.id for plan in plans if plan.is_held_back),
+            )
         await set_availability(run, node_id, "drain")
+        await _release_held_back(run, node_id, snapshot)
         await _await_replacements(run, node_id, snapshot)
+        for id in run.state.held_back:
+            await _rewrite(run, id, CONFINED_LABEL, own_spec)
+
+
+def _emptiness(node_id: str, before: Snapshot) -> NodeWatch:
+    return NodeWatch(node_id, before.node_name(node_id), before.nodes[node_id].version - 1, drained=True)
+
+
+async def _release_held_back(run: ProcedureRun[Any], node_id: str, before: Snapshot) -> None:
+    """Lets the replacements of slowly stopping tasks start, once the node is empty."""
+    if run.state.held_back:
+        await raise_with_causes(run, await run.follow((_emptiness(node_id, before),)))
+    for id in run.state.held_back:
+        await run.update_service(id, own_spec)
 
 
 async def _current_handlings(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) -> list[Handling]:
@@ -265,8 +285,7 @@ async def _await_replacements(run: ProcedureRun[Any], node_id: str, before: Snap
         # A slot without attempts left looks stuck, although an extra replica has taken over. The count decides then.
         is_strict = count > 0 and not service.restart.max_attempts
         moves += [MoveWatch(id, name=service.name, leaving=(*tasks.values(),), was_healthy=is_strict)] * bool(tasks)
-    node = NodeWatch(node_id, before.node_name(node_id), before.nodes[node_id].version - 1, drained=True)
-    await raise_with_causes(run, await run.follow((node, *moves)))
+    await raise_with_causes(run, await run.follow((_emptiness(node_id, before), *moves)))
 
     async def is_short(id: str) -> bool:
         own = replicas(unsurged((await run.service(id)).get("Spec", {}))) or 0
@@ -315,6 +334,8 @@ async def bring_back(run: ProcedureRun[Any], node_id: str, availability: str, *,
         waiting = [
             s for s in waiting_for(node, snapshot) if s.id not in run.state.failing or CONFINED_LABEL in s.labels
         ]
+        for service in waiting:
+            await _await_exit(run, service, node_id)
         if waiting or availability == "active":
             await set_availability(run, node_id, "active")
     surges = (service.id for service in snapshot.services.values() if SURGE_LABEL in service.labels)
@@ -330,7 +351,7 @@ async def bring_back(run: ProcedureRun[Any], node_id: str, availability: str, *,
     for id in released | halfway:
         await _rewrite(run, id, CONFINED_LABEL, own_spec)
     await set_availability(run, node_id, availability, is_out=is_out)
-    run.try_save(written=(), expected={})
+    run.try_save(written=(), expected={}, held_back=())
     try:
         await raise_with_causes(run, problems)
     except BackendError as error:
@@ -341,10 +362,10 @@ async def bring_back(run: ProcedureRun[Any], node_id: str, availability: str, *,
 async def _revive(run: ProcedureRun[Any], service_id: str) -> None:
     """Scales a waiting service to 0 and back if its restart policy has left it without tasks."""
     spec = (await run.service(service_id)).get("Spec", {})
-    if not (count := replicas(spec)) or await _active_tasks(run, service_id):
+    tasks = await _tasks(run, service_id)
+    if not (count := replicas(spec)) or any(task.is_active for task in tasks):
         return
-    ended = await _await_exit(run, service_id, spec)
-    if ended and max(ended, key=lambda task: task.created or 0.0).state == "complete":
+    if tasks and max(tasks, key=lambda task: task.created or 0.0).state == "complete":
         return  # it finished by itself before the drain, as a migration does
     await run.update_service(service_id, partial(surged, extra=-count))
     deadline, wanted = run.clock.monotonic() + _RECONCILE_TIMEOUT, {"service": [service_id]}
@@ -353,13 +374,17 @@ async def _revive(run: ProcedureRun[Any], service_id: str) -> None:
     await run.update_service(service_id, unsurged)
 
 
-async def _await_exit(run: ProcedureRun[Any], service_id: str, spec: Spec) -> list[Task]:
-    """Returns a service's tasks once none runs. Swarm would start a new one while the old one still writes."""
-    deadline = run.clock.monotonic() + stop_grace(spec) + _RECONCILE_TIMEOUT
-    while True:
-        tasks = await _tasks(run, service_id)
-        if not any(task.holds_resources for task in tasks):
-            return tasks
+async def _await_exit(run: ProcedureRun[Any], service: Service, node_id: str) -> None:
+    """Waits for the tasks that a drain is still stopping. Swarm could start a new one beside them."""
+    deadline = run.clock.monotonic() + (service.stop_grace or DEFAULT_GRACE) + _RECONCILE_TIMEOUT
+
+    async def is_stopping() -> bool:
+        here = [task for task in await _tasks(run, service.id) if task.node_id == node_id]
+        return any(task.holds_resources and not task.is_active for task in here)
+
+    if await is_stopping():
+        run.progress(f"waiting for the old task of {service.name} to stop")
+    while await is_stopping():
         if run.clock.monotonic() > deadline:
-            raise BackendError(f"{spec['Name']} was not started, because its old task has not stopped.")
+            raise BackendError(f"{service.name} was not started, because its old task has not stopped.")
         await run.clock.sleep(POLL)

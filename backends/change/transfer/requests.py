@@ -11,6 +11,7 @@ from backends.change.deploy.requests import StackStart
 from backends.change.request import Request, SingleTargetRequest
 
 if TYPE_CHECKING:
+    from backends.change.transfer.archive.earlier import EarlierBackup
     from backends.change.transfer.archive.manifest import Manifest
     from backends.change.transfer.archive.tar import ArchiveReader
 
@@ -61,6 +62,8 @@ class Backup(SingleTargetRequest):
     argument_fields: ClassVar[tuple[str, ...]] = ("name", "file")
     file: str
     manifest: Manifest | None = field(default=None, compare=False, repr=False)
+    earlier: EarlierBackup | None = field(default=None, compare=False, repr=False)
+    """What the plan found in the file."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

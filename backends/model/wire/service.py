@@ -203,6 +203,7 @@ def _service(s: api.ServiceWire) -> Service:
         hostname=container.Hostname,
         read_only=container.ReadOnly,
         init=bool(container.Init),
+        stop_grace=seconds(container.StopGracePeriod or 0),
         cap_add=tuple(container.CapabilityAdd or ()),
         cap_drop=tuple(container.CapabilityDrop or ()),
         mounts=_mounts(spec),

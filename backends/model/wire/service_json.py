@@ -66,6 +66,7 @@ class ContainerSpec(Wire):
     User: str = ""
     ReadOnly: bool = False
     Init: bool | None = None
+    StopGracePeriod: int | None = None
     CapabilityAdd: StrList = None
     CapabilityDrop: StrList = None
     Mounts: list[MountWire] | None = None

@@ -8,6 +8,7 @@ from typing import Annotated, Any, Literal
 
 from msgspec import Meta, Struct
 
+from backends.change.transfer.archive.members import Contents
 from backends.model import MountSpec
 from backends.nodes.volumes.measurement import Measurement
 from backends.state.data.mounts import store_name
@@ -52,6 +53,11 @@ class BackupPart(Struct, frozen=True, kw_only=True):
     @property
     def measurement(self) -> Measurement:
         return Measurement(exists=True, bytes=self.size, entries=self.entries, is_file=self.is_file, remap=self.remap)
+
+    @property
+    def contents(self) -> Contents:
+        """As measured before the writers stopped."""
+        return Contents(self.size, self.entries)
 
     @property
     def definition(self) -> dict[str, Any]:

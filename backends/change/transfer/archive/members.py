@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from backends.nodes.volumes.checksum import pax_records
 
 BLOCK = 512
@@ -14,6 +16,14 @@ _MAX_EXTENDED = 8 << 20
 
 class BadMember(ValueError):
     """A valid tar member that dnet-tui never writes."""
+
+
+class Contents(NamedTuple):
+    """How much one volume's stream holds."""
+
+    size: int
+    entries: int
+    """Not counting the root directory."""
 
 
 def padded(size: int) -> int:
@@ -38,10 +48,20 @@ class MemberScanner:
 
     def __init__(self, prefix: str) -> None:
         self.count, self.ended = 0, False
+        self._bytes = self._entries = 0
         self._root = prefix.encode().split(b"/")
         self._directory = self._root[:-1]
         self._extended: dict[bytes, bytes] = {}
         self._content_left = 0
+
+    @property
+    def contents(self) -> Contents:
+        return Contents(self._bytes, self._entries)
+
+    def skip_content(self) -> int:
+        """Returns how many bytes of the current file are yet to come. They must then not be passed to ``scan``."""
+        left, self._content_left = self._content_left, 0
+        return left
 
     def scan(self, data: bytes) -> int:
         """Returns how many leading bytes were accepted. Pass the rest again, with more. Raises ``ValueError``."""
@@ -55,6 +75,9 @@ class MemberScanner:
             if header[156] != _EXTENDED:
                 size = int(self._extended.get(b"size", size))
                 self._check(header, size)
+                self._bytes += size
+                if self.count or header[156] != _DIRECTORY:
+                    self._entries += 1
                 self._extended, self.count = {}, self.count + 1
             elif size > _MAX_EXTENDED:
                 raise ValueError("oversized header")

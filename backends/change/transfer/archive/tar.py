@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import hashlib
+import os
 import tarfile
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Sequence
 from concurrent.futures import Future
 from functools import partial
 from typing import BinaryIO, TypeVar
@@ -13,7 +15,15 @@ from typing import BinaryIO, TypeVar
 import msgspec
 
 from backends.change.transfer.archive.manifest import FORMAT, Manifest
-from backends.change.transfer.archive.members import BLOCK, CHECKSUMS, BadMember, MemberScanner, member_size, padded
+from backends.change.transfer.archive.members import (
+    BLOCK,
+    CHECKSUMS,
+    BadMember,
+    Contents,
+    MemberScanner,
+    member_size,
+    padded,
+)
 from backends.engine.threads import THREAD_POOL
 from backends.util.errors import BackendError
 
@@ -21,6 +31,8 @@ MANIFEST = "dnet-tui-backup.json"
 MAGIC = f"{MANIFEST}\0".encode()
 _END = bytes(2 * BLOCK)
 _CHUNK, _MAX_MANIFEST = 1 << 20, 64 << 20
+#: Bytes to read at a time where only the headers matter.
+_HEADERS = 1 << 16
 _COMPRESSORS = {b"\x1f\x8b": "gzip", b"\x28\xb5": "zstd", b"\xfd7": "xz", b"BZ": "bzip2"}
 _T = TypeVar("_T")
 
@@ -93,8 +105,8 @@ class ArchiveWriter(_Archive):
         await self._write(_member(MANIFEST, content))
         await self._write(self._checksum())
 
-    async def add(self, path: str, chunks: AsyncIterator[bytes]) -> int:
-        """Appends the members of a complete tar stream, which must all lie in ``path``. Returns their number."""
+    async def add(self, path: str, chunks: AsyncIterator[bytes]) -> Contents:
+        """Appends the members of a complete tar stream, which must all lie in ``path``."""
         scanner = MemberScanner(path)
         pending = asyncio.create_task(self._write(b""))
         try:
@@ -106,7 +118,7 @@ class ArchiveWriter(_Archive):
         finally:
             pending.cancel()
         await self._write(self._checksum())
-        return scanner.count
+        return scanner.contents
 
     async def end(self) -> None:
         """Marks the backup as complete. No reader accepts it before."""
@@ -161,6 +173,33 @@ class ArchiveReader(_Archive):
                 await self._require(len(self._buffer) + 1)
         await self._verify(path)
         yield _END
+
+    async def survey(self, paths: Sequence[str]) -> dict[str, Contents]:
+        """Adds up each part from its headers, in place of ``part``. Needs a file. Stops at the first damaged part."""
+
+        def read_all() -> dict[str, Contents]:
+            found, offset = {}, self.offset
+            with contextlib.suppress(ValueError):
+                for path in paths:
+                    found[path], end = self._survey_part(path, offset)
+                    offset = end + len(self._checksum())
+            return found
+
+        return await blocking(read_all, f"Cannot read {self.name}")
+
+    def _survey_part(self, path: str, offset: int) -> tuple[Contents, int]:
+        """Also returns the offset of the part's end. Raises ``ValueError``."""
+        scanner, rest = MemberScanner(path), b""
+        while not scanner.ended:
+            if not (data := os.pread(self.file.fileno(), _HEADERS, offset + len(rest))):
+                raise ValueError("cut off")
+            rest += data
+            count = scanner.scan(rest)
+            rest = rest[count:]
+            offset += count + scanner.skip_content()
+        if not scanner.count:
+            raise ValueError("missing")
+        return scanner.contents, offset
 
     async def end(self) -> None:
         await self._require(len(_END))

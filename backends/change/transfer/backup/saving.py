@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import re
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from msgspec import structs
@@ -20,14 +20,14 @@ from backends.change.service.check import checked_service
 from backends.change.stack.history import operator
 from backends.change.steps import Compiled
 from backends.change.transfer.anonymous import check_anonymous
+from backends.change.transfer.archive.earlier import EarlierBackup, read_earlier
 from backends.change.transfer.archive.files import PIPE, check_output, remove_partial, resolved, writing
 from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
+from backends.change.transfer.archive.members import Contents
 from backends.change.transfer.backup import selection
-from backends.change.transfer.backup.earlier import (
-    EarlierBackup,
+from backends.change.transfer.backup.comparing import (
     objections_to_copy,
     objections_to_plan,
-    read_earlier,
     refusal,
     replacement_warning,
 )
@@ -86,7 +86,8 @@ async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: Co
         depends_on=await read_depends_on(users, inspector),
     )
     steps = (*stops, helper_step(), *starts)
-    return Compiled(replace(request, file=file, manifest=manifest), steps, tuple(warnings), procedure=state)
+    request = replace(request, file=file, manifest=manifest, earlier=earlier)
+    return Compiled(request, steps, tuple(warnings), procedure=state)
 
 
 async def _check_plan(
@@ -96,19 +97,19 @@ async def _check_plan(
     await selection.read_sharing(manifest.parts, inspector, cluster)
     objections = objections_to_plan(earlier, manifest, inspector.snapshot)
     if objections and not request.options.flag("replace"):
-        raise refusal(earlier, objections)
+        raise refusal(earlier, objections, manifest, inspector.snapshot)
     return [replacement_warning(earlier, objections)] if objections else []
 
 
 async def _check_copy(
-    request: Backup, manifest: Manifest, written: int, empty: Sequence[BackupPart], snapshot: Snapshot
+    request: Backup, manifest: Manifest, archived: Mapping[str, Contents], written: int, snapshot: Snapshot
 ) -> None:
     """Raises ``BadCommand`` if the earlier backup is better. The data, or the file, may have changed since the plan."""
-    earlier = await read_earlier(request.file, manifest)
+    earlier = await read_earlier(request.file, manifest, request.earlier)
     if earlier is None or request.options.flag("replace"):
         return
-    if objections := objections_to_copy(earlier, written, empty, snapshot):
-        raise refusal(earlier, objections)
+    if objections := objections_to_copy(earlier, manifest, archived, written, snapshot):
+        raise refusal(earlier, objections, manifest, snapshot)
 
 
 async def _with_parts(
@@ -207,19 +208,18 @@ async def forward(run: ProcedureRun[BackupState]) -> str:
         await archive.begin(structs.replace(manifest, created=time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())))
         if not manifest.live:
             await stop(run, users)
-        empty = []
+        archived = {}
         for part in manifest.parts:
             data = NodeData(await run.cluster.engine_at(part.node), part.name, manifest.nodes[part.node].hostname)
             label = f"reading {part.name} on {data.node}"
             async with contextlib.aclosing(data.read(prefix=part.path, live=manifest.live)) as chunks:
-                members = await archive.add(part.path, run.metered(chunks, label, part.measurement.stream_bytes))
-            if members == 1 and not part.is_file:  # only its root directory
-                empty.append(part)
+                metered = run.metered(chunks, label, part.measurement.stream_bytes)
+                archived[part.path] = await archive.add(part.path, metered)
             for text in data.warnings:
                 run.warn(f"{part.name}: {text}")
         if not manifest.live:
             await check_stopped(run, users)
-        await _check_copy(run.request, manifest, archive.offset, empty, run.prepared.snapshot)
+        await _check_copy(run.request, manifest, archived, archive.offset, run.prepared.snapshot)
     run.state = replace(run.state, committed=True)  # not saved: the backup may have filled the disk
     done = f"{manifest.name} backed up to {archive.name} ({size(archive.offset)})"
     await start_in_order(run, users, run.state.depends_on, f"{done}.")

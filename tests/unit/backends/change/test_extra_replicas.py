@@ -65,6 +65,7 @@ async def test_no_choice_starts_a_second_writer(swarm):
         "anonymous": f"-p 80 --mount {NFS}",
         "disposable": f"-p 80 --mount src=cache,{NFS} --label dnet-tui.disposable=true",
         "allowed": f"{SHARED} {ALLOWED}",
+        "system": "-p 80 --mount type=bind,src=/run/nfs,dst=/d --label dnet-tui.shared=true",
     }
     unknown = {
         "bound": f"-p 80 --mount {BOUND}",
@@ -109,6 +110,39 @@ async def test_a_database_or_scheduler_never_runs_twice(swarm, line, flags):
     await swarm.create("one", f"{flags} --update-monitor 50ms")
     assert await most_at_once(swarm, "one", line) == 1
     assert await swarm.nodes("one") == {OTHER: 1}
+
+
+@pytest.mark.parametrize("line", [DRAIN, MAINTAIN])
+async def test_the_replacement_of_a_slow_writer_waits_until_it_has_stopped(swarm, monkeypatch, line):
+    # GIVEN a database that takes longer to stop than Swarm waits
+    await swarm.create("slow", f"{SHARED} --stop-grace-period 2m --update-monitor 50ms")
+    before, end, counts = await swarm.spec("slow"), Orchestrator.end, []
+
+    def end_slowly(orchestrator, task, *args, **options):
+        if task["Spec"]["ContainerSpec"].get("StopGracePeriod") != 120e9 or task["Status"]["State"] != "running":
+            return end(orchestrator, task, *args, **options)
+
+        def stop():
+            counts.append(sum("NodeID" in each for each in orchestrator.world.tasks_of(task["ServiceID"])))
+            end(orchestrator, task, *args, **options)
+
+        task["DesiredState"] = "shutdown"
+        return orchestrator.world.schedule.after(100, stop)
+
+    monkeypatch.setattr(Orchestrator, "end", end_slowly)
+    assert "slow may take 2 min to stop. A temporary" in " ".join((await swarm.plan(line)).plan.all_warnings)
+    # WHEN its node is emptied THEN no other task has a node until it has stopped, and its spec is restored
+    assert (result := await swarm.run(line)).ok, result.text
+    assert (counts, await swarm.nodes("slow")) == ([1], {OTHER: 1})
+    assert await swarm.spec("slow") == await swarm.spec("slow", "PreviousSpec") == before
+
+
+async def test_the_plan_warns_of_a_slow_writer_that_cannot_be_held_back(swarm):
+    await swarm.create("slow", f"--mount src=d{{{{.Task.Slot}}}},{NFS} --stop-grace-period 2m")
+    await swarm.docker("service scale -d slow=2")
+    while len(await swarm.nodes("slow")) < 2:
+        await asyncio.sleep(0.01)
+    assert "starts its replacement on the same files" in " ".join((await swarm.plan(DRAIN)).plan.all_warnings)
 
 
 async def test_storage_that_is_added_after_the_plan_stops_the_drain(swarm):

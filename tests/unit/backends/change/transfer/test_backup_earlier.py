@@ -6,15 +6,17 @@ import asyncio
 import json
 import subprocess
 import sys
+import tarfile
 import time
 from dataclasses import replace
 
 import pytest
 from msgspec import structs
 
-from backends.change.transfer.archive.files import writing
+from backends.change.transfer.archive.earlier import EarlierBackup, read_earlier
+from backends.change.transfer.archive.files import reading, writing
 from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
-from backends.change.transfer.backup.earlier import EarlierBackup, objections_to_copy, objections_to_plan
+from backends.change.transfer.backup.comparing import objections_to_copy, objections_to_plan
 from backends.demo.make.storage import add_volume
 from backends.model import Node, Snapshot, Volume
 from backends.model.wire import rfc3339
@@ -54,7 +56,7 @@ async def test_lost_data_replaces_a_backup_only_on_request(swarm, file, left, wh
     await run(swarm, f"backup db {file}")
 
 
-@pytest.mark.parametrize(("left", "why"), [({}, "tables is empty"), ({"VERSION": b"1"}, "the backup has shrunk")])
+@pytest.mark.parametrize(("left", "why"), [({}, "tables is empty"), ({"VERSION": b"1"}, "tables has shrunk")])
 async def test_data_that_is_lost_after_the_plan_replaces_nothing(swarm, file, left, why):
     good, prepared = file.read_bytes(), await swarm.prepare(f"dnet-tui backup db {file}")
     swarm.host(SOURCE).data["tables"] = left
@@ -65,9 +67,33 @@ async def test_data_that_is_lost_after_the_plan_replaces_nothing(swarm, file, le
     await swarm.assert_on(SOURCE, left)
 
 
+async def back_up_changing(swarm, file, at_plan, at_copy):
+    """Backs up a program that rewrites its files as it stops, beside a large volume. Returns the result."""
+    swarm.host(SOURCE).data["tables"] = at_plan
+    prepared = await swarm.prepare(f"dnet-tui backup --live db {file}")
+    swarm.host(SOURCE).data["tables"] = at_copy
+    return await swarm.changer.apply(prepared, lambda _: None)
+
+
+async def test_what_was_archived_counts_and_not_what_was_measured(swarm, tmp_path):
+    file = tmp_path / "db.tar"
+    add_volume(swarm.server.world, swarm.host(SOURCE), "uploads")
+    swarm.host(SOURCE).data["uploads"] = {"film": bytes(2 * MIB)}
+    await update(swarm, "--mount-add src=uploads,dst=/uploads")
+    # WHEN a large temporary file is deleted by each stop THEN no backup is refused
+    for at_plan in (ROWS | {"temporary": bytes(MIB)}, ROWS, {"temporary": bytes(MIB)}):
+        assert (await back_up_changing(swarm, file, at_plan, ROWS)).ok
+    # WHEN the data was saved only by the stop, and is gone now THEN the file is kept
+    file.unlink()
+    assert (await back_up_changing(swarm, file, {}, ROWS)).ok
+    assert "tables is empty" in (await back_up_changing(swarm, file, {}, {})).text
+    assert "tables has shrunk" in (await back_up_changing(swarm, file, ROWS, {"dump": b"0"})).text
+
+
 async def test_a_better_backup_that_arrives_after_the_plan_is_kept(swarm, file):
     swarm.host(SOURCE).data["tables"] = {"VERSION": b"1"}
     other = file.with_name("other.tar")
+    await run(swarm, f"backup --live db {other}")
     prepared = await swarm.prepare(f"dnet-tui backup --live db {other}")
     other.write_bytes(file.read_bytes())
     assert not (await swarm.changer.apply(prepared, lambda _: None)).ok
@@ -86,7 +112,7 @@ async def test_a_displaced_service_replaces_no_backup_however_large_its_copy(swa
     for flags in ("", f"--from {TARGET}"):
         (error,) = await swarm.try_prepare(f"dnet-tui backup {flags} db {file}")
         assert f"left tables behind on {SOURCE}" in error.message
-        assert error.is_refusal
+        assert (error.is_refusal, "dnet-tui why" in error.suggestion) == (True, True)
     # WHEN there is no file THEN a copy must be chosen
     assert "--from NODE" in await refusal(swarm, f"backup db {file}.new")
     # WHEN the original copy is chosen, or the new one accepted THEN the file is replaced
@@ -141,8 +167,6 @@ async def test_a_script_gets_exit_code_1(tmp_path):
     saved = part("registry-cache", 1 << 30)
     async with writing(path := f"{tmp_path}/cache.tar", "id") as archive:
         await archive.begin(structs.replace(manifest(saved), kind="volume", name=saved.name))
-    with open(path, "ab") as file:
-        file.truncate(saved.size)
     # WHEN a small one is to replace it THEN the command fails, and says why
     command = [sys.executable, "-m", "tui", "--demo", "backup", "--yes", "--json", "--from=manager-1", saved.name, path]
     done = await asyncio.to_thread(subprocess.run, command, capture_output=True, text=True, input="", timeout=120)
@@ -165,13 +189,13 @@ def stamp(at):
     return rfc3339.render(at)
 
 
-def objections(old, new, *, file_size=1 << 40, created=THEN - 9, marked=None, engine="28.0.0"):
+def objections(old, new, *, created=THEN - 9, marked=None, engine="28.0.0"):
     """``created`` and ``marked`` are the times of the volume ``db``, on both nodes."""
     labels = {mark_label("db"): stamp(marked)} if marked else {}
     nodes = {id: Node(id=id, hostname=id, engine_version=engine, labels=labels) for id in "ab"}
     volumes = {f"{id}/db": Volume(name="db", node_id=id, created=created) for id in "ab"}
     snapshot = Snapshot(nodes=nodes, volumes=volumes, taken=time.time())
-    return " ".join(objections_to_plan(EarlierBackup("shop.tar", manifest(*old), file_size), manifest(*new), snapshot))
+    return " ".join(objections_to_plan(EarlierBackup("shop.tar", manifest(*old), 1 << 40), manifest(*new), snapshot))
 
 
 UPLOADS = part("uploads", 900 * MIB)
@@ -185,6 +209,7 @@ UPLOADS = part("uploads", 900 * MIB)
         ([part(size=0)], [part(size=0, entries=0)], {}, "db is empty"),
         ([UPLOADS, part()], [UPLOADS, part("renamed")], {}, "it holds db, which this backup would lack"),
         ([part(), part(node="b")], [part(), part(size=MIB, node="b")], {}, "db has shrunk"),
+        ([part(), part(node="b")], [part()], {}, "it holds db from b, which this backup would lack"),
         ([part()], [part(size=50 * MIB, node="b")], {}, "db from a, but this is the copy on b"),
         ([part()], [part(node="b")], {"marked": THEN - 9}, "db from a"),
         ([part()], [part(size=39 * MIB)], {"created": THEN + 9}, "created anew"),
@@ -201,7 +226,6 @@ def test_a_worse_backup_is_recognized(old, new, facts, why):
         ([part()], [part(size=20 * MIB)], {}),
         ([part(size=9000)], [part(size=10)], {}),
         ([part(size=0, entries=0)], [part(size=0, entries=0, node="b")], {}),
-        ([part()], [part(size=3 * MIB)], {"file_size": 4 * MIB}),
         ([part("/a/b")], [part("/a")], {}),
         ([part(), part(size=MIB, node="b")], [part(), part(size=MIB, node="b")], {}),
         ([part()], [part(size=39 * MIB, node="b")], {"created": THEN + 9, "marked": THEN + 9}),
@@ -215,9 +239,26 @@ def test_an_ordinary_change_is_accepted(old, new, facts):
     assert objections(old, new, **facts) == ""
 
 
-def test_a_volume_of_lock_files_may_be_empty_once_its_writer_has_stopped():
-    locks = part("run", 60)
-    assert (
-        objections_to_copy(EarlierBackup("shop.tar", manifest(locks, part()), 41 * MIB), 41 * MIB, [locks], Snapshot())
-        == []
-    )
+def test_a_file_that_has_lost_most_of_its_tiny_members_is_worse():
+    tiny = manifest(part(size=9000, entries=1000))
+    earlier = EarlierBackup("shop.tar", tiny, 2 * MIB)
+    assert objections_to_copy(earlier, tiny, {}, 8192, Snapshot()) == ["the backup has shrunk from 2 MiB to 8 KiB"]
+
+
+async def test_parts_are_added_up_from_their_headers(request, tmp_path):
+    # GIVEN a backup that GNU tar wrote on real nodes
+    path = request.path.with_name("backup-format-1.tar")
+    with reading(str(path)) as archive:
+        saved = await archive.begin()
+    with tarfile.open(path) as tar:
+        members = {p.path: [m for m in tar if f"{m.name}/".startswith(f"{p.path}/")] for p in saved.parts}
+    # WHEN it is read THEN the counts are those of its members, without the root directories
+    archived = (await read_earlier(str(path), saved)).archived
+    assert {key: each.entries for key, each in archived.items()} == {
+        key: len(each) - each[0].isdir() for key, each in members.items()
+    }
+    # WHEN it is cut off THEN the manifest's figures stand in
+    (tmp_path / "cut.tar").write_bytes(path.read_bytes()[: members[saved.parts[-1].path][0].offset])
+    cut = await read_earlier(f"{tmp_path}/cut.tar", saved)
+    assert [*cut.archived] == [*archived][:-1]
+    assert cut.contents_of(saved.parts[-1]) == saved.parts[-1].contents

@@ -2,20 +2,17 @@
 
 from __future__ import annotations
 
-import os
 import time
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping, Sequence
 
-from backends.change.cli.flag_error import BadCommand, FlagError, refuse
-from backends.change.transfer.archive.files import has_content, reading
+from backends.change.cli.flag_error import BadCommand, FlagError
+from backends.change.transfer.archive.earlier import EarlierBackup
 from backends.change.transfer.archive.manifest import BackupPart, Manifest
+from backends.change.transfer.archive.members import Contents
 from backends.change.transfer.backup.selection import displacement
 from backends.model import Snapshot
-from backends.model.wire import rfc3339
 from backends.state.data.marks import marked_at
 from backends.state.data.stores import DataStore, reports_creation, store
-from backends.util.errors import BackendError
 from backends.util.wording import size
 
 #: Bytes that data may always lose. A lock file or a short queue can halve at any time.
@@ -24,74 +21,46 @@ _TOLERATED_LOSS = 16 * 1024
 _SHOWN = 3
 
 
-@dataclass(frozen=True, slots=True)
-class EarlierBackup:
-    path: str
-    manifest: Manifest
-    file_size: int
-
-    @property
-    def created(self) -> float:
-        return rfc3339.parse(self.manifest.created) or 0.0
-
-    def size_of(self, part: BackupPart) -> int:
-        """A part's own size includes the temporary files of a running program, which may not have been copied."""
-        return min(part.size, self.file_size)
-
-
-async def read_earlier(path: str, new: Manifest) -> EarlierBackup | None:
-    """Returns the backup at ``path``, if any. Raises ``BadCommand`` if it is unreadable, or of something else."""
-    if not has_content(path):
-        return None
-    hint = "name another file, or remove it"
-    try:
-        with reading(path) as archive:
-            manifest = await archive.begin()
-            file_size = os.fstat(archive.file.fileno()).st_size
-    except BackendError as error:
-        raise refuse(str(error).rstrip("."), "FILE", hint) from error
-    if (manifest.kind, manifest.name) != (new.kind, new.name):
-        raise refuse(f"{path} is a backup of the {manifest.kind} {manifest.name}", "FILE", hint)
-    return EarlierBackup(path, manifest, file_size)
-
-
 def objections_to_plan(earlier: EarlierBackup, new: Manifest, snapshot: Snapshot) -> list[str]:
     """Says in which ways the planned backup is worse."""
-    parts = _all_parts(new)
-    objections = [text for part in parts for text in _displacements(part, snapshot)]
-    for old in _all_parts(earlier.manifest):
-        if not (old.size or old.entries) or store(snapshot, old.name).disposable:
+    objections = [text for part in _all_parts(new) for text in _displacements(part, snapshot)]
+    for old, part in _pairs(earlier, new, snapshot):
+        if part is None:
+            objections.append(_lack(earlier, old, new))
             continue
-        if (part := _successor(old, parts)) is None:
-            objections.append(f"it holds {old.name}, which this backup would lack")
-        elif objection := _shrinkage(earlier, old, part) or _other_copy(earlier, old, part, snapshot):
+        # The new part is only measured so far, which counts temporary files, and compressed files as smaller.
+        archived = earlier.contents_of(old)
+        before = Contents(min(old.size, archived.size), min(old.entries, archived.entries))
+        if objection := _shrinkage(old.name, before, part.contents) or _other_copy(earlier, old, part, snapshot):
             objections.append(objection)
     return objections
 
 
 def objections_to_copy(
-    earlier: EarlierBackup, file_size: int, empty: Sequence[BackupPart], snapshot: Snapshot
+    earlier: EarlierBackup, new: Manifest, archived: Mapping[str, Contents], file_size: int, snapshot: Snapshot
 ) -> list[str]:
-    """Like ``objections_to_plan``, for the size that was written and the parts that turned out empty.
-
-    Parts are measured while their writers run, so one that held only lock files is empty once they have stopped.
-    """
-    objections, before = [], earlier.file_size
-    for old in earlier.manifest.parts:
-        was_emptied = any((part.name, part.node) == (old.name, old.node) for part in empty)
-        if store(snapshot, old.name).disposable:
-            before -= old.measurement.stream_bytes
-        elif was_emptied and earlier.size_of(old) > _TOLERATED_LOSS:
-            objections.append(_emptied(old))
+    """Like ``objections_to_plan``, for what was written. A program such as Redis saves its data only as it stops."""
+    objections = []
+    for old, part in _pairs(earlier, new, snapshot):
+        if part is None:
+            objections.append(_lack(earlier, old, new))
+        elif old.path in earlier.archived and part.path in archived:
+            objection = _shrinkage(old.name, earlier.archived[old.path], archived[part.path])
+            if objection:
+                objections.append(objection)
+    disposable = (old for old in earlier.manifest.parts if store(snapshot, old.name).disposable)
+    before = earlier.file_size - sum(old.measurement.stream_bytes for old in disposable)
     if not objections and _is_far_smaller(file_size, before):
         objections.append(f"the backup has shrunk from {size(before)} to {size(file_size)}")
     return objections
 
 
-def refusal(earlier: EarlierBackup, objections: Sequence[str]) -> BadCommand:
+def refusal(earlier: EarlierBackup, objections: Sequence[str], new: Manifest, snapshot: Snapshot) -> BadCommand:
     when = time.strftime("%Y-%m-%d %H:%M", time.localtime(earlier.created))
     message = f"{earlier.path} is kept, because a new backup would be worse than that of {when}: {_joined(objections)}"
     hint = "if that is intended, add --replace; if not, dnet-tui restore can bring the data back"
+    if any(any(_displacements(part, snapshot)) for part in _all_parts(new)):
+        hint = "choose a copy with dnet-tui why SERVICE; --replace accepts the new one for this backup only"
     return BadCommand(FlagError(message, "replace", suggestion=hint, is_refusal=True))
 
 
@@ -112,17 +81,32 @@ def _displacements(part: BackupPart, snapshot: Snapshot) -> Iterator[str]:
             yield displacement(stray, part.name, snapshot)
 
 
-def _successor(old: BackupPart, parts: Sequence[BackupPart]) -> BackupPart | None:
-    """Returns the new part that stands for an earlier one: the same store, or a host path above it."""
-    candidates = [part for part in parts if f"{old.name}/".startswith(f"{part.name}/")]
-    return max(candidates, key=lambda part: (part.node == old.node, part.name == old.name), default=None)
+def _pairs(earlier: EarlierBackup, new: Manifest, snapshot: Snapshot) -> Iterator[tuple[BackupPart, BackupPart | None]]:
+    """Yields each earlier part that has data worth keeping, with the new part that stands for it.
+
+    That is the same store, or a host path above it. A copy on another node counts unless it was backed up too.
+    """
+    olds, parts = _all_parts(earlier.manifest), _all_parts(new)
+    for old in olds:
+        if earlier.contents_of(old) == (0, 0) or store(snapshot, old.name).disposable:
+            continue
+        taken = {(other.name, other.node) for other in olds if other.node != old.node}
+        covering = (part for part in parts if f"{old.name}/".startswith(f"{part.name}/"))
+        free = [part for part in covering if (part.name, part.node) not in taken]
+        yield old, max(free, key=lambda part: (part.node == old.node, part.name == old.name), default=None)
 
 
-def _shrinkage(earlier: EarlierBackup, old: BackupPart, part: BackupPart) -> str:
-    if not part.entries or (old.size and not part.size):
-        return _emptied(old)
-    if _is_far_smaller(part.size, earlier.size_of(old)):
-        return f"{old.name} has shrunk from {size(earlier.size_of(old))} to {size(part.size)}"
+def _lack(earlier: EarlierBackup, old: BackupPart, new: Manifest) -> str:
+    has_other_copy = any(part.name == old.name for part in new.parts)
+    where = f" from {earlier.manifest.nodes[old.node].hostname}" if has_other_copy else ""
+    return f"it holds {old.name}{where}, which this backup would lack"
+
+
+def _shrinkage(name: str, before: Contents, now: Contents) -> str:
+    if (before.entries and not now.entries) or (before.size and not now.size):
+        return f"{name} is empty, and had {size(before.size)}"
+    if _is_far_smaller(now.size, before.size):
+        return f"{name} has shrunk from {size(before.size)} to {size(now.size)}"
     return ""
 
 
@@ -147,10 +131,6 @@ def _creation_time(data: DataStore, part: BackupPart, snapshot: Snapshot) -> flo
     if copy is None or copy.volume is None or node is None or part.is_external or not reports_creation(node):
         return 0.0
     return copy.volume.created or 0.0
-
-
-def _emptied(old: BackupPart) -> str:
-    return f"{old.name} is empty, and had {size(old.size)}"
 
 
 def _all_parts(manifest: Manifest) -> list[BackupPart]:
