@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Self
@@ -62,7 +62,7 @@ class EmptyingState(SurgeState):
     expected: dict[str, int] = field(default_factory=dict)
     """``Handling.expected`` by service ID, once the node may have been drained."""
     held_back: tuple[str, ...] = ()
-    """IDs of the services that are confined only until the node is empty."""
+    """IDs of the services that are confined only until their old tasks have stopped."""
 
     def allowing(self, plans: Collection[Handling]) -> Self:
         """Adds the downtime and the losses of ``plans`` to those that the user confirms."""
@@ -230,16 +230,11 @@ async def empty(
             await _rewrite(run, id, CONFINED_LABEL, own_spec)
 
 
-def _emptiness(node_id: str, before: Snapshot) -> NodeWatch:
-    return NodeWatch(node_id, before.node_name(node_id), before.nodes[node_id].version - 1, drained=True)
-
-
 async def _release_held_back(run: ProcedureRun[Any], node_id: str, before: Snapshot) -> None:
-    """Lets the replacements of slowly stopping tasks start, once the node is empty."""
-    if run.state.held_back:
-        await raise_with_causes(run, await run.follow((_emptiness(node_id, before),)))
-    for id in run.state.held_back:
-        await run.update_service(id, own_spec)
+    """Lets the replacement of each slowly stopping task start, as soon as that task has ended."""
+    held = [before.services[id] for id in run.state.held_back if id in before.services]
+    async for service in _as_they_stop(run, held, node_id, is_drained=True):
+        await run.update_service(service.id, own_spec)
 
 
 async def _current_handlings(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) -> list[Handling]:
@@ -285,7 +280,8 @@ async def _await_replacements(run: ProcedureRun[Any], node_id: str, before: Snap
         # A slot without attempts left looks stuck, although an extra replica has taken over. The count decides then.
         is_strict = count > 0 and not service.restart.max_attempts
         moves += [MoveWatch(id, name=service.name, leaving=(*tasks.values(),), was_healthy=is_strict)] * bool(tasks)
-    await raise_with_causes(run, await run.follow((_emptiness(node_id, before), *moves)))
+    node = NodeWatch(node_id, before.node_name(node_id), before.nodes[node_id].version - 1, drained=True)
+    await raise_with_causes(run, await run.follow((node, *moves)))
 
     async def is_short(id: str) -> bool:
         own = replicas(unsurged((await run.service(id)).get("Spec", {}))) or 0
@@ -334,8 +330,8 @@ async def bring_back(run: ProcedureRun[Any], node_id: str, availability: str, *,
         waiting = [
             s for s in waiting_for(node, snapshot) if s.id not in run.state.failing or CONFINED_LABEL in s.labels
         ]
-        for service in waiting:
-            await _await_exit(run, service, node_id)
+        async for _ in _as_they_stop(run, waiting, node_id, is_drained=node.availability == "drain"):
+            pass
         if waiting or availability == "active":
             await set_availability(run, node_id, "active")
     surges = (service.id for service in snapshot.services.values() if SURGE_LABEL in service.labels)
@@ -374,17 +370,31 @@ async def _revive(run: ProcedureRun[Any], service_id: str) -> None:
     await run.update_service(service_id, unsurged)
 
 
-async def _await_exit(run: ProcedureRun[Any], service: Service, node_id: str) -> None:
-    """Waits for the tasks that a drain is still stopping. Swarm could start a new one beside them."""
-    deadline = run.clock.monotonic() + (service.stop_grace or DEFAULT_GRACE) + _RECONCILE_TIMEOUT
+async def _as_they_stop(
+    run: ProcedureRun[Any], services: Iterable[Service], node_id: str, *, is_drained: bool
+) -> AsyncIterator[Service]:
+    """Yields each service once no old task of it runs on a node, beside which Swarm could start a new one.
 
-    async def is_stopping() -> bool:
-        here = [task for task in await _tasks(run, service.id) if task.node_id == node_id]
-        return any(task.holds_resources and not task.is_active for task in here)
+    On a drained node, every task is old. Raises ``BackendError`` if one outlasts its grace period.
+    """
 
-    if await is_stopping():
-        run.progress(f"waiting for the old task of {service.name} to stop")
-    while await is_stopping():
-        if run.clock.monotonic() > deadline:
-            raise BackendError(f"{service.name} was not started, because its old task has not stopped.")
+    async def is_stopping(service: Service) -> bool:
+        here = [task for task in await _tasks(run, service.id) if task.node_id == node_id and task.holds_resources]
+        return any(is_drained or not task.is_active for task in here)
+
+    left, started, shown = list(services), run.clock.monotonic(), ""
+    while True:
+        for service in tuple(left):
+            limit = (service.stop_grace or DEFAULT_GRACE) + _RECONCILE_TIMEOUT
+            if not await is_stopping(service):
+                left.remove(service)
+                yield service
+            elif run.clock.monotonic() - started > limit:
+                raise BackendError(f"{service.name} was not started, because its old task has not stopped.")
+        if not left:
+            return
+        names = listing([service.name for service in left])
+        if names != shown:
+            run.progress(f"waiting for {names} to stop")
+            shown = names
         await run.clock.sleep(POLL)
