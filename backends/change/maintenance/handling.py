@@ -26,6 +26,7 @@ from backends.state.data.advice import can_leave_data
 from backends.state.data.stores import local_data
 from backends.state.placement import placement
 from backends.state.relations import relations
+from backends.util.wording import duration
 
 #: The key in a mapping of choices for all services with local data.
 LOCAL_DATA = ""
@@ -234,6 +235,13 @@ def _outcome(plan: Handling) -> tuple[str, str, RiskLevel]:
     is_known = plan.moved.start_time is not None and not plan.moved.failing
     note = up if plan.elsewhere else f"down {plan.moved.downtime if is_known else 'until it starts'}"
     return "moves", with_surge_reason(note, plan) if plan.shortfall > 0 else note, risk
+
+
+def slow_stop_warning(plan: Handling) -> str:
+    text = f"{plan.service.name} may take {duration(plan.service.stop_grace)} to stop"
+    if plan.is_held_back:
+        return f"{text}. A temporary constraint keeps its replacement waiting until then."
+    return f"{text}, but Swarm starts its replacement on the same files after 1 min."
 
 
 def with_surge_reason(note: str, plan: Handling) -> str:

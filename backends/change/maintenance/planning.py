@@ -8,7 +8,7 @@ from dataclasses import replace
 from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.effects import Action, PredictedEffect
 from backends.change.maintenance.extra_replicas import is_singleton, uses_slot
-from backends.change.maintenance.handling import LOCAL_DATA, Handling, Method, row_of
+from backends.change.maintenance.handling import LOCAL_DATA, Handling, Method, row_of, slow_stop_warning
 from backends.change.maintenance.request_signs import is_health_checked
 from backends.change.maintenance.steps import read_swarm
 from backends.change.names import find_service
@@ -27,7 +27,7 @@ from backends.nodes.cluster_api import Cluster
 from backends.state.evaluation import services_health
 from backends.state.relations import relations
 from backends.util.quoting import command_line
-from backends.util.wording import duration, listing
+from backends.util.wording import listing
 
 #: Leaves the choice to the plan.
 AUTO = "auto"
@@ -222,10 +222,7 @@ def _warnings(moving: Iterable[Handling]) -> Iterator[str]:
         local = (m for m in mounts if m.type == "volume" and m.driver in ("", "local") and not m.filesystem)
         if volumes_read := [mount.source for mount in local if mount.read_only and mount.source]:
             yield f"{name} reads the volume {listing(volumes_read)}, which may be empty on another node."
-        grace = duration(plan.service.stop_grace)
-        if plan.is_held_back:
-            yield f"{name} may take {grace} to stop. A temporary constraint keeps its replacement waiting until then."
-        elif plan.stops_slowly:
-            yield f"{name} may take {grace} to stop, but Swarm starts its replacement on the same files after 1 min."
+        if plan.stops_slowly:
+            yield slow_stop_warning(plan)
         if plan.extra and uses_slot(plan.service):
             yield f"{name} uses {{{{.Task.Slot}}}}, which has a new value in an extra replica."

@@ -11,7 +11,7 @@ from typing import Any, Self
 from msgspec.structs import replace as changed
 
 from backends.change.maintenance.extra_replicas import RequestSigns
-from backends.change.maintenance.handling import Handling, handlings
+from backends.change.maintenance.handling import Handling, handlings, slow_stop_warning
 from backends.change.maintenance.request_signs import read_signs
 from backends.change.predict.inspector import Inspector, engine_in_time
 from backends.change.run.moves import MoveWatch
@@ -209,6 +209,9 @@ async def empty(
             snapshot = await read_swarm(run.cluster, with_data=True)
             plans = await _current_handlings(run, node_id, snapshot)
             _require_planned(plans, run.state)
+            for plan in plans:
+                if plan.stops_slowly and not plan.is_held_back:  # the plan may have promised to hold it back
+                    run.warn(slow_stop_warning(plan))
             await stack.enter_async_context(run.locking(locks_of(p.service for p in plans if p.changes_spec)))
             for plan in (plan for plan in plans if plan.confines):
                 run.save(written=(*run.state.written, plan.service.id))

@@ -143,6 +143,7 @@ async def test_the_plan_warns_of_a_slow_writer_that_cannot_be_held_back(swarm):
     while len(await swarm.nodes("slow")) < 2:
         await asyncio.sleep(0.01)
     assert "starts its replacement on the same files" in " ".join((await swarm.plan(DRAIN)).plan.all_warnings)
+    assert "starts its replacement on the same files" in " ".join((await swarm.run(DRAIN)).outcome.warnings)
 
 
 async def test_storage_that_is_added_after_the_plan_stops_the_drain(swarm):
