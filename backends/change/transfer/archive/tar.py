@@ -178,12 +178,12 @@ class ArchiveReader(_Archive):
         """Adds up each part from its headers, in place of ``part``. Needs a file. Stops at the first damaged part."""
 
         def read_all() -> dict[str, Contents]:
-            found, offset = {}, self.offset
+            contents, offset = {}, self.offset
             with contextlib.suppress(ValueError):
                 for path in paths:
-                    found[path], end = self._survey_part(path, offset)
+                    contents[path], end = self._survey_part(path, offset)
                     offset = end + len(self._checksum())
-            return found
+            return contents
 
         return await blocking(read_all, f"Cannot read {self.name}")
 
