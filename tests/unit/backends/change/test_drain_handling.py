@@ -8,5 +8,5 @@ def test_a_service_whose_only_task_has_just_failed_has_its_home_there():
     nodes = {id: Node(id=id, hostname=id, state="ready", availability="active") for id in "ab"}
     failed = Task(id="t", service_id="s", slot=1, node_id="a", state="failed", desired_state="running")
     snapshot = Snapshot(nodes=nodes, services={"s": Service(id="s", name="web", replicas=1)}, tasks={"t": failed})
-    (plan,) = handlings(nodes["a"], snapshot, {})
+    (plan,) = handlings(nodes["a"], snapshot, {}, {})
     assert plan.homes == ("a",)
