@@ -51,11 +51,6 @@ def mapping(texts: Iterable[str]) -> dict[str, str]:
     return {key: value for key, _, value in (text.partition("=") for text in texts)}
 
 
-def stop_grace(spec: Spec) -> float:
-    """Returns the seconds after which a stopping task of a service is killed."""
-    return (nested(spec, "TaskTemplate", "ContainerSpec", "StopGracePeriod") or 0) / 1e9 or DEFAULT_GRACE
-
-
 def replicas(spec: Any) -> int | None:
     """Returns the replica count that a service spec asks for; ``None`` for a global service or global job.
 

@@ -23,7 +23,7 @@ from backends.change.stack_change import DependsOn
 from backends.change.steps import ApiCall, Recorder, inspect, segment
 from backends.model import STACK_LABEL, Container, Kind, Service, Snapshot, Task
 from backends.model.api import Engine
-from backends.model.spec import DEFAULT_GRACE, Spec, nested, replicas, stop_grace
+from backends.model.spec import DEFAULT_GRACE, Spec, nested, replicas
 from backends.nodes.cluster_api import Cluster
 from backends.state.fresh_tasks import with_fresh_tasks
 from backends.state.relations import relations
@@ -188,7 +188,7 @@ def _service_user(service: Service, spec: Spec | None, snapshot: Snapshot, data_
         replicas=count,
         homes=homes,
         was_up=any(task.is_up for task in tasks),
-        grace=stop_grace(spec),
+        grace=service.stop_grace or DEFAULT_GRACE,
         digest=digest(spec),
     )
 

@@ -61,11 +61,11 @@ async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: Co
     check_output(file := resolved(request.file, env))
     kind, members = await selection.subject_of(request, inspector, cluster)
     manifest = Manifest(kind=kind, name=request.name, user=operator(), live=request.options.flag("live"))
+    earlier = await read_earlier(file, manifest)  # may take long, so the specs and tasks are read afterwards
     if ids := {service.name: service.id for service in members}:
         manifest = await with_objects(manifest, ids, inspector.engine)
     services = [checked_service(spec, ids[name]).service for name, spec in manifest.services.items()]
     await selection.read_tasks(inspector, cluster)
-    earlier = await read_earlier(file, manifest)
     source = request.options.text("from")
     # With an earlier backup, _check_plan decides about a displaced service.
     manifest = await _with_parts(manifest, services, source, inspector, cluster, allows_strays=earlier is not None)
