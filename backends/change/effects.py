@@ -153,7 +153,10 @@ class PredictedEffect:
     rollout: RolloutConfig | None = None
     """For a task replaced by an update or rollback, the ``UpdateConfig`` or ``RollbackConfig`` that applies."""
     advisory: bool = False
-    """True for a hazard to data that is often intended. The UI asks first, but a script is only warned."""
+    """True for a hazard to data that is often intended, and for a restart that depends on an unreadable registry login.
+
+    The UI asks first, but a script is only warned.
+    """
     on_copy: bool = False
     """True if a task that leaves its data can start on another copy."""
     returns_to: str = ""

@@ -21,6 +21,7 @@ from backends.change.predict.exposure import exposed
 from backends.change.predict.inspector import Inspector
 from backends.change.service.check import checked_service
 from backends.change.service.defaults import normalized
+from backends.change.service.logins import sets_login
 from backends.change.service.requests import is_rollback
 from backends.change.stack.requests import StackRemove
 from backends.change.steps import ApiCall, Compiled, filters, pulled_reference, query, segment
@@ -128,7 +129,7 @@ class _Predictor:
         body = as_object(step.body)
         match collection if act in _WRITE_ACTIONS.get(collection, ()) else "":
             case "services":
-                effects = await self._service(act, name, params, body)
+                effects = await self._service(step)
                 effects += exposed(self._loopback, self._before.get(name, {}), body)
             case "containers":
                 effects = await self._container(act, name, params, step)
@@ -184,8 +185,9 @@ class _Predictor:
         owners = dict.fromkeys(e.owner for e in effects if e.starts_task)
         return [self._services[owner] for owner in owners if owner in self._services]
 
-    async def _service(self, act: str, name: str, params: Mapping[str, str], body: Spec) -> list[PredictedEffect]:
-        snapshot = self._snapshot
+    async def _service(self, step: ApiCall) -> list[PredictedEffect]:
+        snapshot, body = self._snapshot, as_object(step.body)
+        act, name, params = step.parsed.action, step.parsed.name, step.parsed.params
         if act == "create":
             new = self._written(body)
             return [PredictedEffect(Action.CREATE, "service", new.name), *tasks.created(new, snapshot)]
@@ -197,6 +199,7 @@ class _Predictor:
         before, rollback = self._before.get(name, {}), params.get("rollback") == "previous"
         old = old or checked_service(before, name).service
         update = await self._spec_update(name, before, body, rollback=rollback)
+        update = tasks.with_other_logins(update, old, snapshot, sets_login=sets_login(step))
         before, after, previous = update.before, update.after, update.previous
         new = self._written(after, old.id)
         effects = with_capacity(list(tasks.updated(old, new, update, snapshot)), new, snapshot)

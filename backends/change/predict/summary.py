@@ -132,6 +132,11 @@ def warnings(
             f"An update of {listing(waiting, 3)} is waiting for a node. "
             "This change may let the update resume and replace older tasks."
         )
+    if unsure := sorted({effect.owner for effect in effects if effect.action is Action.REPLACE and effect.advisory}):
+        yield (
+            f"Tasks of {listing(unsure, 3)} may be replaced: Swarm does that if both their placement and their "
+            "registry login differ from the service's, and logins cannot be read."
+        )
     overcommitted = [effect for effect in effects if effect.action is Action.OVERCOMMIT]
     for causes in dict.fromkeys(effect.note for effect in overcommitted):
         crowded = [effect for effect in overcommitted if effect.note == causes]

@@ -38,6 +38,8 @@ class SpecUpdate:
     one in the service's current spec.
     """
     rollback: bool = False
+    other_logins: Collection[str] = ()
+    """IDs of the tasks whose registry login may differ from the one that the service stores after this update."""
 
     @property
     def ports_changed(self) -> bool:
@@ -47,6 +49,12 @@ class SpecUpdate:
         """
         return bool(self.previous) and self.previous.get("EndpointSpec") != self.before.get("EndpointSpec")
 
+    def differs_only_in_placement(self, task: Task) -> bool:
+        """Swarm keeps such a task on a matching node, whatever its ports, unless its registry login differs too."""
+        desired = as_object(self.after.get("TaskTemplate"))
+        template = self.templates.get(task.id, as_object(self.before.get("TaskTemplate")))
+        return template != desired and _unplaced(template) == _unplaced(desired)
+
     def is_dirty(self, task: Task, node_matches: bool) -> bool | None:
         """Returns whether this update would replace ``task``, or ``None`` if that cannot be determined.
 
@@ -54,8 +62,10 @@ class SpecUpdate:
         """
         current, desired = (as_object(spec.get("TaskTemplate")) for spec in (self.before, self.after))
         template = self.templates.get(task.id, current)
+        if self.differs_only_in_placement(task) and node_matches:
+            return None if task.id in self.other_logins else False
         if template != desired:
-            return _unplaced(template) != _unplaced(desired) or not node_matches
+            return True
         # The API does not show a task's endpoint spec, so take it from the service spec that the task was created from.
         origin = self.before if template == current else self.previous
         if as_object(origin.get("TaskTemplate")) != template:
@@ -65,6 +75,28 @@ class SpecUpdate:
 
 def _unplaced(template: Spec) -> Spec:
     return {key: value for key, value in template.items() if key != "Placement"}
+
+
+def login_may_differ(service: Service, task: Task) -> bool:
+    """Returns whether a write since the task's creation may have changed the service's registry login.
+
+    If it has, any change of placement replaces the task. The API shows neither login.
+    """
+    # Each write resets the update's status, whose progress then moves ``updated``.
+    written = service.update.started if service.update else service.updated
+    return bool(service.previous_image) and (task.created or 0.0) < (written or 0.0)
+
+
+def with_other_logins(update: SpecUpdate, service: Service, snapshot: Snapshot, *, sets_login: bool) -> SpecUpdate:
+    """Fills in ``other_logins``. ``sets_login`` says whether the update sends a login, or restores an earlier one."""
+    current = as_object(update.before.get("TaskTemplate"))
+    # A task that has survived a change of placement has the stored login.
+    ids = {
+        task.id
+        for task in relations(snapshot).tasks_of(service.id)
+        if sets_login or (update.templates.get(task.id, current) == current and login_may_differ(service, task))
+    }
+    return replace(update, other_logins=ids)
 
 
 @dataclass(frozen=True, slots=True)
@@ -242,7 +274,9 @@ def _rolled(
     if not clean:
         yield from _replaced(slot, survivor, service, snapshot, moves=bool(survivor.node_id) and not fits[survivor.id])
     elif dirty[survivor.id] is None:
-        yield from _as_uncertain(_replaced(slot, survivor, service, snapshot, moves=False))
+        by_login = update.differs_only_in_placement(survivor)
+        for effect in _replaced(slot, survivor, service, snapshot, moves=False):
+            yield replace(effect, certain=False, advisory=by_login)
     elif len(tasks) > 1:
         yield from _reaped(slot, snapshot)
 

@@ -31,6 +31,13 @@ def has_login(headers: Mapping[str, str]) -> bool:
     return any(auth.get(key) for key in ("password", "auth", "identitytoken", "registrytoken"))
 
 
+def sets_login(step: ApiCall) -> bool:
+    """Returns whether a service update replaces the stored login, be it with an empty or an earlier one."""
+    params = step.parsed.params
+    restores = "rollback" in params or params.get("registryAuthFrom") == "previous-spec"
+    return restores or bool(step.headers.get("X-Registry-Auth"))
+
+
 def registry_in(spec: Json) -> str:
     """Returns the registry of the image in a service spec; empty if the spec has no image."""
     return registry_of(image) if (image := image_of(spec)) else ""
