@@ -19,7 +19,7 @@ from tests.lab.lab import Lab
 from tests.walk.data_lab import DISK, finish, running, start, succeed, swarm
 from tests.walk.test_data_faults_walk import access
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 
 #: What dnet-tui prints as it reaches each step.
 _STEPS = (
@@ -34,6 +34,12 @@ _STEPS = (
 )
 _ENDINGS = ("cancel", "kill-finish", "kill-undo")
 _COMMAND = "echo begun; echo run >>/run/runs; sleep 2"
+#: Each ending once: with an extra replica, with a waiting database, and with a command that must not run twice.
+_IN_CI = (("ssh", "adding replicas", "cancel"), ("ssh", "left on", "kill-undo"), ("ssh", "| begun", "kill-finish"))
+_CASES = [
+    pytest.param(*case, marks=[] if case in _IN_CI else [pytest.mark.slow])
+    for case in itertools.product(("ssh", "relay"), _STEPS, _ENDINGS)
+]
 
 
 @pytest.fixture(scope="module")
@@ -66,7 +72,7 @@ def lab(own_lab: Lab) -> Iterator[Lab]:
     wait_for(lambda: not any(each.containers_of("db") for each in own_lab.engines), "the end of db", 120)
 
 
-@pytest.mark.parametrize(("way", "step", "ending"), [*itertools.product(("ssh", "relay"), _STEPS, _ENDINGS)])
+@pytest.mark.parametrize(("way", "step", "ending"), _CASES)
 def test_nothing_remains_after_recover(lab: Lab, way, step, ending) -> None:
     before, flags, node = specs(lab), access(lab, way), lab.nodes["worker2"]
     boot = node.run("cat", "/proc/sys/kernel/random/boot_id")
