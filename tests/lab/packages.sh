@@ -19,6 +19,8 @@ wanted() {
     printf '%s\n' debian-archive-keyring libdevmapper1.02.1
     # For images of a web application and a database (seed_images.py); none of these starts a service.
     printf '%s\n' mariadb-server-core mariadb-client-core php-cli php-mysql
+    # For the interference test's second database (database_images.py).
+    printf '%s\n' postgresql
     # For a rootless engine.
     printf '%s\n' rootlesskit slirp4netns uidmap
     # Completion is tried in each shell, the manual page in groff.

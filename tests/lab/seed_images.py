@@ -107,14 +107,15 @@ def images() -> Sequence[Image]:
         ),
         Image(
             MYSQL,
-            [full, _mariadb()],
+            [full, mariadb_layer()],
             {"Cmd": database, "ExposedPorts": {"3306/tcp": {}}, "Healthcheck": _HEALTH},
             environment,
         ),
     ]
 
 
-def _with_libraries(layer: Layer, source: str | Path, target: str = "") -> None:
+def with_libraries(layer: Layer, source: str | Path, target: str = "") -> None:
+    """Adds a program of this machine, and the libraries that it needs."""
     layer.copy(source, target)
     for library in libraries(str(source)):
         layer.copy(library)
@@ -122,18 +123,19 @@ def _with_libraries(layer: Layer, source: str | Path, target: str = "") -> None:
 
 def _php() -> Layer:
     layer = Layer()
-    _with_libraries(layer, which("php"), "usr/bin/php")
+    with_libraries(layer, which("php"), "usr/bin/php")
     folder = subprocess.check_output([which("php"), "-r", "echo ini_get('extension_dir');"], text=True)
     for name in ("mysqlnd", "mysqli"):
-        _with_libraries(layer, Path(folder, f"{name}.so"))
+        with_libraries(layer, Path(folder, f"{name}.so"))
     layer.files["var/www/html/index.php"] = (0o644, _INDEX.encode())
     return layer
 
 
-def _mariadb() -> Layer:
+def mariadb_layer() -> Layer:
+    """MariaDB's server and client."""
     layer = Layer(folders={"run/mysqld": 0o755, "var/lib/mysql": 0o755})
-    _with_libraries(layer, which("mariadbd"), "usr/sbin/mariadbd")
-    _with_libraries(layer, which("mariadb"), "usr/bin/mariadb")
+    with_libraries(layer, which("mariadbd"), "usr/sbin/mariadbd")
+    with_libraries(layer, which("mariadb"), "usr/bin/mariadb")
     layer.links["usr/bin/mysql"] = "mariadb"
     # Newer packages have another name for the folder and for the files.
     shared = next(

@@ -28,7 +28,7 @@ def swarm(manager: str, *workers: str, seed: bool = False) -> Iterator[Lab]:
         yield lab
 
 
-def start(lab: Lab, *args: str) -> subprocess.Popen[str]:
+def start(lab: Lab, *args: str, stderr: int = subprocess.STDOUT) -> subprocess.Popen[str]:
     """Starts dnet-tui on the manager, without a terminal, in a process group of its own."""
     command = lab.manager.enter(
         [sys.executable, "-m", "dnet_tui", *args], cwd=REPOSITORY, environment={"XDG_STATE_HOME": f"{DISK}/state"}
@@ -37,7 +37,7 @@ def start(lab: Lab, *args: str) -> subprocess.Popen[str]:
         command,
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
+        stderr=stderr,
         text=True,
         start_new_session=True,
     )
