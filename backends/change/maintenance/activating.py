@@ -9,6 +9,7 @@ from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect, changed_fields
 from backends.change.maintenance import planning, steps
 from backends.change.maintenance.requests import NodeActivate, NodeDrain
+from backends.change.maintenance.stalling import stalled_replicas
 from backends.change.names import node_named
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict.inspector import Inspector
@@ -20,6 +21,7 @@ from backends.model import Kind, Snapshot
 from backends.model.base import MAINTENANCE_LABEL, SURGE_LABEL
 from backends.nodes.cluster_api import Cluster
 from backends.state.balance import crowding_note
+from backends.state.relations import relations
 from backends.util.wording import listing
 
 
@@ -47,6 +49,12 @@ async def draft(request: NodeActivate, inspector: Inspector, cluster: Cluster, e
             action = Action.STOP if extra_of(spec) > 0 else Action.START
             tasks = PredictedEffect(action, "task", owner=service.name, certain=False)
             calls.append(planning.service_step(service, own_spec(spec), change, tasks))
+    stalled = steps.stalled_for(node, snapshot)
+    for service in stalled:
+        count = stalled_replicas(service, relations(snapshot).tasks_of(service.id))
+        start = PredictedEffect(Action.START, "task", owner=service.name, count=count, certain=False)
+        calls.append(planning.service_step(service, (await inspector.service(service.id))["Spec"], start))
+    calls = await planning.with_lost_rollbacks(calls, stalled, inspector)
     inspector.snapshot = snapshot
     return Compiled(request, tuple(calls), procedure=ActivateState(node=node.id, name=node.name) if calls else None)
 
@@ -63,6 +71,8 @@ def summary(request: NodeActivate, snapshot: Snapshot, compiled: Compiled | None
     written = [effect.name for effect in compiled.effects if (effect.action, effect.kind) == (Action.CHANGE, "service")]
     main = [*summary.main, *[f"Waits until these run there: {listing(waiting, 8)}."] * bool(waiting)]
     main += [f"Removes what the drain added to the spec of {listing(written, 8)}."] * bool(written)
+    if stalled := sorted(service.name for service in steps.stalled_for(node, snapshot)):
+        main.append(f"Scales {listing(stalled, 8)} down and up again, because Swarm may not start the missing tasks.")
     mark = node.labels.get(MAINTENANCE_LABEL, "").rpartition(" ")[0]
     cautions = [f"{mark} has taken {node.name} out of service, and may still be working on it."] * bool(mark)
     return replace(summary, main=tuple(main), cautions=tuple(cautions))

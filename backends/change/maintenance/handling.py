@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
@@ -20,8 +20,11 @@ from backends.change.plan_summary import ServiceRow
 from backends.change.predict.capacity import with_new_tasks
 from backends.change.predict.drain import DisplacedTasks, drain, emptied
 from backends.change.predict.tasks import will_restart
+from backends.change.stack.surging import confined
 from backends.model import Mode, Node, Service, Snapshot
 from backends.model.base import CONFINED_LABEL
+from backends.model.spec import Spec
+from backends.state.constraints import matching_nodes
 from backends.state.data.advice import can_leave_data
 from backends.state.data.stores import local_data
 from backends.state.placement import placement
@@ -59,6 +62,8 @@ class Handling:
     homes: tuple[str, ...] = ()
     """The node of each of its tasks."""
     confines: bool = False
+    is_pinned: bool = False
+    """True if its own placement keeps a new task off the other nodes."""
     stops_slowly: bool = False
     """True if Swarm might start a replacement beside the old task. With ``confines``, that is held back."""
 
@@ -88,10 +93,12 @@ class Handling:
     def changes_spec(self) -> bool:
         return bool(self.extra) or self.confines
 
-    @property
-    def per_node(self) -> int:
-        """The limit that keeps a waiting task off the service's other nodes."""
-        return len(self.moved.tasks) if len(set(self.homes)) > 1 else 0
+    def confine(self, spec: Spec, node_ids: Iterable[str]) -> Spec:
+        """A change of placement may replace tasks, so a pinned service gets only the label that says it waits."""
+        if self.is_pinned:
+            return confined(spec, (), ())
+        per_node = len(self.moved.tasks) if len(set(self.homes)) > 1 else 0
+        return confined(spec, self.homes, node_ids, per_node, stops_first=True)
 
     @property
     def is_down(self) -> bool:
@@ -159,9 +166,10 @@ def _chosen(
 ) -> Handling:
     service, homes = plan.service, Counter(plan.homes)
     is_alone = len(homes) == 1
-    confines = CONFINED_LABEL not in service.labels and (
-        not plan.restarts or (can_leave_data(service, snapshot) if plan.has_data else plan.room > 0)
-    )
+    others = (each for each in matching_nodes(snapshot.nodes.values(), service.constraints) if each.id != node.id)
+    is_pinned = all(0 < service.max_per_node <= homes[other.id] for other in others)
+    can_leave = not is_pinned and (can_leave_data(service, snapshot) if plan.has_data else plan.room > 0)
+    confines = CONFINED_LABEL not in service.labels and (can_leave or not plan.restarts)
     # Scaling back may keep the slot of a task that was not replaced.
     no_restart = "" if plan.restarts else "Swarm does not restart its tasks"
     uneven = "its replicas are spread unevenly" if min(homes.values()) < homes[node.id] else ""
@@ -173,7 +181,7 @@ def _chosen(
         Method.WAIT: cannot_confine or ("" if is_alone else no_restart),
         Method.MOVE: ("" if is_alone else "it runs on several nodes") if plan.has_data else "it has no data",
     }
-    plan = replace(plan, obstacles={method: why for method, why in obstacles.items() if why})
+    plan = replace(plan, is_pinned=is_pinned, obstacles={method: why for method, why in obstacles.items() if why})
     if Method.SURGE not in plan.obstacles and service.id not in choices:
         plan = replace(plan, default=surge_default(service, snapshot, signs))
     candidates = (choices.get(service.id), *_preferred_methods(plan, choices), Method.DRAIN)

@@ -15,10 +15,10 @@ from backends.change.names import find_service
 from backends.change.plan_summary import ServiceRow
 from backends.change.predict import volumes
 from backends.change.predict.inspector import Inspector
-from backends.change.predict.tasks import deleted
+from backends.change.predict.tasks import deleted, login_may_differ
 from backends.change.prediction import predicted
 from backends.change.request import Request
-from backends.change.stack.surging import confined, own_spec, surged
+from backends.change.stack.surging import own_spec, surged
 from backends.change.steps import ApiCall, Recorder, segment
 from backends.model import Node, Service, Snapshot
 from backends.model.base import MAINTENANCE_LABEL, SINGLETON_LABEL
@@ -122,7 +122,7 @@ async def emptying_steps(
     snapshot, recorder = inspector.snapshot, Recorder(inspector.engine)
     for plan in (plan for plan in plans if plan.confines and not plan.is_held_back):
         current = await inspector.service(plan.service.id)
-        spec = confined(current["Spec"], plan.homes, snapshot.nodes, plan.per_node)
+        spec = plan.confine(current["Spec"], snapshot.nodes)
         recorder.update("service", current, spec, plan.service.name)
     current = await inspector.read(f"/nodes/{segment(node.id)}")
     recorder.update("node", current, {**current["Spec"], "Availability": "drain"}, node.name)
@@ -139,7 +139,7 @@ async def emptying_steps(
 async def _hold_steps(plan: Handling, inspector: Inspector) -> tuple[ApiCall, ApiCall]:
     """Returns the writes that hold a replacement back, and that release it. In the end it moves as in a plain drain."""
     spec = (await inspector.service(plan.service.id))["Spec"]
-    held = confined(spec, plan.homes, inspector.snapshot.nodes)
+    held = plan.confine(spec, inspector.snapshot.nodes)
     return service_step(plan.service, held), service_step(plan.service, spec)
 
 
@@ -194,7 +194,19 @@ async def emptying_warnings(plans: Collection[Handling], inspector: Inspector) -
     down = sorted({plan.service.name for plan in plans if plan.is_down})
     outage = [f"Will have an outage: {listing(down, 8)}."] * bool(down)
     unchecked = await missing_health_checks(services, nodes, inspector)
-    return [*outage, *_surge_warnings(plans), *unchecked, *_warnings(moving)]
+    restarts = _restart_warnings(plans, inspector.snapshot)
+    return [*outage, *restarts, *_surge_warnings(plans), *unchecked, *_warnings(moving)]
+
+
+def _restart_warnings(plans: Collection[Handling], snapshot: Snapshot) -> Iterator[str]:
+    """Names the services whose tasks on other nodes may stop too."""
+    for plan in plans:
+        others = (t for t in relations(snapshot).tasks_of(plan.service.id) if t.is_up and t not in plan.moved.tasks)
+        if plan.confines and not plan.is_pinned and any(login_may_differ(plan.service, task) for task in others):
+            yield (
+                f"If a deploy has changed only the registry login of {plan.service.name}, "
+                "its temporary constraint will restart its tasks on other nodes too."
+            )
 
 
 def _surge_warnings(plans: Collection[Handling]) -> Iterator[str]:

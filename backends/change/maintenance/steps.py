@@ -13,7 +13,9 @@ from msgspec.structs import replace as changed
 from backends.change.maintenance.extra_replicas import RequestSigns
 from backends.change.maintenance.handling import Handling, handlings, slow_stop_warning
 from backends.change.maintenance.request_signs import read_signs
+from backends.change.maintenance.stalling import stalled_replicas
 from backends.change.predict.inspector import Inspector, engine_in_time
+from backends.change.predict.tasks import will_restart
 from backends.change.run.moves import MoveWatch
 from backends.change.run.procedure import ProcedureRun, ProcedureState
 from backends.change.run.watch import NodeWatch
@@ -24,7 +26,7 @@ from backends.model.base import CONFINED_LABEL, MAINTENANCE_LABEL, SURGE_LABEL
 from backends.model.spec import DEFAULT_GRACE, Spec, nested, replicas
 from backends.nodes.cluster_api import Cluster
 from backends.state.constraints import matching_nodes
-from backends.state.data.stores import nodes_to_classify
+from backends.state.data.stores import local_data, nodes_to_classify
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Listing
 from backends.state.fresh_tasks import fetch_tasks
@@ -215,7 +217,7 @@ async def empty(
             await stack.enter_async_context(run.locking(locks_of(p.service for p in plans if p.changes_spec)))
             for plan in (plan for plan in plans if plan.confines):
                 run.save(written=(*run.state.written, plan.service.id))
-                confine = partial(confined, homes=plan.homes, node_ids=snapshot.nodes, per_node=plan.per_node)
+                confine = partial(plan.confine, node_ids=snapshot.nodes)
                 for _ in range(2):  # a rollback must not release it
                     await run.update_service(plan.service.id, confine, always=True)
             await surge(run, {plan.service.id: plan.extra for plan in plans if plan.extra}, snapshot)
@@ -300,7 +302,7 @@ async def _await_replacements(run: ProcedureRun[Any], node_id: str, before: Snap
 
 def waiting_for(node: Node, snapshot: Snapshot) -> list[Service]:
     """Returns the services that start on a node once it is active, or that are confined only on its account."""
-    after = replace(snapshot, nodes={**snapshot.nodes, node.id: changed(node, availability="active")})
+    after = _activated(node, snapshot)
 
     def waits(service: Service) -> bool:
         if CONFINED_LABEL in service.labels:
@@ -308,7 +310,10 @@ def waiting_for(node: Node, snapshot: Snapshot) -> list[Service]:
             return node.id in {home.id for home in homes} and all(home.takes_tasks for home in homes)
         pending = [task for task in relations(snapshot).tasks_of(service.id) if task.is_active and not task.node_id]
         is_last = len(pending) == 1 or not any(t.is_up for t in relations(snapshot).tasks_of(service.id))
-        if not (pending and is_last) or any(each.id != node.id for each in placement(service, snapshot).fitting):
+        is_withdrawn = SURGE_LABEL in service.labels and not service.replicas
+        if not ((pending and is_last) or is_withdrawn):
+            return False
+        if any(each.id != node.id for each in placement(service, snapshot).fitting):
             return False
         return node.id in {each.id for each in placement(service, after).fitting}
 
@@ -316,10 +321,33 @@ def waiting_for(node: Node, snapshot: Snapshot) -> list[Service]:
     return sorted(filter(waits, services), key=lambda service: service.name)
 
 
+def stalled_for(node: Node, snapshot: Snapshot) -> list[Service]:
+    """Returns the services with replicas that a node could run once it is active, but that Swarm would not start."""
+    after, waiting = _activated(node, snapshot), {service.id for service in waiting_for(node, snapshot)}
+
+    def is_stalled(service: Service) -> bool:
+        tasks = relations(snapshot).tasks_of(service.id)
+        if service.mode is not Mode.REPLICATED or not stalled_replicas(service, tasks):
+            return False
+        if service.id in waiting:
+            return True
+        if not any(task.is_active for task in tasks) or CONFINED_LABEL in service.labels:
+            return False
+        fitting = [each.id for each in placement(service, after).fitting]
+        return node.id in fitting and not (fitting[1:] and local_data(service, snapshot))
+
+    return list(filter(is_stalled, snapshot.services.values()))
+
+
+def _activated(node: Node, snapshot: Snapshot) -> Snapshot:
+    return replace(snapshot, nodes={**snapshot.nodes, node.id: changed(node, availability="active")})
+
+
 def has_leftovers(node: Node, snapshot: Snapshot) -> bool:
     """Whether activating a node takes more than setting its availability."""
     confined_here = (each for each in snapshot.services.values() if CONFINED_LABEL in each.labels)
-    return MAINTENANCE_LABEL in node.labels or any(matches(service, node) for service in confined_here)
+    is_marked = MAINTENANCE_LABEL in node.labels or any(matches(service, node) for service in confined_here)
+    return is_marked or bool(stalled_for(node, snapshot))
 
 
 async def bring_back(run: ProcedureRun[Any], node_id: str, availability: str, *, is_out: bool = False) -> list[str]:
@@ -336,13 +364,14 @@ async def bring_back(run: ProcedureRun[Any], node_id: str, availability: str, *,
         async for _ in _as_they_stop(run, waiting, node_id, is_drained=node.availability == "drain"):
             pass
         if waiting or availability == "active":
+            for service in stalled_for(node, snapshot):
+                if service in waiting or service.id not in run.state.failing:
+                    await _withdraw_stalled(run, service)
             await set_availability(run, node_id, "active")
     surges = (service.id for service in snapshot.services.values() if SURGE_LABEL in service.labels)
     await scale_back(run, {*run.state.written, *surges})
     if waiting:
         run.progress(f"starting {listing([service.name for service in waiting])}")
-        for service in waiting:
-            await _revive(run, service.id)
         ended = frozenset(task.id for task in snapshot.tasks.values() if task.is_over)
         problems = await run.wait((service.id for service in waiting), ended)
     released = {service.id for service in waiting} - problems.keys()
@@ -358,19 +387,23 @@ async def bring_back(run: ProcedureRun[Any], node_id: str, availability: str, *,
     return [service.name for service in waiting if service.id in released]
 
 
-async def _revive(run: ProcedureRun[Any], service_id: str) -> None:
-    """Scales a waiting service to 0 and back if its restart policy has left it without tasks."""
-    spec = (await run.service(service_id)).get("Spec", {})
-    tasks = await _tasks(run, service_id)
-    if not (count := replicas(spec)) or any(task.is_active for task in tasks):
+async def _withdraw_stalled(run: ProcedureRun[Any], service: Service) -> None:
+    """Scales a service down by its stalled replicas. ``scale_back`` then starts them with new tasks."""
+    if not (count := stalled_replicas(service, await _tasks(run, service.id))):
         return
-    if tasks and max(tasks, key=lambda task: task.created or 0.0).state == "complete":
-        return  # it finished by itself before the drain, as a migration does
-    await run.update_service(service_id, partial(surged, extra=-count))
-    deadline, wanted = run.clock.monotonic() + _RECONCILE_TIMEOUT, {"service": [service_id]}
-    while await run.cluster.engine.list(Kind.TASK, wanted) and run.clock.monotonic() < deadline:
+    run.try_save(written=(*run.state.written, service.id))
+    may_give_up = not will_restart(service) or service.restart.max_attempts > 0
+    withdraw, deadline = partial(surged, extra=-count), run.clock.monotonic() + _RECONCILE_TIMEOUT
+    await run.update_service(service.id, withdraw)
+    while run.clock.monotonic() < deadline:
+        tasks = await _tasks(run, service.id)
+        active = [task for task in tasks if task.is_active]
+        if not active and tasks and may_give_up:
+            # A task that is not restarted keeps its slot, and each write removes only the newest one.
+            await run.update_service(service.id, withdraw, always=True)
+        elif all(task.node_id for task in active):
+            return
         await run.clock.sleep(POLL)
-    await run.update_service(service_id, unsurged)
 
 
 async def _as_they_stop(

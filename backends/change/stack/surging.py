@@ -34,12 +34,18 @@ def extra_of(spec: Spec) -> int:
     return (replicas(spec) or 0) - (replicas(unsurged(spec)) or 0)
 
 
-def confined(spec: Spec, homes: Collection[str], node_ids: Iterable[str], per_node: int = 0) -> Spec:
+def confined(
+    spec: Spec, homes: Collection[str], node_ids: Iterable[str], per_node: int = 0, *, stops_first: bool = False
+) -> Spec:
     """Returns a copy of ``spec`` whose new tasks start only on ``homes``, up to ``per_node`` on each if that is set.
 
-    Swarm replaces no task for this that already runs on one of them.
+    Swarm replaces a task that already runs on one of them only if its registry login is outdated. ``stops_first``
+    keeps that from giving one replica two tasks.
     """
     result, added = restricted(unconfined(spec), homes, node_ids)
+    if stops_first and nested(result, "UpdateConfig", "Order") == "start-first":
+        result["UpdateConfig"]["Order"] = "stop-first"
+        added += ",start-first"
     placement = result["TaskTemplate"]["Placement"]
     own = placement.get("MaxReplicas") or 0
     assign(placement, "MaxReplicas", per_node or own)
@@ -53,6 +59,8 @@ def unconfined(spec: Spec) -> Spec:
         return spec
     own, temporary, added = [*str(label).split(":", 2), "", ""][:3]
     result = unrestricted(spec, added, CONFINED_LABEL)
+    if "start-first" in added.split(","):
+        ensure_dict(result, "UpdateConfig")["Order"] = "start-first"
     placement = result["TaskTemplate"]["Placement"]
     if own.isdecimal() and temporary == str(placement.get("MaxReplicas") or 0):
         assign(placement, "MaxReplicas", int(own))

@@ -1,0 +1,27 @@
+"""Decides which replicas Swarm will not start by itself, although a node could take them. Does no I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from backends.model import Service, Task
+
+
+def stalled_replicas(service: Service, tasks: Collection[Task]) -> int:
+    """Returns by how many replicas a service must be scaled down and up again, so that all of them start.
+
+    Swarm forgets a pending task once its service has been written (moby/moby#53722). It also gives up on a service
+    whose restart policy is used up. A scale-down removes the tasks without a node first.
+    """
+    active = [task for task in tasks if task.is_active]
+    if not active:
+        newest = {task.slot: task for task in sorted(tasks, key=lambda task: task.created or 0.0)}
+        has_finished = any(task.state == "complete" for task in newest.values())  # as a migration does
+        return 0 if has_finished else service.replicas or 0
+    placed = {task.slot for task in active if task.node_id}
+    if placed and service.update is not None and service.update.state.endswith("paused"):
+        return 0  # any write would resume the update
+    pending = [task for task in active if task.slot not in placed]
+    if not any((task.created or 0.0) < (service.updated or 0.0) for task in pending):
+        return 0
+    return min(len({task.slot for task in pending}), service.replicas or 0)

@@ -1,0 +1,124 @@
+"""What ran before a drain or maintenance runs afterwards, and nothing else is touched."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+
+import pytest
+
+from backends.change.maintenance.stalling import stalled_replicas
+from backends.change.stack.surging import confined, own_spec
+from backends.demo.swarm.orchestrator import Orchestrator
+from backends.model import Kind, Service, Task
+from backends.model.service import UpdateStatus
+from tests.unit.backends.change import test_maintenance
+from tests.unit.backends.change.test_maintenance import DRAIN, HOME, OTHER
+
+swarm = test_maintenance.swarm
+ACTIVATE = f"dnet-tui activate --wait-timeout 20s {HOME}"
+PINNED = f"--update-monitor 50ms --mount src=rows,dst=/db --constraint node.hostname=={HOME}"
+
+
+@pytest.fixture
+def ticking(swarm):
+    """The scene's clock stands still, so that nothing would be older than anything else."""
+    ticks, start = itertools.count(1), swarm.world(lambda world: world.now())
+    swarm.world(lambda world: setattr(world, "now", lambda: start + next(ticks) / 1e5))
+
+
+@pytest.fixture
+def forgetful(ticking, monkeypatch):
+    """Like Swarm, the scheduler forgets a pending task once its service has been written."""
+
+    def place(self, task, delay, place=Orchestrator._place):
+        is_outdated = task["CreatedAt"] < self._service(task)["UpdatedAt"]
+        if not (task["Status"].get("Err") and is_outdated):
+            place(self, task, delay)
+
+    monkeypatch.setattr(Orchestrator, "_place", place)
+
+
+async def task_ids(swarm, name):
+    return {task.id for task in await swarm.cluster.engine.list(Kind.TASK, {"service": [name]}) if task.is_up}
+
+
+async def spread(swarm, name, flags):
+    """Creates a service that has tasks on both nodes."""
+    await swarm.docker(f"service create -d --name {name} --constraint node.labels.pool==a {flags} nginx")
+    while (await swarm.nodes(name)).total() < (await swarm.spec(name))["Mode"]["Replicated"]["Replicas"]:
+        await asyncio.sleep(0.01)
+
+
+async def warnings(swarm, line=DRAIN):
+    return " ".join((await swarm.plan(line)).plan.all_warnings)
+
+
+@pytest.mark.usefixtures("forgetful")
+@pytest.mark.parametrize("is_active", [False, True])
+async def test_a_task_that_swarm_has_forgotten_is_started(swarm, is_active):
+    # GIVEN services that were written while they waited
+    await swarm.create("pinned", PINNED)
+    await spread(swarm, "pairs", "--update-monitor 50ms --replicas 4 --replicas-max-per-node 2")
+    assert (await swarm.run(DRAIN)).ok
+    elsewhere = await task_ids(swarm, "pairs")
+    for name in ("pinned", "pairs", "db"):
+        await swarm.docker(f"service update -d --label-add tier=back {name}")
+    before = await swarm.spec("pinned")
+    if is_active:
+        await swarm.docker(f"node update --availability active {HOME}")
+    # WHEN the node is activated THEN they run, and a rollback cannot scale them down
+    assert "can no longer undo the last update of db, pairs and pinned" in await warnings(swarm, ACTIVATE)
+    result = await swarm.run(ACTIVATE)
+    assert result.ok, result.text
+    assert await swarm.nodes("pinned") == await swarm.nodes("db") == {HOME: 1}
+    assert await swarm.nodes("pairs") == {HOME: 2, OTHER: 2}
+    assert elsewhere < await task_ids(swarm, "pairs")
+    assert await swarm.spec("pinned") == await swarm.spec("pinned", "PreviousSpec") == before
+
+
+def task(slot, state, node="", created=1.0):
+    desired = "running" if state in ("pending", "running") else "shutdown"
+    return Task(id=f"{slot} {created}", slot=slot, state=state, desired_state=desired, node_id=node, created=created)
+
+
+@pytest.mark.parametrize(
+    ("tasks", "update", "count"),
+    [
+        ([task(1, "running", "a"), task(2, "pending")], None, 1),
+        ([task(1, "running", "a"), task(2, "pending", created=9.0)], None, 0),
+        ([task(1, "running", "a"), task(2, "pending")], "paused", 0),
+        ([task(1, "running", "a"), task(1, "pending")], "updating", 0),
+        ([task(1, "shutdown", "a"), task(2, "failed", "a")], None, 2),
+        ([task(1, "complete", "a"), task(2, "shutdown", "a", created=2.0)], None, 0),
+    ],
+)
+def test_only_forgotten_and_abandoned_replicas_are_stalled(tasks, update, count):
+    service = Service(id="s", replicas=2, updated=5.0, update=update and UpdateStatus(state=update))
+    assert stalled_replicas(service, tasks) == count
+
+
+async def test_a_service_that_cannot_leave_keeps_its_placement(swarm):
+    await swarm.create("once", f"{PINNED} --restart-condition none")
+    await spread(swarm, "shards", "--replicas 2 --replicas-max-per-node 1 --mount src=shards,dst=/db")
+    before = [(await swarm.spec(name))["TaskTemplate"] for name in ("once", "shards")]
+    assert (await swarm.run(DRAIN)).ok
+    assert [(await swarm.spec(name))["TaskTemplate"] for name in ("once", "shards")] == before
+    assert await swarm.spec("shards", "PreviousSpec") is None
+
+
+@pytest.mark.usefixtures("ticking")
+async def test_the_plan_names_tasks_elsewhere_that_a_constraint_may_restart(swarm):
+    await spread(swarm, "shards", "--replicas 2 --mount src=shards,dst=/db")
+    assert "registry login of shards" not in await warnings(swarm)
+    await swarm.docker("service update -d --label-add tier=back shards")
+    assert "registry login of shards" in await warnings(swarm)
+
+
+async def test_a_waiting_service_is_never_updated_by_starting_first(swarm):
+    await swarm.docker("service update -d --update-order start-first db")
+    before = await swarm.spec("db")
+    assert (await swarm.run(DRAIN)).ok
+    assert (await swarm.spec("db"))["UpdateConfig"]["Order"] == "stop-first"
+    assert own_spec(await swarm.spec("db")) == before
+    assert confined(before, ["a"], ["a"])["UpdateConfig"] == before["UpdateConfig"]
