@@ -8,9 +8,10 @@ import time
 from collections import deque
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
 from dataclasses import replace
+from functools import partial
 from typing import Any, TypeVar
 
-from backends.change.maintenance import steps
+from backends.change.maintenance import standalone, steps
 from backends.change.maintenance.overlays import check_overlays
 from backends.change.maintenance.planning import require_none_out
 from backends.change.maintenance.rolling_state import MaintainState, MaintenanceProgress, NodeStep, QueuedNode, Reboot
@@ -25,7 +26,7 @@ from backends.state.balance import crowding_note
 from backends.state.evaluation import services_health
 from backends.util.errors import BackendError
 from backends.util.quoting import command_line
-from backends.util.redaction import line_redactor
+from backends.util.redaction import line_redactor, redacted_text
 from backends.util.wording import duration, listing
 
 _T = TypeVar("_T")
@@ -33,6 +34,8 @@ _T = TypeVar("_T")
 _RETRY, _ATTEMPT_TIMEOUT = 1.0, 60.0
 #: Seconds for a node that should be up to answer, or for an election, and for a node's networks to work.
 _RESPONSE_TIMEOUT, _OVERLAY_TIMEOUT = 90.0, 45.0
+#: Seconds for the standalone containers to run again.
+_CONTAINER_TIMEOUT = 45.0
 #: Seconds for which an undo waits for a reboot. By then, a relayed node has given up on it.
 _UNDO_TIMEOUT = 300.0
 #: Lines of output in the message about a failed command.
@@ -175,7 +178,14 @@ class _Maintenance:
         # Someone may have changed the availability since the plan.
         queue, at = [*self._state.queue], self._state.at
         queue[at] = replace(self._node, availability=steps.node_in(snapshot, self._node.id).availability)
-        self._enter(NodeStep.DRAINING, queue=tuple(queue), boot_id="", rebooted_at=0.0)
+        containers = await self._until(self._running_containers, _RESPONSE_TIMEOUT)
+        self._enter(NodeStep.DRAINING, queue=tuple(queue), boot_id="", rebooted_at=0.0, containers=containers)
+
+    async def _running_containers(self) -> tuple[str, ...]:
+        """Returns none if nothing will stop them, or if the node will be out of reach afterwards."""
+        if not self._state.restarts or (self._node.is_relayed and self._node.availability == "drain"):
+            return ()
+        return tuple(each.name for each in await standalone.running(await self._cluster.engine_at(self._node.id)))
 
     async def _with_quorum(self) -> Snapshot:
         snapshot = await self._nodes()
@@ -347,10 +357,41 @@ class _Maintenance:
 
     async def _activate(self) -> None:
         await self._until(self._is_ready, _RESPONSE_TIMEOUT)
-        await steps.bring_back(self._run, self._node.id, self._node.availability, is_out=True)
+        await self._bring_back(is_out=True)
         if self._run.failures:
             raise BackendError(self._run.failures.pop())
         self._enter(NodeStep.CHECKING)
+
+    async def _bring_back(self, *, is_out: bool) -> None:
+        async def start_containers() -> None:
+            with contextlib.suppress(BackendError):  # they are checked once the services run, which they may need
+                if (await self._swarm_node()).state == "ready":
+                    await self._until(partial(self._start_containers, awaits_restarts=False), _CONTAINER_TIMEOUT)
+
+        node, once_active = self._node, start_containers if self._state.containers else None
+        await steps.bring_back(self._run, node.id, node.availability, is_out=is_out, once_active=once_active)
+
+    async def _start_containers(self, *, awaits_restarts: bool) -> list[standalone.Standalone]:
+        """Makes one attempt. The first start after an activation often fails."""
+        found = await standalone.start_failed(await self._cluster.engine_at(self._node.id), self._state.containers)
+        for each in found:
+            if each.failed_to_start or (awaits_restarts and each.state == "restarting"):
+                why = redacted_text(each.error) or "it keeps restarting"
+                raise _NotYet(f"The container {each.name} has not started again on {self._node.name}: {why}.")
+        return found
+
+    async def _require_containers(self) -> None:
+        """Raises ``BackendError`` if a standalone container should run again, and does not. Reports that only once."""
+        if not (names := self._state.containers):
+            return
+        try:
+            found = await self._until(partial(self._start_containers, awaits_restarts=True), _CONTAINER_TIMEOUT)
+        except BackendError as error:
+            self._run.try_save(containers=())
+            unknown = f"The standalone {listing(names, 8)} could not be checked on {self._node.name}: {error}"
+            raise error if isinstance(error, _NotYet) else BackendError(unknown) from None
+        if stopped := sorted({*names} - {each.name for each in found if each.state in ("running", "paused")}):
+            self._run.warn(f"No longer running on {self._node.name}, and not restarted: {listing(stopped, 8)}.")
 
     async def _is_ready(self) -> None:
         if (await self._swarm_node()).state != "ready":
@@ -360,6 +401,7 @@ class _Maintenance:
         run, node = self._run, self._node
         await steps.set_availability(run, node.id, node.availability)
         snapshot = await self._healthy_swarm()
+        await self._require_containers()
         with contextlib.suppress(BackendError):  # to ping it, also after a recovery
             await reach(self._cluster, (each.id for each in self._state.queue[: self._state.at][-1:]))
         checked = await self._require_overlays(node, replace(snapshot, links=self._cluster.snapshot.links), is_out=True)
@@ -407,10 +449,14 @@ class _Maintenance:
         left = state.left[bool(done) :]
         text = " ".join(filter(None, (done, f"Not maintained: {listing(left, 8)}." * bool(left))))
         await self._until(self._nodes, _RESPONSE_TIMEOUT)
-        await steps.bring_back(run, state.node.id, state.node.availability)
+        await self._bring_back(is_out=False)
         if (node := (await self._swarm()).nodes.get(state.node.id)) is not None and node.state != "ready":
             activate = command_line("dnet-tui activate", node.name)
             return f"{node.name} is {node.state}; once it is back, run {activate}. {text}"
+        try:
+            await self._require_containers()
+        except BackendError as error:
+            run.failures.append(str(error))
         word = {"active": "active", "pause": "paused"}.get(state.node.availability, "drained")
         return f"{state.node.name} is {word} again. {text}"
 

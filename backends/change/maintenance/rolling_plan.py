@@ -11,7 +11,7 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect, RiskLevel
-from backends.change.maintenance import planning, rolling
+from backends.change.maintenance import planning, rolling, standalone
 from backends.change.maintenance.handling import Handling, Method, handlings, with_surge_reason
 from backends.change.maintenance.overlays import check_overlays
 from backends.change.maintenance.request_signs import read_signs
@@ -24,11 +24,9 @@ from backends.change.predict.quorum import is_manager, votes
 from backends.change.run.procedure import ProcedureVerb, Remaining, RootNeeded, reach
 from backends.change.steps import ApiCall, Compiled, segment
 from backends.model import Kind, Node, Snapshot
-from backends.model.relay import HELPER
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.host import Host, HostStatus
 from backends.nodes.probe.probes import PrivilegeMethod
-from backends.state.relations import relations
 from backends.util.redaction import redacted_text
 from backends.util.wording import listing, plural
 
@@ -139,7 +137,7 @@ async def draft(request: Maintain, inspector: Inspector, cluster: Cluster, env: 
     surgeable = (plan for plan in everything if nodes[1:] and plan.surges_if_needed)
     written = [plan.service for plan in (*surgeable, *(plan for plan in everything if plan.changes_spec))]
     calls = await planning.with_lost_rollbacks(calls, written, inspector)
-    warnings = [*_warnings(state, snapshot, own_node)]
+    warnings = [*_warnings(state, snapshot, own_node), *await _standalone_warnings(state, cluster)]
     warnings += await planning.emptying_warnings(everything, inspector)
     faults = [*{fault.key: fault.text for check in checks for fault in check.faults}.values()]
     known = f"That and {len(faults) - 1} more are" if faults[1:] else "That is"
@@ -219,14 +217,19 @@ def _warnings(state: MaintainState, snapshot: Snapshot, own_node: str) -> Iterat
             f"Without SSH, the services that wait for {listing([n.name for n in relayed])} run during the command, "
             f"as do global ones{'; they stop again for the reboot' * reboots}."
         )
-    containers = (each for node in nodes for each in relations(snapshot).containers_on(node.id))
-    standalone = sorted(
-        c.name for c in containers if c.state == "running" and not c.service_id and HELPER not in c.labels
-    )
-    if reboots and standalone:
-        yield f"The reboot stops the standalone {listing(standalone)}; only a restart policy starts a container again."
     if down := sorted(node.name for node in snapshot.nodes.values() if node.state != "ready"):
         yield f"Already down, and left out: {listing(down)}."
+
+
+async def _standalone_warnings(state: MaintainState, cluster: Cluster) -> list[str]:
+    containers = [each for id in state.restarts for each in await standalone.running(await cluster.engine_at(id))]
+    cause = "A restart of Docker" if state.reboot is Reboot.NEVER else "A reboot"
+    warnings = []
+    if names := sorted({each.name for each in containers if each.has_policy}):
+        warnings.append(f"{cause} stops the standalone {listing(names, 8)}, at most until the node is active again.")
+    if names := sorted({each.name for each in containers if not each.has_policy}):
+        warnings.append(f"{cause} stops the standalone {listing(names, 8)} for good: there is no restart policy.")
+    return warnings
 
 
 def summary(request: Maintain, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:

@@ -62,6 +62,8 @@ class MaintainState(EmptyingState):
     """Lines of the current command's output that have been reported."""
     rebooted_at: float = 0.0
     """When the current node was told to reboot; 0 if it was not."""
+    containers: tuple[str, ...] = ()
+    """Names of the standalone containers that ran on the current node before its drain."""
     rows: tuple[ServiceRow, ...] = ()
 
     @property

@@ -350,7 +350,14 @@ def has_leftovers(node: Node, snapshot: Snapshot) -> bool:
     return is_marked or bool(stalled_for(node, snapshot))
 
 
-async def bring_back(run: ProcedureRun[Any], node_id: str, availability: str, *, is_out: bool = False) -> list[str]:
+async def bring_back(
+    run: ProcedureRun[Any],
+    node_id: str,
+    availability: str,
+    *,
+    is_out: bool = False,
+    once_active: Callable[[], Awaitable[object]] | None = None,
+) -> list[str]:
     """Gives a node its ``availability``, and the services their own specs. Returns the names of those that waited.
 
     One that does not become healthy stays confined, or Swarm would try it on nodes without its data.
@@ -363,13 +370,15 @@ async def bring_back(run: ProcedureRun[Any], node_id: str, availability: str, *,
         ]
         async for _ in _as_they_stop(run, waiting, node_id, is_drained=node.availability == "drain"):
             pass
-        if waiting or availability == "active":
+        if waiting or once_active or availability == "active":
             for service in stalled_for(node, snapshot):
                 if service in waiting or service.id not in run.state.failing:
                     await _withdraw_stalled(run, service)
             await set_availability(run, node_id, "active")
     surges = (service.id for service in snapshot.services.values() if SURGE_LABEL in service.labels)
     await scale_back(run, {*run.state.written, *surges})
+    if once_active is not None and availability != "drain":
+        await once_active()
     if waiting:
         run.progress(f"starting {listing([service.name for service in waiting])}")
         ended = frozenset(task.id for task in snapshot.tasks.values() if task.is_over)

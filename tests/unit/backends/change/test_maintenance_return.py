@@ -3,17 +3,24 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import itertools
 
 import pytest
 
+from backends.change.maintenance import rolling
 from backends.change.maintenance.stalling import stalled_replicas
 from backends.change.stack.surging import confined, own_spec
+from backends.demo import container_ops
+from backends.demo import host as demo_host
+from backends.demo.http import HttpError
+from backends.demo.make.container import add_container
 from backends.demo.swarm.orchestrator import Orchestrator
 from backends.model import Kind, Service, Task
 from backends.model.service import UpdateStatus
 from tests.unit.backends.change import test_maintenance
-from tests.unit.backends.change.test_maintenance import DRAIN, HOME, OTHER
+from tests.unit.backends.change.test_maintenance import DRAIN, HOME, MAINTAIN, OTHER, kill
+from tests.unit.backends.change.transfer.test_move import Killed
 
 swarm = test_maintenance.swarm
 ACTIVATE = f"dnet-tui activate --wait-timeout 20s {HOME}"
@@ -122,3 +129,60 @@ async def test_a_waiting_service_is_never_updated_by_starting_first(swarm):
     assert (await swarm.spec("db"))["UpdateConfig"]["Order"] == "stop-first"
     assert own_spec(await swarm.spec("db")) == before
     assert confined(before, ["a"], ["a"])["UpdateConfig"] == before["UpdateConfig"]
+
+
+@pytest.fixture
+def containers(swarm, monkeypatch):
+    """A reboot stops them all. ``proxy`` then fails to start while its node is drained, and once more."""
+    policies = {"proxy": "always", "scratch": "no", "import": "on-failure", "dnet-tui-guard": "always"}
+    home = swarm.world(lambda world: world.hosts[HOME])
+    found = {
+        name: swarm.world(lambda world: add_container(world, home, name, "nginx", restart=policy))  # noqa: B023
+        for name, policy in policies.items()
+    }
+    found["proxy"]["refusals"] = 1
+
+    def reboot(world, host, reboot=demo_host._reboot):
+        for name, container in found.items():
+            container_ops.die(world, host, container, 0, "" if name == "import" else "network not found")
+        reboot(world, host)
+
+    def start(world, host, container, start=container_ops.start):
+        is_active = world.nodes[host.node_id]["Spec"]["Availability"] == "active"
+        if container is found["proxy"] and (container["refusals"] or not is_active):
+            container["refusals"] -= is_active
+            raise HttpError(500, "network not found")
+        start(world, host, container)
+
+    monkeypatch.setattr(demo_host, "_reboot", reboot)
+    monkeypatch.setattr(container_ops, "start", start)
+    return found
+
+
+@pytest.mark.parametrize("how", ["whole", "paused", "finish", "undo"])
+async def test_a_standalone_container_with_a_restart_policy_runs_afterwards(swarm, containers, how):
+    planned = await warnings(swarm, MAINTAIN)
+    assert "import and proxy, at most until the node is active again" in planned
+    assert "scratch for good" in planned
+    if how == "paused":
+        await swarm.docker(f"node update --availability pause {HOME}")
+    if how in ("finish", "undo"):
+        swarm.on_progress = lambda text: text.endswith("activating") and kill()
+        with contextlib.suppress(Killed):
+            await swarm.run(MAINTAIN)
+        swarm.on_progress = lambda _: None
+        result = await swarm.recover(undo=how == "undo")
+    else:
+        result = await swarm.run(MAINTAIN)
+    assert result.ok, result.text
+    assert [name for name, each in containers.items() if each["State"]["Running"]] == ["proxy"]
+    assert f"No longer running on {HOME}, and not restarted: import and scratch." in result.outcome.warnings
+
+
+async def test_a_container_that_does_not_return_stops_the_maintenance(swarm, containers, monkeypatch):
+    monkeypatch.setattr(rolling, "_CONTAINER_TIMEOUT", 0.0)
+    containers["proxy"]["refusals"] = 99
+    result = await swarm.run(f"{MAINTAIN} {OTHER}")
+    assert not result.ok
+    assert result.text.count(f"The container proxy has not started again on {HOME}: network not found") == 1
+    assert f"Not maintained: {OTHER}" in result.text

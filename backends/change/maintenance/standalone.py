@@ -1,0 +1,71 @@
+"""Finds a node's standalone containers, and starts those that Docker could not start while the node was drained.
+
+A container cannot join an overlay network unless its node is active, and Docker tries only once.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from backends.change.steps import inspect, segment
+from backends.model import Container, Kind
+from backends.model.api import Engine
+from backends.model.relay import HELPER
+from backends.model.spec import nested
+from backends.util.errors import ApiError
+
+#: The names of dnet-tui's own containers start with this.
+_OWN = "dnet-tui-"
+#: Seconds. The engine waits up to 30 for the manager to attach a container.
+_START_TIMEOUT = 45.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Standalone:
+    name: str
+    has_policy: bool
+    state: str
+    error: str
+    """Why its last start failed, if it did."""
+
+    @property
+    def failed_to_start(self) -> bool:
+        """False if someone has stopped it, or it has finished."""
+        return self.has_policy and self.state in ("created", "exited") and bool(self.error)
+
+
+async def running(engine: Engine) -> list[Standalone]:
+    """Raises ``BackendError``."""
+    listed = (each for each in await engine.list(Kind.CONTAINER) if isinstance(each, Container))
+    standalone = (each for each in listed if each.state == "running" and not each.service_id)
+    users = (each.name for each in standalone if HELPER not in each.labels and not each.name.startswith(_OWN))
+    return await named(engine, sorted(users))
+
+
+async def named(engine: Engine, names: Iterable[str]) -> list[Standalone]:
+    """Leaves out the removed containers. One that was recreated keeps its name. Raises ``BackendError``."""
+    return [
+        Standalone(
+            name=name,
+            has_policy=nested(found, "HostConfig", "RestartPolicy", "Name") not in (None, "", "no"),
+            state=str(nested(found, "State", "Status")),
+            error=str(nested(found, "State", "Error") or ""),
+        )
+        for name in names
+        if (found := await inspect(engine, "containers", name))
+    ]
+
+
+async def start_failed(engine: Engine, names: Iterable[str]) -> list[Standalone]:
+    """Tries once to start those that failed to start, and returns them all afterwards. Raises ``BackendError``."""
+
+    async def start(container: Standalone) -> None:
+        with contextlib.suppress(ApiError):  # its state says why
+            await engine.call("POST", f"/containers/{segment(container.name)}/start", timeout=_START_TIMEOUT)
+
+    containers = await named(engine, names)
+    await asyncio.gather(*(start(each) for each in containers if each.failed_to_start))
+    return await named(engine, (each.name for each in containers))
