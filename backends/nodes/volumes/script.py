@@ -43,6 +43,15 @@ listing() {
         sed -e 's/^block [0-9]*: //' -e '/^\*\* Block of NULs/w /tmp/complete' -e 's/[*+.]*  */ /' |
         cksum >/tmp/listing
 } 5>&1
+# Runs a command on data in use. Its exit status $1 is forgiven if all its messages are about changes or are harmless.
+amid_changes() {
+    forgiven=$1; shift
+    { "$@" 2>&1 >&5 && echo 0 >/tmp/status || echo $? >/tmp/status; } | tee /tmp/messages >&2
+    read -r status </tmp/status
+    [ $status = $forgiven ] && ! grep -qvE -e ': (No such file or directory|Not a directory|socket ignored)$' \
+        -e ': (file changed as we read it|File removed before we read it|File shrank by .* padding with zeros)$' \
+        -e 'acl_.*: Operation not supported$' -e '^tar: Exiting with failure status' /tmp/messages || return $status
+} 5>&1
 entries() { from=$1; shift; find "$from" -mindepth 1 -maxdepth 1 ! -name "$hidden" "$@"; }
 content() { entries $D ! \( -name lost+found -empty \) -printf x -quit; }
 move_all() { entries "$1" -exec mv -t "$2" {} +; }
@@ -57,7 +66,7 @@ do_measure() {
     stat -f --printf '%a %S %c %d %T\n' $D
     [ -z "$child" ] || return 0
     [ -d $D ] || [ -f $D ] || fail 'it is neither a directory nor a regular file'
-    { find $D -ignore_readdir_race -path "$D/$hidden" -prune -o -path $D/lost+found -empty -o \
+    { amid_changes 1 find $D -ignore_readdir_race -path "$D/$hidden" -prune -o -path $D/lost+found -empty -o \
         -printf '%y %s %b %n %d\n' || fail; } | awk '
         $1 == "s" { sockets++; next }
         $1 == "f" { used = $3 * 512; size += ($2 < used ? $2 : used) / ($4 ? $4 : 1); if (!$5) file = 1 }
@@ -65,7 +74,10 @@ do_measure() {
         END { printf "%.0f %.0f %d %d ", size, count, sockets, file }'
     if has_mounts; then echo 1; else echo 0; fi
 }
-do_read() { refuse_mixed; pack -C /v || { [ $? = 1 ] && [ -n "$live" ]; }; }
+do_read() {
+    refuse_mixed
+    if [ -n "$live" ]; then amid_changes 2 pack -C /v || [ $? = 1 ]; else pack -C /v; fi
+}
 do_stage() {
     refuse_mixed
     ! has_mounts || fail 'another file system is mounted inside it'

@@ -19,6 +19,7 @@ from backends.nodes.volumes.checksum import ContentChecksum
 from backends.nodes.volumes.container import HelperStep
 from backends.nodes.volumes.data import NodeData
 from backends.nodes.volumes.measurement import Measurement, obstacle
+from backends.nodes.volumes.script import SCRIPT
 from backends.util.errors import BackendError
 from tests.fake import FakeServer
 
@@ -95,3 +96,30 @@ def test_the_checksum_is_that_of_cksum(tmp_path: Path, step: int) -> None:
 def test_the_checksum_refuses_other_data() -> None:
     with pytest.raises(BackendError, match="not a valid POSIX tar"):
         ContentChecksum().update(b"text" * 200)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs GNU tools")
+@pytest.mark.parametrize(
+    ("step", "live", "status", "reason", "succeeds"),
+    [
+        ("measure", "", 1, "No such file or directory", True),
+        ("measure", "", 1, "Input/output error", False),
+        ("read", "1", 2, "No such file or directory", True),
+        ("read", "1", 2, "Not a directory", True),
+        ("read", "1", 1, "file changed as we read it", True),
+        ("read", "1", 2, "Input/output error", False),
+        ("read", "1", 137, "No such file or directory", False),
+        ("read", "", 2, "No such file or directory", False),
+    ],
+)
+def test_only_what_has_vanished_is_forgiven(
+    tmp_path: Path, step: str, live: str, status: int, reason: str, succeeds: bool
+) -> None:
+    # GIVEN the script's functions, and a find and a tar that complain of a vanished entry and of one more
+    functions = SCRIPT[SCRIPT.index("fail() {") : SCRIPT.index("trap 'exit 1'")].replace("/tmp/", f"{tmp_path}/")
+    complain = f"printf 'data/a: %s\\n' 'No such file or directory' '{reason}' >&2; return {status}"
+    tools = f"find() {{ {complain}; }}; tar() {{ {complain}; }}; D={tmp_path}; live={live}"
+    # WHEN the step runs
+    ran = subprocess.run(["sh", "-ec", f"{functions}{tools}; do_{step}; check"], capture_output=True, check=False)
+    # THEN the complaint is passed on, whether or not it is fatal
+    assert (ran.returncode == 0, reason in ran.stderr.decode()) == (succeeds, True)
