@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from enum import IntEnum
 
 from backends.change.cli.flag_error import Example, FlagError, Miss
+from backends.util.redaction import redacted_error
 
 
 class DiagnosticLevel(IntEnum):
@@ -66,7 +67,7 @@ def with_suggestion(text: str, suggestion: str) -> str:
 
 def format_diagnostic(problem: Diagnostic | FlagError) -> str:
     """Joins the problem and its suggested fix into one sentence."""
-    text = problem.message.rstrip(".")
+    text = redacted_error(problem.message).rstrip(".")
     if isinstance(problem, FlagError) and problem.file is not None:
         text = f"{problem.file}: {text}"
     text = with_suggestion(text, problem.suggestion).rstrip(".")

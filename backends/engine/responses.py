@@ -22,6 +22,7 @@ from backends.util.errors import (
     TimedOut,
     Unsupported,
 )
+from backends.util.redaction import redacted_error
 
 if TYPE_CHECKING:
     from backends.model.api import Json
@@ -154,7 +155,11 @@ def error_message(body: bytes) -> str:
 
 
 def status_error(status: int, message: str) -> BackendError:
-    """Converts an HTTP error status (300 or higher) and the engine's error message to the matching ``BackendError``."""
+    """Converts an HTTP error status (300 or higher) and the engine's error message to the matching ``BackendError``.
+
+    The message may quote secrets, such as a volume's mount options. They are hidden here, before anything shows it.
+    """
+    message = redacted_error(message)
     text = message.lower()
     for pattern, only_status, kind, summary, hint in _REWORDED:
         if only_status in (None, status) and re.search(pattern, text, re.DOTALL):

@@ -17,11 +17,13 @@ def report_failure(command: str, args: list[str], text: str, code: int) -> int:
     For ``dnet-tui check``, prints a Nagios-style ``UNKNOWN`` status to stdout and returns 3. A monitoring system would
     take exit code 1 or 2 to mean that the cluster is in a warning or critical state.
     """
+    from backends.util.redaction import redacted_error
     from tui.headless.commands import COMMANDS
     from tui.headless.commands.changes import DockerCommand
     from tui.headless.commands.data import BackupCommand
     from tui.headless.commands.spec import Subcommand
 
+    text = redacted_error(text)
     declared = COMMANDS.get(command, Subcommand)
     if declared.is_monitor:
         try:

@@ -32,7 +32,7 @@ from backends.model.api import Interest
 from backends.state.fold.inputs import LOCAL_KINDS
 from backends.util import folders
 from backends.util.errors import BackendError, TimedOut
-from backends.util.redaction import redacted
+from backends.util.redaction import redacted, redacted_error
 from tui.headless import plain
 from tui.headless.commands.data import ArchiveCommand
 from tui.headless.commands.spec import PlannedCommand, WithConfirmation, WithNode, WithPin
@@ -190,7 +190,7 @@ async def _wait_for_connection(connection: ConnectedCluster, limit: float) -> No
 def _print_errors(errors: Sequence[FlagError], args: PlannedCommand) -> None:
     line, texts = shlex.join(args.words), []
     for error in locate_in_words(errors, args.words):
-        text = with_suggestion(error.message.rstrip("."), error.suggestion)
+        text = with_suggestion(redacted_error(error.message).rstrip("."), error.suggestion)
         texts.append(text if error.file is None else f"{error.file}: {text}")
         plain.print_message(text)
         if error.file is not None and error.file.line <= len(error.file.text):

@@ -57,4 +57,5 @@ def has_redacted_secret(value: str, flag: Flag | None, entrypoint: str = "") -> 
 
     The user must then enter the secret again before the command can run.
     """
-    return HIDDEN in value and without_secret(value.replace(HIDDEN, "x"), flag, entrypoint) == value
+    token = "x1" * 10  # in some places, only what looks like a token is hidden
+    return HIDDEN in value and without_secret(value.replace(HIDDEN, token), flag, entrypoint) == value

@@ -9,6 +9,7 @@ from backends.model.wire import rfc3339
 from backends.model.wire.container import EndpointSettings, Mount, attachments, mounts
 from backends.model.wire.lenient import StrList, StrMap, Wire, convert
 from backends.model.wire.service_json import HealthcheckWire
+from backends.util.redaction import redacted_error
 
 if TYPE_CHECKING:
     from backends.model.api import Json
@@ -135,7 +136,7 @@ def container_detail(json: Json) -> ContainerDetail:
     return ContainerDetail(
         id=c.Id,
         state=state.Status,
-        error=state.Error,
+        error=redacted_error(state.Error),
         pid=state.Pid,
         sandbox_id=net.SandboxID,
         sandbox_key=net.SandboxKey,

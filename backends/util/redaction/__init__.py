@@ -14,6 +14,7 @@ from backends.util.redaction.patterns import is_secret_name as is_secret_name
 from backends.util.redaction.patterns import line_redactor as line_redactor
 from backends.util.redaction.patterns import redacted_argument as redacted_argument
 from backends.util.redaction.patterns import redacted_arguments as redacted_arguments
+from backends.util.redaction.patterns import redacted_error as redacted_error
 from backends.util.redaction.patterns import redacted_text as redacted_text
 from backends.util.redaction.patterns import redacted_value as redacted_value
 from backends.util.redaction.values import NO_SECRETS as NO_SECRETS

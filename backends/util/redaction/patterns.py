@@ -175,9 +175,32 @@ _FIELD = {
 }
 _WORD_WITH_AT = lazy_pattern(r"(?<!\S)[^\s@]*+@\S*+")
 _USER = lazy_pattern(r"[^/:]*+:")
+_URL_SCHEME = lazy_pattern(r"[a-z\d+]{0,32}\Z", re.IGNORECASE)
+#: Schemes whose URLs name an account before the ``@``. In all others, such as ``https`` and ``discord``, it is a token.
+_ACCOUNT_SCHEME = lazy_pattern(
+    r"ssh|scp|s?ftps?|rsync|git|svn|smb|cifs|nfs|tcp|postgres(?:ql)?|pgsql|mysql2?|mariadb|mongodb|mssql|sqlserver"
+    r"|oracle|cockroach(?:db)?|clickhouse|amqps?|ldaps?|imaps?|smtps?|sips?|xmpp|docker|oci",
+    re.IGNORECASE,
+)
+#: What no user name contains: a long run of letters with digits or capitals among them, or a UUID.
+_RANDOM = lazy_pattern(r"(?=[a-zA-Z]{0,32}(?:\d|[a-z][A-Z]))[a-zA-Z\d]{20}|[\da-f]{8}(?:-[\da-f]{4}){3}")
+#: Prefixes of the access tokens of GitHub, GitLab and Slack.
+_TOKEN_PREFIX = lazy_pattern(r"gh[opsur]_|github_pat_|gl(?:pat|dt|ptt|cbt)-|xox[abp]-")
+#: Passwords that only say that the user name is the secret.
+_NO_PASSWORD = ("", "x", "X", "x-oauth-basic", "api_token")
+#: Mount options: in an engine's error, up to the system's reason, and in a quoted field of ``--mount``.
+_MOUNT_DATA = lazy_pattern(
+    r"""(?<=, data: ).+?(?=: [a-z]{2,16}+[ /][a-z /-]{2,48}+(?:[.;"')(\\]|$)|$)"""
+    r"""|(?<="volume-opt=o=)(?>(?:[^"\n]|"")+)""",
+    re.MULTILINE,
+)
+#: A password among mount options. It may contain any character, so only the next ``,name=`` ends it.
+_MOUNT_PASSWORD = lazy_pattern(
+    r"((?<![^,])(?:(?:pass(?:word|wd)?2?|secret)=|user(?:name)?=[^,%]++%))(?>(?:(?!,[a-z][a-z\d_]{1,31}=).)+)"
+)
 #: ``user:password@host`` without a scheme; Go's MySQL driver also takes ``@(host)`` and ``@/database``.
 _BARE_LOGIN = lazy_pattern(
-    r"""(?<![^="'(,])(?!mailto:|jdbc:)([\w.-]++:)[^\s"']{1,256}(?=@(?!sha\d{3}:)[\w\[(/$])"""
+    r"""(?<![^="'(,])(?!mailto:|jdbc:)((?://)?[\w.-]++:)[^\s"']{1,256}(?=@(?!sha\d{3}:)[\w\[(/$])"""
     r"""|(?<=:)((?:thin|oci):[\w.-]++/)[^\s']{1,256}(?=@)"""
 )
 #: The rules of a Redis user, up to a ``>password``: in an ACL file, after ``--user`` or ``ACL SETUSER``.
@@ -191,6 +214,7 @@ _BY_FORMAT = (
     lazy_pattern(
         r"()(?:\$\$?(?:apr1|2[abxy]|argon2(?:id|i|d))\$|(?<=:)\$[156y]\$|\{S?SHA\})[\w$./+=]{16,}+"
     ),  # password hashes
+    lazy_pattern(r"""((?<![^\s,="'])user(?:name)?=[\w./\\@-]++%)(?!\*{3})[^\s,"']++"""),  # CIFS: user%password
     lazy_pattern(r"(\bBearer )[\w.~+/=-]++"),
     lazy_pattern(r"(\b(?:sqlplus|expdp|impdp) ++(?:-\w++ ++){0,4}[\w.-]++/)[^\s@']++"),
     lazy_pattern(r"""((?<![^\s"'=])pass:)[^\s"']++"""),
@@ -231,19 +255,40 @@ def redacted_text(text: str, *, is_argument: bool = False) -> str:
     """
     if not text or _PLAIN.fullmatch(text):
         return text
-    for pattern in _BY_FORMAT:
-        text = pattern.sub(rf"\1{HIDDEN}", text)
-    if "@" in text:
-        text = _WORD_WITH_AT.sub(_without_login, text)
+    text = _without_formats(text)
     text = _hidden(text, _positional_spans(text))
     return _hidden(text, _secret_spans(text, is_argument))
+
+
+def redacted_error(text: str) -> str:
+    """Replaces the secrets that an error message quotes, such as mount options and URLs, with ``***``.
+
+    Unlike ``redacted_text``, it never takes a word of the message for a value, as in ``get api_key: no such volume``
+    or ``expected KEY=VALUE``. So code can still match the result.
+    """
+    text = _without_formats(text)
+    spans = _secret_spans(text, is_argument=False) if "=" in text else ()
+    assigned = (span for span in spans if text.endswith(("=", "='", '="', '=\\"'), 0, span[0]))
+    return _hidden(text, (span for span in assigned if not text.startswith(("VALUE", "value"), span[0])))
+
+
+def _without_formats(text: str) -> str:
+    """Hides the secrets that their own format gives away, whatever their name."""
+    text = _MOUNT_DATA.sub(lambda options: _without_mount_passwords(options[0]), text)
+    for pattern in _BY_FORMAT:
+        text = pattern.sub(rf"\1{HIDDEN}", text)
+    return _WORD_WITH_AT.sub(_without_login, text) if "@" in text else text
+
+
+def _without_mount_passwords(options: str) -> str:
+    return _MOUNT_PASSWORD.sub(rf"\1{HIDDEN}", options)
 
 
 def redacted_value(name: str, value: str) -> str:
     """Redacts the value of a variable, label or option. The entire value is hidden if ``name`` indicates a secret."""
     if value and is_secret_name(name) and not _SECRETS_FOLDER.fullmatch(value):
         return HIDDEN
-    return redacted_text(value, is_argument=True)
+    return redacted_text(_without_mount_passwords(value) if name == "o" else value, is_argument=True)
 
 
 def redacted_argument(word: str) -> str:
@@ -255,7 +300,7 @@ def redacted_argument(word: str) -> str:
     option = _OPTION_WITH_EQUALS.match(word)
     for start in (0, option.end()) if option else (0,):
         name, equals, value = word[start:].partition("=")
-        if equals and is_secret_name(name) and not re.search(r"""[\s,"'?@<>]""", name):
+        if equals and (name == "o" or is_secret_name(name)) and not re.search(r"""[\s,"'?@<>]""", name):
             return f"{word[:start]}{name}={redacted_value(name, value)}"
     return redacted_text(word, is_argument=True)
 
@@ -376,7 +421,7 @@ def _secret_spans(text: str, is_argument: bool) -> Iterator[tuple[int, int]]:
         start, end = _value_of(name, options, first_word is not None and position < first_word.end())
         if start < end:
             position = end
-            if text[start:end].rstrip(".") != HIDDEN and not _SECRETS_FOLDER.fullmatch(text, start, end):
+            if text[start:end].rstrip(".:") != HIDDEN and not _SECRETS_FOLDER.fullmatch(text, start, end):
                 yield start, end
         before = text[max(name.start() - 8, 0) : name.start()]
         options.note(f"/{name[0]}" if before.endswith("/") else name[0], before.rstrip(" ").endswith(_SEPARATORS))
@@ -489,20 +534,33 @@ def _value_at(text: str, start: int) -> tuple[int, int]:
 
 
 def _without_login(word: re.Match[str]) -> str:
-    """Redacts the password in a URL or other word of the form ``user:password@host``.
-
-    A password may itself contain ``/`` and ``@``, so it extends to the last ``@``.
-    """
+    """Redacts the password or token in a URL or other word of the form ``user:password@host``."""
     parts = word[0].split("://")
-    for index, part in enumerate(parts[1:], 1):
-        login, at, host = part.partition("@sha256:")[0].rpartition("@")
-        user = _USER.match(login)
-        if user:
-            parts[index] = f"{user[0]}{HIDDEN}{part[len(login) :]}"
-        elif at and host and "/" not in login and parts[index - 1].endswith(("http", "https")):  # a token as the user
-            parts[index] = f"{HIDDEN}{part[len(login) :]}"
+    schemes = [scheme[0] if (scheme := _URL_SCHEME.search(part[-32:])) else "" for part in parts]
+    parts[1:] = map(_without_user_part, parts[1:], schemes)
     parts[0] = _BARE_LOGIN.sub(rf"\1\2{HIDDEN}", parts[0])
     return "://".join(parts)
+
+
+def _without_user_part(rest: str, scheme: str) -> str:
+    """Redacts what follows a URL's ``://``. A password may contain ``/`` and ``@``, so it ends at the last ``@``."""
+    login, at, _ = rest.partition("@sha256:")[0].rpartition("@")
+    names_account = "http" not in scheme.lower() and any(map(_ACCOUNT_SCHEME.fullmatch, scheme.split("+")))
+    if user := _USER.match(login):
+        stands_alone = login[user.end() :] in _NO_PASSWORD and user[0] != ":" and not names_account
+        shown = f"{HIDDEN}:" if stands_alone or _is_token(user[0]) else user[0]
+        return f"{shown}{HIDDEN}{rest[len(login) :]}"
+    authority = login.partition("/")[0]
+    if authority != login and "@" in authority:  # the last ``@`` is in the path
+        login = authority.rpartition("@")[0]
+    elif authority != login:  # a host and a path, unless it is a token in Base64
+        return f"{HIDDEN}{rest[len(login) :]}" if "." not in login and _is_token(authority) else rest
+    is_secret = at and login and (_is_token(login) or not names_account)
+    return f"{HIDDEN}{rest[len(login) :]}" if is_secret else rest
+
+
+def _is_token(user: str) -> bool:
+    return bool(_TOKEN_PREFIX.match(user) or _RANDOM.search(user))
 
 
 def line_redactor() -> Callable[[str], str]:

@@ -240,7 +240,9 @@ def test_an_argument_is_hidden_as_a_whole() -> None:
     assert redacted_arguments(words) == ["/bin/mysql", "-p***", "--password", "***", "--tls-auth", "--port", "1"]
 
 
-@pytest.mark.parametrize("text", ["app --password 'a b'", 'app -Dpassword="a"', "mysql -pa", "pg://u:a/b@h"])
+@pytest.mark.parametrize(
+    "text", ["app --password 'a b'", 'app -Dpassword="a"', "mysql -pa", "pg://u:a/b@h", "git://ghp_a@h"]
+)
 def test_a_redacted_draft_is_not_sent_with_its_stars(text: str) -> None:
     assert has_redacted_secret(without_secret(text, None), None)
     assert not has_redacted_secret(text, None)
@@ -280,6 +282,7 @@ def test_long_input_takes_linear_time() -> None:
     # GIVEN long runs of each piece that a pattern looks for, and of random mixtures
     pieces = ["ab12", "a.", "a:", "://", "a://b:", "@", "=a:", "key=", "key=x'", "'key=", '"key":[', "key ", " ", "\\"]
     pieces += ["--key ", '"', "key:", "a-key: ", "\n", "SWMTKN", "-----BEGIN ", ",a", "'key='", "-key'", "a_"]
+    pieces += [", data: ", ", data: pass=a: bb", ",pass=", "user=a", ",user=a%", "a://aB", "+", "a://a@/"]
     pieces += ["service create ", "service create -e ", "A", "aB", "docker login -p", " '-e=key=", " 'a,key=b "]
     pieces += [
         "<key>",
