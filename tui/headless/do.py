@@ -232,8 +232,9 @@ _FIELDS = {
     "outcome": (
         "Exit code 0: `done` (converged) or `taken` (accepted, with `-d`). 1: `refused` (by the engine), `conflict` "
         "(someone else changed it first) or `failing` (applied, but not converged; Swarm may keep retrying). 3: "
-        "`unknown` (no response, or `stop` with a task on a node that is down). `error` if nothing was sent: 1 after a "
-        "failed validation or journal write, 2 if invalid or not confirmed"
+        "`unknown` (no response, `stop` with a task on a node that is down, or `update-images` with some images "
+        "unchecked). `error` if nothing was sent: 1 after a failed validation or journal write, 2 if invalid or not "
+        "confirmed"
     ),
     "text": "The outcome or error as a sentence",
     "ids": "Of the created objects",

@@ -131,6 +131,7 @@ async def update_images(request: StackImageUpdate, recorder: Recorder, env: Comm
         if names or len(failures) == len(manifests):
             raise BackendError(f"The registry could not be queried for {listing(failures)}: {reason}.")
         recorder.warnings.append(f"{tag} is not updated, because its registry could not be queried: {reason}.")
+    recorder.unverified += [name for name, tag in tags.items() if tag in failures]
     private, sends_login = list[str](), request.options.flag("with-registry-auth")
     for name, tag in tags.items():
         service, manifest = state.services[name], as_object(manifests[tag])

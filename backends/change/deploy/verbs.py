@@ -52,6 +52,8 @@ def _text(request: SingleTargetRequest, index: int) -> str:
 def _done(request: SingleTargetRequest, compiled: Compiled) -> str:
     if not compiled.writes and (doubt := plan.image_doubt(compiled)):
         return f"is unchanged; {doubt}"
+    if isinstance(request, StackImageUpdate) and compiled.unverified:
+        return f"updated in part ({plan.image_doubt(compiled)})"
     return _text(request, 1 if compiled.writes else 2)
 
 

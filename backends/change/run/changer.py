@@ -48,7 +48,7 @@ from backends.change.run.overwritten import OverwriteCheck
 from backends.change.run.procedure import ProcedureRun, ProcedureVerb
 from backends.change.run.progress import pull
 from backends.change.run.recording import WriteRecorder, record_of
-from backends.change.run.report import ChangeResult, target_noun
+from backends.change.run.report import ChangeResult, target_noun, with_unchecked_images
 from backends.change.run.send import recheck, send, with_outcome
 from backends.change.run.stack_run import (
     StackRun,
@@ -525,6 +525,7 @@ class Changer:
         if result.status in (ChangeStatus.DONE, ChangeStatus.FAILING) and goals:
             await record_result(self.engine, outcome, succeeded=result.ok)
         final = await with_left_data(await with_causes(result, self.cluster), prepared, goals, self.cluster)
+        final = with_unchecked_images(final, prepared.compiled)
         if final.message != result.message:
             self._close(prepared, final)
         return final

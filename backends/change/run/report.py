@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from backends.change.deploy.requests import StackStop
+from backends.change.deploy.requests import StackImageUpdate, StackStop
 from backends.change.request import Request
 from backends.change.run.journal import ChangeStatus
 from backends.change.run.outcome import Outcome, OutcomeState
@@ -139,6 +139,22 @@ def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Conver
     # A stop leaves global services with no eligible node on purpose.
     notes = [] if isinstance(compiled.request, StackStop) else [status.note for status in statuses]
     return ChangeResult(ChangeStatus.DONE, f"{name} {done_text(compiled)}{took}", outcome, seconds).with_caveats(*notes)
+
+
+def is_inconclusive(compiled: Compiled) -> bool:
+    """Returns whether a command exists to compare images with their registries, and could not compare them all.
+
+    A deploy has done its job without a registry, as with docker, so its message only names the doubt.
+    """
+    return isinstance(compiled.request, StackImageUpdate) and bool(compiled.unverified)
+
+
+def with_unchecked_images(result: ChangeResult, compiled: Compiled) -> ChangeResult:
+    """Turns the success of an inconclusive command into an unknown result."""
+    if not (result.ok and is_inconclusive(compiled)):
+        return result
+    message = result.message if compiled.writes else f"{listing(compiled.request.subjects)} {done_text(compiled)}"
+    return replace(result, status=ChangeStatus.UNKNOWN, message=f"{message}. A newer image may exist.")
 
 
 def _with_rollback_hint(hint: str, compiled: Compiled, outcome: Outcome) -> str:

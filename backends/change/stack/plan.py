@@ -113,10 +113,10 @@ def deployed(request: StackDeploy, compiled: Compiled) -> str:
     if compiled.superseded and not compiled.writes:
         return f"is unchanged: it keeps the {listing(compiled.superseded)}, which another stack has rotated"
     if not compiled.ignored:
+        if compiled.writes and compiled.outdated:
+            return f"deployed (except for the image of {listing(compiled.outdated)})"
         if compiled.writes:
-            return (
-                f"deployed (except for the image of {listing(compiled.outdated)})" if compiled.outdated else "deployed"
-            )
+            return f"deployed ({image_doubt(compiled)})" if compiled.unverified else "deployed"
         if doubt := image_doubt(compiled):
             return f"has the file's settings, but {doubt}; nothing changes"
         return "already matches the file; nothing changes"

@@ -135,6 +135,10 @@ class UpdateImagesCommand(WithPin, StackCommand):
     name = "update-images"
     summary = "update a stack's services to their tags' newest digests"
     usage = ("STACK [SERVICE ...]",)
+    notes = (
+        "If only some images can be checked, updates those and exits with 3. If none can, or that of a named service "
+        "cannot, changes nothing and exits with 1."
+    )
 
 
 class ComposeCommand(SwarmCommand):

@@ -34,7 +34,7 @@ from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import written_fields
 from backends.change.run.procedure import NodesNeeded, RootNeeded, offering
 from backends.change.run.recovery import Recovery, prepare_recovery
-from backends.change.run.report import ChangeResult, target_noun
+from backends.change.run.report import ChangeResult, is_inconclusive, target_noun
 from backends.change.run.watch import Goal, interest_for, is_watched
 from backends.change.service.requests import is_rollback
 from backends.change.stack.requests import StackDeploy
@@ -287,6 +287,8 @@ class ChangeFlow:
             self._refused(format_error(plan.errors[0]), change, plan.errors[0].flag)
         elif batch.whole.changes or change.on.done is not None or _has_deploy_notes(plan):
             return batch
+        elif is_inconclusive(batch.whole.compiled):
+            return batch  # nothing is sent, but the result is reported and recorded
         elif batch.whole.compiled.unchanged and is_watched(change.request):
             return batch  # nothing is sent, but its services may be failing
         elif verb_of(change.request).fetch_output is None:

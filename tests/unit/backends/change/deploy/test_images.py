@@ -312,3 +312,39 @@ async def test_a_missing_credential_helper_is_named(scene):
     scene.write(A)
     (refusal,) = await scene.plan("stack deploy -c compose.yaml --with-registry-auth")
     assert ("docker-credential-gone" in refusal.message, "credsStore" in refusal.suggestion) == (True, True)
+
+
+@needs_compose
+@pytest.mark.parametrize("flags", ["", "--detach"])
+async def test_an_image_update_is_unknown_if_a_registry_was_not_asked(scene, monkeypatch, flags):
+    # GIVEN two services without digests, of which one has a registry that is down
+    services = {"a": {"image": A}, "b": {"image": B}}
+    (scene.shop.folder / "compose.yaml").write_text(json.dumps({"version": "3.8", "services": services}))
+    assert (await scene.shop.apply(await scene.plan(f"{DEPLOY} --resolve-image never --skip-checks"))).ok
+    engine_type = type(scene.shop.harness.cluster.engine)
+    real = engine_type.call
+
+    async def call(engine, method, path, **more):
+        if path.startswith("/distribution/b.test"):
+            raise DOWN
+        return await real(engine, method, path, **more)
+
+    monkeypatch.setattr(engine_type, "call", call)
+    # WHEN the other is updated, and when nothing is left to update
+    for text in ("updated in part", "is unchanged"):
+        result = await scene.shop.apply(await scene.plan(f"dnet-tui update-images {flags} s"))
+        # THEN neither the result nor the journal says "done"
+        entry = scene.shop.harness.changer.journal.tail()[-1]
+        assert (result.status, entry.outcome, entry.detail) == ("unknown", "unknown", result.message)
+        assert (text in result.message, "background" in result.message) == (True, False)
+        assert "the image of s_b was not checked" in result.message
+        assert "@" in image_of(scene.shop.harness.spec("s_a"))
+
+
+@needs_compose
+async def test_a_deploy_that_keeps_a_digest_says_that_it_is_unchecked(scene):
+    await scene.start(A)
+    scene.failure = DOWN
+    scene.write(A, MODE="new")
+    result = await scene.shop.apply(await scene.plan())
+    assert (result.ok, "the image of s_web was not checked" in result.message) == (True, True)
