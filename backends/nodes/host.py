@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import re
 import shlex
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Iterable
 from dataclasses import dataclass
 
 from backends.nodes.probe.probes import NodeProbePool, PrivilegeMethod
@@ -17,6 +18,8 @@ from backends.util.errors import BackendError, Disconnected, TimedOut
 
 #: Seconds for a short request, and the longest line of output in bytes.
 _TIMEOUT, _MAX_LINE = 45.0, 4096
+#: A kernel's release: ``6.12.43`` and ``+deb13`` order it among those of the flavour ``-cloud-amd64``.
+_RELEASE = re.compile(r"(?P<version>\d+(?:[.-]\d+)+)(?P<build>.*?)(?P<flavour>-[a-z].*|\+(?:debug|rt|\d+k).*|)")
 _REBOOT = "if [ -d /run/systemd/system ]; then systemctl reboot; else reboot; fi"
 #: Gives up after four minutes, if the node has not been drained by then.
 _REBOOT_WHEN_EMPTY = f"""end=$(($(date +%s) + 240))
@@ -48,8 +51,15 @@ END
   fi
   n=0; until [ -s $d/pid ] || [ $((n += 1)) -gt 200 ]; do sleep 0.1; done
 }}
+kernels_since_boot() {{
+  booted=$(sed -n 's/^btime //p' /proc/stat)
+  for file in /boot/vmlinu[xz]-*; do
+    [ -s "$file" ] && [ "$(stat -c %Z "$file")" -ge "$booted" ] && printf '%s ' "${{file#/boot/vmlinu?-}}"
+  done 2>/dev/null
+}}
 case $1 in
 facts)
+  echo "kernel=$(uname -r)"; echo "installed=$(kernels_since_boot)"
   echo "name=$(uname -n)"; echo "boot=$(cat /proc/sys/kernel/random/boot_id)"
   {{ [ -d /run/systemd/system ] || command -v reboot; }} >/dev/null && echo can_reboot=
   command -v docker >/dev/null && echo docker=
@@ -91,11 +101,12 @@ class Host:
         values = await self._values("facts", job)
         if not values.get("boot"):
             raise Disconnected("The node did not report its boot ID.")
+        has_new_kernel = has_newer_kernel(values.get("kernel", ""), values.get("installed", "").split())
         return HostStatus(
             name=values.get("name", ""),
             boot_id=values["boot"],
             can_reboot="can_reboot" in values,
-            needs_reboot="required" in values,
+            needs_reboot="required" in values or has_new_kernel,
             has_docker="docker" in values,
             has_job="job" in values,
             is_running="running" in values,
@@ -144,6 +155,21 @@ class Host:
                     yield _text(line)
         if rest:
             yield _text(rest)
+
+
+def has_newer_kernel(running: str, installed: Iterable[str]) -> bool:
+    """Compares releases of the same flavour. Names without a version, such as a rescue image's, never count.
+
+    Pass only those installed since the last boot: a kernel that the host has passed over is no reason to reboot.
+    """
+    if (current := _RELEASE.fullmatch(running)) is None:
+        return False
+    releases = filter(None, map(_RELEASE.fullmatch, installed))
+    return any(each["flavour"] == current["flavour"] and _rank(each) > _rank(current) for each in releases)
+
+
+def _rank(release: re.Match[str]) -> list[list[int]]:
+    return [[int(number) for number in re.findall(r"\d+", release[part])] for part in ("version", "build")]
 
 
 def _text(line: bytes) -> str:

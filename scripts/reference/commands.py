@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import textwrap
 from collections.abc import Iterator
 
 from scripts.reference import table
@@ -46,7 +47,9 @@ def _parts() -> Iterator[str]:
         for command in commands:
             own = [row for row in map(_row, command.options()) if row not in shared]
             alike = [name for name, other in COMMANDS.items() if other.exit_codes is command.exit_codes]
-            details = [f"    {line.strip()}" if line[0] == " " else _text(line) for line in command.notes.splitlines()]
+            # An example goes on in the lines that are indented further.
+            blocks = re.split(r"\n(?! {3})", command.notes) if command.notes else []
+            details = [textwrap.indent(block, "  ") if block[0] == " " else _text(block) for block in blocks]
             details += [table(("Option", "Effect"), own)] if own else []
             if command.name == alike[0] and command.exit_codes is not SwarmCommand.exit_codes:
                 details.append(f"Exit codes{f', also of {_users(alike[1:])}' if alike[1:] else ''}: {_codes(command)}.")
