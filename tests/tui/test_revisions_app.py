@@ -6,7 +6,7 @@ import copy
 from backends.change.diagnostic import error
 from backends.demo.make.storage import add_config
 from backends.model import LOCK_LABEL, STOPPED_LABEL
-from backends.util.errors import BackendError
+from backends.util.errors import BackendError, TimedOut
 from tests.tui.stage import screen_text
 from tests.tui.test_changing_app import stage
 from tui.actions.changing import request_of
@@ -123,6 +123,17 @@ async def test_marked_images_are_updated():
         await s.see("2 with a newer digest")
         assert image_of(s, "shop_redis") != redis
         assert image_of(s, "shop_api") == api
+
+
+async def test_an_image_update_without_changes_reports_what_was_not_checked(monkeypatch):
+    async def look_up(recorder, image, headers):
+        if "redis" in image:
+            recorder.unresolved[image] = TimedOut("No response.")
+
+    monkeypatch.setattr("backends.change.deploy.operate.look_up", look_up)
+    async with stage("stacks") as s:
+        await s.pilot.press(*":dnet-tui update-images shop", "enter")
+        await s.see("shop_redis was not checked")
 
 
 async def test_a_stack_is_stopped_and_started():
