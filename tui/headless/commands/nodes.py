@@ -50,9 +50,9 @@ class MaintainCommand(WithHelper, NodeCommand):
         "Drains each node, runs the command, reboots it, activates it and tests its overlay networks. Workers go first "
         "and the leader last. Stops at the first new problem. Exits with 3 when it reboots its own machine; then run "
         "dnet-tui recover finish. On Debian and Ubuntu:\n"
-        "  dnet-tui maintain --all --reboot-if-required --run '\n"
-        "    apt-get update -eany || { sleep 60; apt-get update -eany; } &&\n"
+        "  dnet-tui maintain --all --reboot-if-required --run \\\n"
+        '    "apt-get update -eany || { sleep 60; apt-get update -eany; } && \\\n'
         "    apt-get -y --with-new-pkgs -o DPkg::Lock::Timeout=600 \\\n"
         "      -o Dpkg::Options::=--force-confdef \\\n"
-        "      -o Dpkg::Options::=--force-confold upgrade'"
+        '      -o Dpkg::Options::=--force-confold upgrade"'
     )
