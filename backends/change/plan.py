@@ -29,6 +29,7 @@ from backends.change.service.aliases import unregistered_aliases
 from backends.change.service.check import checked_service
 from backends.change.service.logins import with_matching_logins
 from backends.change.service.missing_placement import with_placements
+from backends.change.service.port_changes import with_effective_ports
 from backends.change.service.requests import ServiceUpdate
 from backends.change.stack.holding import refuse_if_held
 from backends.change.stack.requests import StackDeploy
@@ -40,6 +41,7 @@ from backends.model.api import Json
 from backends.model.base import CONFINED_LABEL, HELD_LABEL
 from backends.model.ip_routes import SubnetRoute
 from backends.model.spec import Spec, as_object
+from backends.state.data.advice import advised_pin
 from backends.util.quoting import command_line
 from backends.util.redaction import HIDDEN, NO_SECRETS, masked, secrets_of
 
@@ -302,7 +304,7 @@ async def plan_of(
     ``compiled`` holds the command's API calls. The engine is queried to predict what those calls would do. Raises
     ``BackendError`` if a query fails.
     """
-    compiled = await with_placements(compiled, inspector)
+    compiled = await with_placements(await with_effective_ports(compiled, inspector), inspector)
     compiled = await with_kept_volumes(await predicted(compiled, inspector), inspector)
     return preview(compiled.request, inspector.snapshot, compiled, env=env, undo=undo)
 
@@ -361,6 +363,8 @@ def preview(
         # This describes the behavior of ``run/send.py``.
         facts.append(("on error", "if one is rejected, the others are still applied"))
     facts += [("pin", text) for text in pin_notes(compiled.pins if compiled is not None else ())]
+    freed = sorted({effect.service for effect in effects if effect.action is Action.FLOAT and effect.node})
+    facts += [("pin", advised_pin(name)) for name in freed if not request.can_pin]
     if undo_command or undo.note:
         how = "; ".join(filter(None, (undo_command, undo.note)))
         facts.append(("undo", how))

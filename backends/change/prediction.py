@@ -78,7 +78,7 @@ class _Predictor:
     def __init__(self, compiled: Compiled, inspector: Inspector) -> None:
         self._inspector, self._snapshot = inspector, inspector.snapshot
         self._request, self._steps = compiled.request, compiled.steps
-        self._loopback = compiled.loopback
+        self._loopback, self._is_stack = compiled.loopback, compiled.stack is not None
         self._before = {target.id: as_object(target.before) for target in compiled.targets}
         self._node = self._snapshot.node_name(self._snapshot.node_id)
         self._services = {service.name: service for service in self._snapshot.services.values()}
@@ -113,14 +113,14 @@ class _Predictor:
     async def add_data_hazards(self, steps: list[list[PredictedEffect]]) -> None:
         """Adds each hazard to the first API call that concerns its service, or else to the last that has any effect."""
         effects = [effect for step in steps for effect in step]
-        if not any(effect.kind in ("service", "task") for effect in effects):
+        if not any(effect.kind in ("service", "task", "node") for effect in effects):
             return
         gone = {e.id for e in effects if (e.action, e.kind) == (Action.REMOVE, "node")}
         gone |= {self._snapshot.node_id for e in effects if e.action is Action.LEAVE}
         nodes = {id: changed(n, availability="drain") if id in gone else n for id, n in self._snapshot.nodes.items()}
         after = replace(self._snapshot, nodes=nodes, services={each.id: each for each in self._services.values()})
         by_service = {e.owner or e.name: step for step in steps[::-1] for e in step if e.kind in ("service", "task")}
-        for hazard in await gather.of_services(effects, after, self._inspector):
+        for hazard in await gather.of_services(effects, after, self._inspector, awaits_stops=self._is_stack):
             (by_service.get(hazard.service) or next(filter(None, steps[::-1]))).append(hazard)
 
     async def _effects(self, step: ApiCall) -> list[PredictedEffect]:
@@ -198,7 +198,7 @@ class _Predictor:
             return [PredictedEffect(Action.REMOVE, "service", old.name, old.id), *tasks.removed(old, snapshot)]
         before, rollback = self._before.get(name, {}), params.get("rollback") == "previous"
         old = old or checked_service(before, name).service
-        update = await self._spec_update(name, before, body, rollback=rollback)
+        update = await spec_update(self._inspector, name, before, body, rollback=rollback)
         update = tasks.with_other_logins(update, old, snapshot, sets_login=sets_login(step))
         before, after, previous = update.before, update.after, update.previous
         new = self._written(after, old.id)
@@ -211,24 +211,6 @@ class _Predictor:
         if restores and old.is_rolled_back:
             effects.append(PredictedEffect(Action.REVERT, "service", old.name, old.id))
         return effects
-
-    async def _spec_update(
-        self, name: str, before: Spec | None = None, after: Spec | None = None, *, rollback: bool = False
-    ) -> tasks.SpecUpdate:
-        """Collects the service and task specs needed to predict what a service update will do to its tasks."""
-        stored = await self._inspector.service(name)
-        previous = as_object(nested(stored, "PreviousSpec"))
-        before = as_object(nested(stored, "Spec")) if before is None else before
-        after = (previous or before) if rollback else before if after is None else after
-        listed = await self._inspector.tasks(name)
-        version = self._inspector.engine.api_version
-        templates = {
-            str(task.get("ID")): normalized({"TaskTemplate": task["Spec"]}, version)["TaskTemplate"]
-            for task in listed
-            if task.get("Spec")
-        }
-        before, after, previous = (normalized(spec, version) for spec in (before, after, previous))
-        return tasks.SpecUpdate(before, after, previous, templates, rollback)
 
     def _written(self, spec: Spec, id: str = "") -> Service:
         service = checked_service(spec, id or f"new-{spec.get('Name')}").service
@@ -280,7 +262,9 @@ class _Predictor:
             return list(swarm.node_removed(node, snapshot))
         after = swarm.node_after(node, body)
         self._written_nodes.add(node.id)
-        current = {each.id: await self._spec_update(each.id) for each in tasks.possibly_outdated(after, snapshot)}
+        current = {
+            each.id: await spec_update(self._inspector, each.id) for each in tasks.possibly_outdated(after, snapshot)
+        }
         self._promoted += [node] if (node.role, after.role) == ("worker", "manager") else []
         self._snapshot = replace(snapshot, nodes={**snapshot.nodes, node.id: after})
         return [
@@ -378,6 +362,25 @@ class _Predictor:
                 labels = [{"Labels": spec.get("Labels")} for spec in (self._before.get(name, {}), body)]
                 effect = replace(effect, action=Action.CHANGE, fields=changed_fields(labels[0], labels[1]))
             yield effect
+
+
+async def spec_update(
+    inspector: Inspector, name: str, before: Spec | None = None, after: Spec | None = None, *, rollback: bool = False
+) -> tasks.SpecUpdate:
+    """Collects the service and task specs needed to predict what a service update will do to its tasks."""
+    stored = await inspector.service(name)
+    previous = as_object(nested(stored, "PreviousSpec"))
+    before = as_object(nested(stored, "Spec")) if before is None else before
+    after = (previous or before) if rollback else before if after is None else after
+    listed = await inspector.tasks(name)
+    version = inspector.engine.api_version
+    templates = {
+        str(task.get("ID")): normalized({"TaskTemplate": task["Spec"]}, version)["TaskTemplate"]
+        for task in listed
+        if task.get("Spec")
+    }
+    before, after, previous = (normalized(spec, version) for spec in (before, after, previous))
+    return tasks.SpecUpdate(before, after, previous, templates, rollback)
 
 
 async def unless_in_use(effect: PredictedEffect, stacks: Collection[str], inspector: Inspector) -> PredictedEffect:

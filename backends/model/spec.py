@@ -76,3 +76,9 @@ def target_of(entry: Spec) -> str:
 def mount_path(noun: str, file: str) -> str:
     """Returns where a container sees the file of a ``Secret`` or ``Config``."""
     return posixpath.join("/run/secrets" if noun == "Secret" else "/", file)
+
+
+def forced(spec: Spec) -> Spec:
+    """Returns a service spec that replaces all tasks, as ``docker service update --force`` does."""
+    task = spec["TaskTemplate"]
+    return {**spec, "TaskTemplate": {**task, "ForceUpdate": int(task.get("ForceUpdate") or 0) + 1}}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from backends.model.base import Key, Kind, Value
-from backends.model.service import MountSpec, Resources
+from backends.model.service import MountSpec, PublishedPort, Resources
 
 #: States of a task that has ended: the terminal values of swarmkit's ``api.TaskState``.
 ENDED = frozenset({"complete", "shutdown", "failed", "rejected", "remove", "orphaned"})
@@ -61,6 +61,8 @@ class Task(Value, frozen=True, kw_only=True):
     """True if the task is ``complete``, but was found to have been stopped. Docker does not report this."""
     mounts: tuple[MountSpec, ...] = ()
     """Mounts in the task's own spec, without their volume options; empty in older recordings."""
+    host_ports: tuple[PublishedPort, ...] | None = None
+    """The host-mode ports that its container publishes; ``None`` if unknown."""
 
     @property
     def key(self) -> Key:

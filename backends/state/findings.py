@@ -93,6 +93,7 @@ def findings(snapshot: Snapshot, now: float) -> tuple[Finding, ...]:
             *_swarm_findings(snapshot, now),
             *of_services(),
             *_hold_findings(snapshot, now),
+            *_stale_port_findings(snapshot),
             *_oom_findings(snapshot, health, now),
             *_node_findings(snapshot),
             *_network_findings(snapshot, overlays),
@@ -138,13 +139,21 @@ def data_findings(s: Snapshot) -> tuple[Finding, ...]:
 def _data_findings(s: Snapshot) -> Iterator[Finding]:
     if not s.tasks:  # the first paint has none
         return
-    from backends.state.data.problems import data_problems
+    from backends.state.data.advice import advised_pin
+    from backends.state.data.freeing import loose_constraints
+    from backends.state.data.problems import data_problems, with_data
 
     for problem in data_problems(s):
         key, name, state = problem.service.key, problem.service.name, problem.state
         severity: Severity = "err" if problem.is_certain else "warn"
         hint = "choose the copy to keep" if problem.is_certain else ""
         yield Finding("data", key, name, severity, state, problem.sentence(s), "", problem.since, ("why", "open"), hint)
+    reported = {problem.service.id for problem in data_problems(s)}
+    for service in with_data(s):
+        if service.id not in reported and (constraints := loose_constraints(service, s)):
+            text = f"{listing(constraints)} allows several nodes, so it may restart without its data"
+            text += f"; to pin it, run {advised_pin(service.name)}"
+            yield Finding("data", service.key, service.name, "warn", "degraded", text, suggestions=("open",))
 
 
 def _load_findings(s: Snapshot) -> Iterator[Finding]:
@@ -391,6 +400,16 @@ def _port_findings(ports: Sequence[PublishedAt]) -> Iterator[Finding]:
         yield Finding("ports", key, p.name, "warn", "degraded", message, "", None, ("open",))
 
 
+def _stale_port_findings(s: Snapshot) -> Iterator[Finding]:
+    if not s.tasks:  # the first paint has none
+        return
+    from backends.state.stale_ports import stale_ports_text
+
+    for id in sorted({*_WITH_HOST_PORTS.ids(s, ""), *(task.service_id for task in _PUBLISHING.of(s, ""))}):
+        if (service := s.services.get(id)) and (text := stale_ports_text(service, s)):
+            yield Finding("ports", service.key, service.name, "warn", "degraded", text, suggestions=("open",))
+
+
 def _container_findings(troubled: Sequence[Container], index: Relations) -> Iterator[Finding]:
     for container in troubled:
         h = container_health(container)
@@ -412,6 +431,10 @@ def _container_problem(container: Container) -> tuple[str, ...]:
 
 _TROUBLE: Grouping[Container] = Grouping("containers", _container_problem, lambda c: (c.name, c.id))
 _SWARM_NETWORKS: Grouping[Network] = Grouping("networks", lambda n: ("",) if n.is_swarm else (), lambda n: n.id)
+_PUBLISHING: Grouping[Task] = Grouping("tasks", lambda task: ("",) if task.host_ports else (), lambda task: task.id)
+_WITH_HOST_PORTS: Grouping[Service] = Grouping(
+    "services", lambda each: ("",) if any(port.mode == "host" for port in each.ports) else (), lambda each: each.name
+)
 _SERVICES: Memo[tuple[Finding, ...]] = Memo()
 _SLOW: Memo[tuple[Finding, ...]] = Memo(stable=True)
 _LOAD: Memo[tuple[Finding, ...]] = Memo(stable=True)

@@ -111,7 +111,14 @@ async def run(connection: ConnectedCluster, args: CheckCommand) -> int:
     has_data = "data" in names and bool(with_data(initial))
     kinds |= {Kind.VOLUME} if has_data else set()
     kinds |= {Kind.CONFIG} if "replicas" in names and held_services(initial) else set()
-    if has_data or _OF_SERVICES.intersection(names) or ("networks" in names and len(initial.services) <= MAX_SERVICES):
+    has_ports = "ports" in names and bool(initial.services)
+    kinds |= {Kind.NETWORK} if has_ports else set()
+    if (
+        has_data
+        or has_ports
+        or _OF_SERVICES.intersection(names)
+        or ("networks" in names and len(initial.services) <= MAX_SERVICES)
+    ):
         kinds |= {Kind.TASK}
     cluster.watch(Interest(kinds=kinds, services=services, load=needs_metrics, all_load=True, limits_only=True))
     need = RequiredData(kinds, services=services)

@@ -21,7 +21,7 @@ from backends.change.stack_change import DependsOn
 from backends.change.steps import Lookup, Recorder
 from backends.model import Snapshot
 from backends.model.service import is_pinned
-from backends.model.spec import Spec, as_object, ensure_dict, image_of, nested, replicas
+from backends.model.spec import Spec, as_object, ensure_dict, forced, image_of, nested, replicas
 from backends.util.errors import BackendError
 from backends.util.wording import listing
 
@@ -84,10 +84,7 @@ async def restart(request: StackRestart, recorder: Recorder, env: CommandEnviron
 
 
 def _forced(spec: Spec) -> Spec:
-    if replicas(spec) == 0 or stopped(spec) is spec:
-        return spec
-    task = spec["TaskTemplate"]
-    return {**spec, "TaskTemplate": {**task, "ForceUpdate": int(task.get("ForceUpdate") or 0) + 1}}
+    return spec if replicas(spec) == 0 or stopped(spec) is spec else forced(spec)
 
 
 async def with_full_names(

@@ -30,10 +30,12 @@ class NodeUpdate(SingleTargetRequest):
 
 class NodePromote(MultiTargetRequest):
     syntax = "node promote NODE [NODE...]"
+    can_pin = True
 
 
 class NodeDemote(MultiTargetRequest):
     syntax = "node demote NODE [NODE...]"
+    can_pin = True
 
 
 class NodeRemove(MultiTargetRequest):

@@ -13,10 +13,11 @@ from backends.change.predict.data.starts import per_node_limit
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.node_queries import query_nodes
 from backends.change.predict.probes import has_bind_source
+from backends.change.predict.swarm import node_after
 from backends.change.request import Request
 from backends.change.service.check import checked_service
-from backends.change.service.pinning import constraint_for, pin_of
-from backends.change.service.requests import is_rollback
+from backends.change.service.pinning import constraint_for, names_node, pin_of
+from backends.change.service.requests import ServiceUpdate, is_rollback
 from backends.change.steps import Compiled, Pin, image_segments
 from backends.model import STACK_LABEL, Node, Service, Snapshot
 from backends.model.base import PINNED_LABEL
@@ -83,7 +84,7 @@ async def choose_pins(
             continue
         placed.setdefault(node.id, []).extend(group)
         for each in group:
-            if each.name in left_to_others or (each.constraints and _allowed(each, snapshot) == [node]):
+            if each.name in left_to_others or _is_kept_on(node, each, compiled, snapshot):
                 continue
             extra_id = "" if each.name in written else each.id
             if extra_id and (each.is_job or (each.update and each.update.state.endswith("paused"))):
@@ -93,6 +94,18 @@ async def choose_pins(
                     Pin(each.name, node.name, constraint_for(node, snapshot), bool(each.stack), extra_id)
                 )
     return choice
+
+
+def _is_kept_on(node: Node, service: Service, compiled: Compiled, snapshot: Snapshot) -> bool:
+    """Returns whether a service's constraints will allow only ``node`` after the command.
+
+    A command that does nothing but pin does not rely on a role or label, which another node may get later.
+    """
+    specs = {target.id: as_object(target.after) for target in compiled.targets if target.kind == "node"}
+    nodes = (node_after(each, specs[id]) if id in specs else each for id, each in snapshot.nodes.items())
+    only_pins = isinstance(compiled.request, ServiceUpdate) and not compiled.request.options.items
+    constraints = [text for text in service.constraints if not only_pins or (names_node(text) and "==" in text)]
+    return bool(constraints) and [each.id for each in matching_nodes(nodes, constraints)] == [node.id]
 
 
 def written_services(compiled: Compiled) -> dict[str, Service]:

@@ -28,6 +28,8 @@ def _topic(effect: PredictedEffect) -> Hashable:
         return effect.node, effect.returns_to
     if effect.action is Action.ABANDON and effect.node:
         return (effect.node, effect.note) if effect.certain else None
+    if effect.action is Action.FLOAT:
+        return bool(effect.node), effect.note
     return effect.name if effect.action is Action.REJECT else effect.note
 
 
@@ -62,6 +64,8 @@ def _sentence(group: Sequence[PredictedEffect], stop_first: str) -> str:
         case Action.SPLIT:
             users, verb = f"Replicas of {who}" if s else who, "run" if first.certain else "may run"
             return f"{users} share {data}, but {verb} on different nodes, each with its own copy."
+        case Action.FLOAT if first.node:
+            return f"{_listed(services, 8)} may then start on {nodes}, without the data in {data}."
         case Action.FLOAT if first.note:
             return f"{first.note}: {who} may later start on another node, without the data in {data}."
     return f"Nothing keeps {who} from changing nodes: what is written to {data} would stay behind."

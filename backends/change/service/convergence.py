@@ -22,6 +22,7 @@ from backends.state.placement import placement
 from backends.state.relations import relations
 from backends.state.service_health import Problem, ServiceHealth, rollback_left_open, service_health
 from backends.state.slots import created_at, stopping_tasks
+from backends.state.stale_ports import stale_ports_text
 from backends.util.wording import count_of, duration, listing, plural
 
 
@@ -300,6 +301,8 @@ class _WatchedService:
             note = f"{name} keeps its old task on paused node {names}"
         elif self.rollout == "completed" and failed and failures:
             note = f"{plural(failed, 'new task')} of {name} failed during the update: {failures[0]}"
+        elif stale := stale_ports_text(self.service, self.snapshot):
+            note = f"{name}: {stale}"
         if self.rollout == "completed" and self.watch.rolling_back:
             return self._converged(f"{name} was rolled back.", note)
         return self._converged(f"{name} converged: {plural(desired, 'task')} running.", note)

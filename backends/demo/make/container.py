@@ -211,9 +211,14 @@ def task_container(
         "PID": container["State"]["Pid"],
         "ExitCode": exit_code,
     }
-    task["Status"]["PortStatus"] = {}
+    ports = host_ports(service["Spec"])
+    task["Status"]["PortStatus"] = {"Ports": ports} if ports else {}
     world.touch("task", task["ID"])
     return container
+
+
+def host_ports(spec: Obj) -> list[Obj]:
+    return [port for port in (spec.get("EndpointSpec") or {}).get("Ports") or () if port.get("PublishMode") == "host"]
 
 
 def _mounts(container_spec: Obj) -> list[Obj]:

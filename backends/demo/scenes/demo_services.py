@@ -177,7 +177,7 @@ def _observe(world: World) -> None:
         mounts=[volume_mount("observe_grafana", "/var/lib/grafana", "observe")],
         secrets=[secret_ref(world.find("secret", "observe_grafana_admin"), "grafana_admin")],
         labels=_routed("grafana", "grafana", 3000),
-        constraints=["node.role==manager"],
+        constraints=["node.hostname==manager-3"],
     )
     add_service(world, grafana, age=20 * DAY)
     loki = spec(

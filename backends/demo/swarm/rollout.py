@@ -9,6 +9,7 @@ import copy
 
 from backends.demo.engine_json import Obj, equivalent
 from backends.demo.http import HttpError
+from backends.demo.make.container import host_ports
 from backends.demo.swarm.orchestrator import Orchestrator
 from backends.demo.swarm.placement import meets_constraints
 
@@ -36,12 +37,16 @@ class Rollouts:
         differs = not equivalent(template, service["Spec"]["TaskTemplate"]) and not (
             live and all(_only_placement_differs(task, template, self.world.nodes) for task in live)
         )
+        with_old_ports = live if host_ports(spec) != host_ports(service["Spec"]) else []
+        with_old_ports = [t for t in with_old_ports if not _only_placement_differs(t, template, self.world.nodes)]
         attributes = self.orchestrator.store_spec(service, spec)
         self.world.changed("service", service)
         self.world.emit_swarm("service", "update", service["ID"], attributes)
         self.orchestrator.sync(service)
         if differs:
             self.start(service, rollback=rollback)
+        elif with_old_ports:
+            self.start(service, rollback=rollback, pending=with_old_ports)
 
     def start(self, service: Obj, *, rollback: bool = False, pending: list[Obj] | None = None) -> None:
         """Starts a simulated rolling update, or a rollback, of a service.

@@ -19,7 +19,7 @@ from backends.state.data.advice import advised_update
 from backends.state.data.problems import data_problems
 from backends.state.evaluation import services_health
 from backends.state.exits import SCHEDULE_DELAY
-from backends.state.findings import findings
+from backends.state.findings import Finding, findings
 from backends.state.health import node_health
 from backends.state.known_causes import has_problem, service_cause
 from backends.state.relations import relations
@@ -81,7 +81,9 @@ def why_entries(snapshot: Snapshot, key: Key | None, now: float) -> list[WhyEntr
         if key.id not in snapshot.services:
             return []
         entry, data = _service(snapshot, key.id, now), _data(snapshot, key, now)
-        return data if data and entry.is_fine else [entry, *data]
+        ports = (f for f in findings(snapshot, now) if f.check == "ports" and f.key == key)
+        others = [*data, *map(_from_finding, ports)]
+        return others if others and entry.is_fine else [entry, *others]
     own = [_node(snapshot, key.id)] if key is not None and key.id in snapshot.nodes else []
     services = (id for id, each in snapshot.services.items() if key is None or own or each.stack == key.id)
     entries = [entry for id in services if not (entry := _service(snapshot, id, now)).is_fine]
@@ -92,9 +94,18 @@ def why_entries(snapshot: Snapshot, key: Key | None, now: float) -> list[WhyEntr
     for f in findings(snapshot, now):
         if f.check == "nodes":
             entries += [_node(snapshot, f.key.id)] if key is None else []
-        elif f.check not in ("replicas", "updates", "data") and key in (None, f.key):
-            entries.append(WhyEntry(f.key, f.name, f.state, f.message, True, f.error, f.check))
+        elif f.check not in ("replicas", "updates", "data") and _concerns(f, key, snapshot):
+            entries.append(_from_finding(f))
     return own + worst_first(entries + _data(snapshot, key, now))
+
+
+def _concerns(finding: Finding, key: Key | None, snapshot: Snapshot) -> bool:
+    service = snapshot.services.get(finding.key.id) if finding.check == "ports" else None
+    return key is None or key == finding.key or (service is not None and service.stack == key.id)
+
+
+def _from_finding(f: Finding) -> WhyEntry:
+    return WhyEntry(f.key, f.name, f.state, f.message, True, f.error, f.check)
 
 
 def _data(snapshot: Snapshot, key: Key | None, now: float) -> list[WhyEntry]:

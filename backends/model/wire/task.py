@@ -10,7 +10,7 @@ from functools import cache
 from msgspec import Raw, field
 from msgspec.structs import astuple
 
-from backends.model import MountSpec, Resources, Task, TaskAttachment
+from backends.model import MountSpec, PublishedPort, Resources, Task, TaskAttachment
 from backends.model.relay import RUN_LABEL
 from backends.model.task import ENDED
 from backends.model.wire import rfc3339
@@ -28,12 +28,23 @@ class _ContainerStatusWire(Wire):
     ExitCode: int = 0
 
 
+class _HostPortWire(Wire):
+    Protocol: str = "tcp"
+    TargetPort: int = 0
+    PublishedPort: int = 0
+
+
+class _PortStatusWire(Wire):
+    Ports: list[_HostPortWire] | None = None
+
+
 class _TaskStatusWire(Wire):
     Timestamp: str = ""
     State: str = "new"
     Message: str = ""
     Err: str = ""
     ContainerStatus: _ContainerStatusWire | None = None
+    PortStatus: _PortStatusWire | None = None
 
 
 class _RelayLabelWire(Wire):
@@ -156,9 +167,21 @@ def tasks(data: bytes, *, with_relays: bool = False) -> list[Task]:
                 updated=rfc3339.parse(t.UpdatedAt),
                 since=rfc3339.parse(status.Timestamp),
                 mounts=share_mounts(*map(astuple, mounts)) if mounts else (),
+                host_ports=_host_ports(status.PortStatus) if status.PortStatus else None,
             )
         )
     return result
+
+
+def _host_ports(status: _PortStatusWire) -> tuple[PublishedPort, ...]:
+    """The engine lists a port once for IPv4 and once for IPv6."""
+    if not status.Ports:
+        return ()
+    ports = (
+        PublishedPort(target=p.TargetPort, published=p.PublishedPort, protocol=p.Protocol, mode="host")
+        for p in status.Ports
+    )
+    return tuple(dict.fromkeys(ports))
 
 
 def _mounts(*fields: tuple[str, str, str, bool]) -> tuple[MountSpec, ...]:

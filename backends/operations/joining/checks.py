@@ -6,10 +6,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
-from backends.model import EngineInfo, Snapshot
+from backends.model import EngineInfo, Node, Snapshot
+from backends.model.spec import mapping
 from backends.nodes.swarm_ports import GOSSIP_PORT, MANAGER_PORT, data_path_port, manager_port
 from backends.operations.joining.machine import Facts
 from backends.operations.joining.ports import PortResults, Probe, Reachability
+from backends.state.data.advice import advised_pin
+from backends.state.data.freeing import freed
 from backends.util.errors import BackendError
 from backends.util.quoting import command_line
 from backends.util.wording import listing, plural
@@ -40,7 +43,9 @@ class Check:
     """The result of one check that runs before a machine joins the swarm, such as the check for clock skew."""
 
     id: str
-    """``ssh``, ``engine``, ``swarm``, ``name``, ``clock``, ``modules``, ``managers``, or a port: ``7946/udp``."""
+    """``ssh``, ``engine``, ``swarm``, ``name``, ``clock``, ``modules``, ``managers``, ``data``, or a port such as
+    ``7946/udp``.
+    """
     state: CheckState
     short: str = ""
     """Short text for a table cell."""
@@ -93,6 +98,7 @@ def evaluate(
         checks += [Check(id, blocked) for id in ("swarm", "name")]
     else:
         checks += [_engine(info, snapshot), _membership(info, snapshot), _name(info, snapshot)]
+        checks += _data(info, role, snapshot)
     checks.append(_clock(preflight) if preflight.facts is not None else Check("clock", blocked))
     ports = preflight.ports
     if ports is not None and info is not None and info.swarm.state not in ("", "inactive"):
@@ -307,6 +313,28 @@ def _managers(snapshot: Snapshot, other_managers: int) -> Iterator[Check]:
         f"add one more manager to make {after + 1}, or join the new node as a worker."
     )
     yield Check("managers", CheckState.WARN, f"{after}", message)
+
+
+def _data(info: EngineInfo, role: str, snapshot: Snapshot) -> Iterator[Check]:
+    node = Node(
+        id="joining",
+        hostname=info.name,
+        role=role,
+        os=info.os_type,
+        architecture=info.architecture,
+        engine_labels=mapping(info.labels),
+    )
+    if warning := new_node_warning(node, snapshot):
+        yield Check("data", CheckState.WARN, "", warning)
+
+
+def new_node_warning(node: Node, snapshot: Snapshot) -> str:
+    """Names the services that could start on a new node without their data; empty if there are none."""
+    after = replace(snapshot, nodes={**snapshot.nodes, node.id: node})
+    if not (names := sorted(service.name for service, _ in freed(snapshot, after))):
+        return ""
+    pin = advised_pin(names[0] if len(names) == 1 else "SERVICE")
+    return f"{listing(names, 8)} may then start on the new node, without the local data. To pin first, run {pin}"
 
 
 def worst(checks: Sequence[Check]) -> CheckState:

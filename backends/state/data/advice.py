@@ -10,6 +10,7 @@ from backends.state.constraints import matching_nodes
 from backends.state.data.current import copies_of
 from backends.state.data.stores import stores_at_risk
 from backends.state.data.unmounts import has_stored_nothing, unmounted_stores
+from backends.state.data.writers import written_sharing
 from backends.util.quoting import command_line, join
 
 #: Runs a docker command through its plan, with the pins that it needs.
@@ -37,9 +38,12 @@ def can_leave_data(service: Service, snapshot: Snapshot) -> bool:
 
 
 def would_overlap(service: Service, snapshot: Snapshot) -> bool:
-    """Returns whether an update starts a second writer of local data before it stops the first."""
+    """Returns whether an update starts a second writer before it stops the first."""
     is_start_first = service.update_config is not None and service.update_config.order == "start-first"
-    return is_start_first and service.running > 0 and bool(stores_at_risk(service, snapshot))
+    if not is_start_first or service.running == 0:
+        return False
+    is_sole_writer = service.replicas == 1 and written_sharing(service, snapshot) != "local"
+    return is_sole_writer or bool(stores_at_risk(service, snapshot))
 
 
 def unmounted_data(service: Service, after: Service, snapshot: Snapshot) -> list[str]:
@@ -74,6 +78,10 @@ def advised_update(name: str, service: Service | None, snapshot: Snapshot, *flag
     if service is None:
         return line
     return guarded(line, needs_plan=can_leave_data(service, snapshot), stops_first=would_overlap(service, snapshot))
+
+
+def advised_pin(name: str) -> str:
+    return WITH_PLAN + command_line("docker service update", name)
 
 
 def move_advice(service: Service) -> str:

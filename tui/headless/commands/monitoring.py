@@ -55,8 +55,9 @@ class CheckCommand(WithJson):
     notes = (
         "By default, all checks run: replicas (missing; critical if none runs), updates (paused), nodes (down), "
         "quorum (lost, or unreachable managers), certificate (root CA expires within 30 days), networks (few free "
-        "addresses), ports (conflicts), health (unhealthy, restarting or dead containers), disk (under 10 % free), "
-        "load (at CPU or memory limit, OOM kills), data (left behind on another node, or split).\n"
+        "addresses), ports (conflicts, or a task on old host ports), health (unhealthy, restarting or dead "
+        "containers), disk (under 10 % free), load (at CPU or memory limit, OOM kills), data (left behind on another "
+        "node, split, or no longer kept on one node by its constraint).\n"
         "Unreachable nodes are listed after 'not checked:'. They turn OK into UNKNOWN only if you name health, disk "
         "or load."
     )

@@ -10,11 +10,13 @@ from backends.change.effects import Action, PredictedEffect
 from backends.change.predict.data.hazards import (
     Hazards,
     Paths,
+    forgotten,
     is_stopping,
     missing_shares,
     rejections,
+    second_writers,
     unmounted,
-    unpinned,
+    widened,
 )
 from backends.change.predict.data.starts import Start, starts_of
 from backends.change.predict.inspector import Inspector
@@ -25,18 +27,24 @@ from backends.change.predict.volumes import mounts_of
 from backends.change.steps import segment
 from backends.model import MountSpec, Snapshot
 from backends.model.spec import Spec, as_object, nested
+from backends.state.data.freeing import freed
 from backends.state.data.mounts import named_mounts, store_name
 from backends.state.data.stores import store
+from backends.state.relations import relations
 
 
 async def of_services(
-    effects: Sequence[PredictedEffect], after: Snapshot, inspector: Inspector
+    effects: Sequence[PredictedEffect], after: Snapshot, inspector: Inspector, *, awaits_stops: bool
 ) -> list[PredictedEffect]:
-    """``after`` has the services and nodes as the command with the ``effects`` leaves them. Raises ``BackendError``."""
+    """``after`` has the services and nodes as the command with the ``effects`` leaves them.
+
+    ``awaits_stops`` says that it first waits for the last tasks of stopped services. Raises ``BackendError``.
+    """
     starts, known = _starts(effects, after), inspector.snapshot.services
     updates = [(known[id], new) for id, new in after.services.items() if known.get(id, new) is not new]
     remounted = [(old, new) for old, new in updates if old.mounts != new.mounts]
     leaving = [old for old, new in updates if old.mounts != new.mounts or is_stopping(old, new, after)]
+    leaving += [service for service, _ in freed(inspector.snapshot, after)]
     users: dict[str, list[tuple[Start, MountSpec]]] = {}
     for start in starts:
         for name, mount in start.stores(after):
@@ -48,13 +56,18 @@ async def of_services(
         stay = not leaving and all(start.nodes == {start.origin} or (is_local and start.origin) for start in starts)
         await inspector.read_stores(names, {start.origin for start in starts} if stay else after.nodes)
     paths, before, ended = await _paths(starts, inspector), inspector.snapshot, _ended(effects)
-    after = replace(before, services=after.services)
+    stopped = [old for old, _ in updates if awaits_stops and old.replicas == 0]
+    awaited = {task.id for old in stopped for task in relations(before).tasks_of(old.id)}
     hazards = [effect for start in starts for effect in rejections(start, paths, before)]
+    hazards += widened(before, after)
+    after = replace(before, services=after.services)
     for name in sorted(names & users.keys()):
         if (data := store(after, name)).at_risk:
-            hazards += Hazards(data, before, ended, paths).of_tasks(users[name])
+            hazards += Hazards(data, before, ended | awaited, paths).of_tasks(users[name])
+        elif data.sharing == "shared":
+            hazards += second_writers(data, users[name], before, awaited)
         hazards += missing_shares(data, users[name], before)
-    hazards += [effect for pair in updates for effect in unpinned(*pair, before)]
+    hazards += [effect for pair in updates for effect in forgotten(*pair, before)]
     hazards += [effect for pair in remounted for effect in unmounted(*pair, before)]
     return [*dict.fromkeys(hazards)]
 

@@ -11,6 +11,7 @@ from backends.model import Kind, MountSpec, Service, Snapshot
 from backends.model.base import HELD_LABEL
 from backends.state.constraints import matching_nodes
 from backends.state.data.current import possible_homes
+from backends.state.data.freeing import freed
 from backends.state.data.mounts import named_mounts
 from backends.state.data.stores import DataStore, is_pinned_to, local_data
 from backends.state.data.unmounts import full_source, has_stored_nothing, unmounted_stores
@@ -20,6 +21,7 @@ from backends.util.wording import listing
 
 #: Whether a host path exists, by node ID and path. Absent or ``None`` if unknown.
 Paths = Mapping[tuple[str, str], bool | None]
+_START_FIRST = "start-first runs the old and the new task together"
 
 
 class Hazards:
@@ -137,9 +139,7 @@ class Hazards:
         effect = replace(effect, certain=len(nodes) == 1 and starts[0].certain, advisory=True)
         writing = {use.key.id for use in self._uses if use.writes and use.running}
         if any(start.beside and start.beside.id in writing and start.origin in start.nodes for start in starts):
-            yield replace(
-                effect, rollout=service.update_config, note="start-first runs the old and the new task together"
-            )
+            yield replace(effect, rollout=service.update_config, note=_START_FIRST)
         near = [use for use in self._staying if use.writes and use.node_id in nodes]
         own = [use for use in near if use.service_id == service.id]
         may_meet = not (service.mode.is_global or service.is_job) and per_node_limit(service) != 1
@@ -214,13 +214,26 @@ def is_stopping(old: Service, new: Service, snapshot: Snapshot) -> bool:
     return bool(old.replicas) and new.replicas == 0 and HELD_LABEL not in new.labels and _can_roam(new, snapshot)
 
 
-def unpinned(old: Service, new: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
-    """Predicts that later tasks can leave their data: constraints get looser, or scaling to 0 deletes the history."""
-    stops = is_stopping(old, new, snapshot)
-    if new.mounts and _can_roam(new, snapshot) and (stops or not _can_roam(old, snapshot)):
-        for mount in local_data(new, snapshot):
-            effect = PredictedEffect(Action.FLOAT, mount.type, mount.source, owner=new.name, path=mount.target)
-            yield replace(effect, certain=False, note="Swarm forgets where a stopped service ran" * stops)
+def forgotten(old: Service, new: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    """Predicts that later tasks can leave their data, because scaling to 0 deletes the history."""
+    if is_stopping(old, new, snapshot):
+        yield from (replace(each, note="Swarm forgets where a stopped service ran") for each in _floats(new, snapshot))
+
+
+def widened(before: Snapshot, after: Snapshot) -> Iterator[PredictedEffect]:
+    """Predicts that later tasks can leave their data. A node is named if its change is the cause."""
+    for service, nodes in freed(before, after):
+        old = before.services[service.id]
+        if not is_stopping(old, service, before):
+            names = [node.name for node in nodes] if old.constraints == service.constraints else [""]
+            yield from (replace(effect, node=name) for effect in _floats(service, before) for name in names)
+
+
+def _floats(service: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
+    for mount in local_data(service, snapshot):
+        yield PredictedEffect(
+            Action.FLOAT, mount.type, mount.source, owner=service.name, path=mount.target, certain=False
+        )
 
 
 def unmounted(old: Service, new: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:
@@ -244,6 +257,25 @@ def missing_shares(
             effect = PredictedEffect(Action.ABANDON, "volume", data.name, owner=start.service.name, path=mount.target)
             certain = start.certain and lacking == start.nodes
             yield replace(effect, certain=certain, advisory=not start.origin, note=note)
+
+
+def second_writers(
+    data: DataStore, starts: Sequence[tuple[Start, MountSpec]], snapshot: Snapshot, awaited: Collection[str]
+) -> Iterator[PredictedEffect]:
+    """Predicts that a service's only writer gets company on shared storage, on whichever node."""
+    for start, mount in starts:
+        service, old = start.service, snapshot.services.get(start.service.id)
+        if old is None or old.is_job or old.replicas not in (0, 1) or mount.read_only or data.disposable:
+            continue
+        uses = (use for copy in data.copies for use in copy.uses if use.key.id not in awaited)
+        running = [use for use in uses if use.running and use.writes and use.service_id == service.id]
+        effect = PredictedEffect(Action.OVERLAP, data.kind, data.name, owner=service.name, path=mount.target)
+        effect = replace(effect, certain=start.certain, advisory=True)
+        if running and start.beside:
+            yield replace(effect, rollout=service.update_config, note=_START_FIRST)
+        elif running and not start.origin:
+            note = "its replicas use the same files" if old.replicas else "its old task is still stopping"
+            yield replace(effect, note=note)
 
 
 def rejections(start: Start, paths: Paths, snapshot: Snapshot) -> Iterator[PredictedEffect]:

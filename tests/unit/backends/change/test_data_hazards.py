@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
+from unittest.mock import AsyncMock
 
 import pytest
 from msgspec.structs import replace as changed
@@ -334,3 +335,24 @@ def test_container_beside_a_service(node, image, expected):
 )
 def test_mounts_are_shown_in_short_syntax(mount, text):
     assert [value.after for value in changed_values(changes(spec(None), spec(mount)), {})] == [text]
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "expected"),
+    [
+        (spec(NFS), spec(NFS, replicas=2), (NONE, "db adds a second writer to data: its replicas")),
+        (spec(NFS, replicas=2), spec(NFS, replicas=3), (NONE,)),
+        (spec(NFS), spec(NFS, image="b", **START_FIRST), (STOPS, "db adds a second writer to data: start-first")),
+        (spec(NFS), spec(NFS, image="b"), (STOPS,)),
+    ],
+)
+def test_second_writer_on_shared_storage(old, new, expected):
+    Swarm("mgr w1 w2", options={"type": "nfs"}).running(old, "w1").check(new, *expected)
+
+
+def test_start_on_shared_storage_while_the_old_task_stops(monkeypatch):
+    swarm = Swarm("mgr w1 w2", options={"type": "nfs"}).running(spec(NFS, replicas=0), "w1")
+    stopping = (changed(each, desired_state="remove") for each in swarm.snapshot.tasks.values())
+    swarm.snapshot = replace(swarm.snapshot, tasks=by_id(*stopping))
+    monkeypatch.setattr(Inspector, "read_stores", AsyncMock())  # the engine of ``Swarm`` lists no tasks
+    swarm.check(spec(NFS), NONE, "db adds a second writer to data: its old task is still stopping.")

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from types import MappingProxyType
 
 from backends.model import Node
-from backends.operations.joining.checks import Check, CheckState
+from backends.operations.joining.checks import Check, CheckState, new_node_warning
 from backends.operations.joining.join_queue import JoinCandidate
 from backends.operations.joining.ports import GOSSIP_PORT, Probe, Reachability
 from tui.text.ago import duration, plural
@@ -108,6 +108,8 @@ def invitation_rows(
     }
     hints = keys(*((ctx.keys.get(f"invite.{name}", ""), label) for name, label in labels.items()))
     news = problem_rows(secrets, cells - 2)
+    warning = "" if brief else new_node_warning(Node(id="joining", role=role, os="linux"), ctx.snapshot)
+    caution = [*paragraph(warning, "warn", cells), BLANK] if warning else []
     for node in arrived:
         mark = bullet("ok" if node.state == "ready" else "changing")
         news.append(line("  ", mark, (node.name, "strong bold"), f" has joined as a {node.role}: {node.state}"))
@@ -115,7 +117,16 @@ def invitation_rows(
         return [line(("  Without SSH: ", "muted"), hints), *news]
     command = secret_rows(role, f"Run this on the new {role}", secrets, ctx, cells)
     news = news or [line("  ", bullet("changing"), ("waiting for a new node", "muted"))]
-    return [BLANK, *command, line("  ", hints), BLANK, *news, BLANK, rule("Or join it over SSH", "", cells - 2)]
+    return [
+        BLANK,
+        *caution,
+        *command,
+        line("  ", hints),
+        BLANK,
+        *news,
+        BLANK,
+        rule("Or join it over SSH", "", cells - 2),
+    ]
 
 
 def join_rows(candidates: Candidates, ctx: RenderContext, cells: int) -> tuple[list[Line], int]:

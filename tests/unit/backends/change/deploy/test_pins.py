@@ -209,3 +209,20 @@ async def test_neither_the_file_nor_a_revision_returns_a_moved_service(shop):
     await shop.send("docker service update --constraint-rm node.hostname==worker-2 s_a")
     await shop.send("dnet-tui rollback s 2")
     assert constraints_of(shop.harness.spec("s_a")) == []
+
+
+@pytest.mark.parametrize("command", ["node update --label-add db=1 worker-2", "service update a"])
+async def test_a_label_that_only_one_node_has_is_no_pin(shop, command):
+    await shop.send("docker node update --label-add db=1 worker-1")
+    await running(shop, "a", "x", flags="--constraint node.labels.db==1")
+    await shop.send(f"dnet-tui do --pin-data -- docker {command}")
+    assert pins(shop, "a") == ["worker-1"]
+
+
+async def test_a_demotion_offers_the_pin(shop):
+    await running(shop, "a", "x", flags="--constraint node.role==worker")
+    manager = next(
+        node for node in shop.world.nodes.values() if node.get("ManagerStatus", {"Leader": 1}).get("Leader") is None
+    )
+    offer = (await shop.plan(f"docker node demote {manager['ID']}")).pinned
+    assert ("a", "worker-1") in [(pin.service, pin.node) for pin in offer.compiled.pins]

@@ -58,7 +58,8 @@ def check_of(preflight: PreflightResults, id: str, role: str = "worker", **more:
 
 def test_machine_passing_all_checks_is_ready() -> None:
     # GIVEN a standalone engine of the swarm's version, with all ports open
-    checks = evaluate(preflight(engine=engine(version=world().nodes["w1"].engine_version)), "worker", world())
+    snapshot = world(services={})
+    checks = evaluate(preflight(engine=engine(version=snapshot.nodes["w1"].engine_version)), "worker", snapshot)
     # THEN all checks pass
     assert worst(checks) is CheckState.OK
     assert {check.state for check in checks} == {CheckState.OK}
