@@ -37,7 +37,7 @@ from backends.state.evaluation import services_health
 from backends.state.feed.clock import Clock
 from backends.state.relations import relations
 from backends.util.errors import ApiError, BackendError, NotFound
-from backends.util.wording import duration, listing
+from backends.util.wording import duration, listing, plural
 
 #: Timeout in seconds for saving a revision after a change has been cancelled.
 _EXIT_TIMEOUT = 3.0
@@ -134,7 +134,7 @@ class StackRun:
                 return f"{failure.rstrip('.')}. The remaining services were not changed: {listing(skipped, 6)}."
         self._ready |= names
         try:
-            if not self._has_sent and (failure := await self._wait_for_removal()):
+            if self._follows_removal(step, so_far) and (failure := await self._wait_for_removal()):
                 return failure
             await self._lock.confirm()
             if not self._has_sent:
@@ -144,12 +144,19 @@ class StackRun:
         self._has_sent = True
         return ""
 
-    async def _wait_for_removal(self) -> str:
-        """Waits until an earlier removal of the stack has finished. Raises ``BackendError``.
+    def _follows_removal(self, step: ApiCall, so_far: Outcome) -> bool:
+        """True for the first request, and for the first that starts tasks after this change has removed a service."""
+        methods = [each.method for each in so_far.done if each.parsed.collection == "services"]
+        starts_tasks = step.parsed.collection == "services" and step.method == "POST"
+        return not self._has_sent or (starts_tasks and methods[-1:] == ["DELETE"])
 
-        Returns an error message if a removed network stays on the manager, which then cannot create it, else ``""``.
+    async def _wait_for_removal(self) -> str:
+        """Waits until a removal or stop of the stack's services has finished. Raises ``BackendError``.
+
+        Returns an error message if a removed network stays on the manager, which then cannot create it, or if an old
+        task still writes to the data of a new one. Otherwise returns ``""``.
         """
-        read = partial(read_remains, self.engine, self.change.name, self.prepared.compiled.writes)
+        read = partial(read_remains, self.engine, self.change.name, self._unsent)
         remains, started, last_text = await read(), self.clock.monotonic(), ""
         if not remains.text:
             return ""
@@ -163,6 +170,11 @@ class StackRun:
             return (
                 f"The removed network {listing(remains.networks)} is still on the manager after {duration(limit)}; "
                 "nothing was sent. Stop the containers that docker network inspect lists there, then deploy again."
+            )
+        if remains.writers:
+            return (
+                f"{plural(remains.writers, 'old task')} of {self.change.name} did not stop within {duration(limit)}. "
+                "No task was started on the same data; try again later."
             )
         self._waited += self.clock.monotonic() - started
         return ""

@@ -27,6 +27,7 @@ from backends.model.service import ONE_OFF_LABEL
 from backends.model.spec import Spec
 from backends.state.data.mounts import expanded
 from backends.state.data.stores import stores_of
+from backends.state.data.writers import written_sharing
 from backends.state.relations import relations
 from backends.util import quoting
 from backends.util.redaction import redacted_arguments, secrets_of
@@ -192,8 +193,10 @@ def _cautions(
         return listing([expanded(mount.source, service) for mount in mounts], 8)
 
     if writable := [mount for mount in shared_mounts(service) if not mount.read_only]:
-        running = sum(t.state == "running" and t.node_id == node.id for t in relations(snapshot).tasks_of(service.id))
-        users = f", in use by {plural(running, 'running task')} on {node.name}" if running else ""
+        is_local = written_sharing(service, snapshot) == "local"
+        running = (task for task in relations(snapshot).tasks_of(service.id) if task.state == "running")
+        nodes = [snapshot.node_name(task.node_id) for task in running if not is_local or task.node_id == node.id]
+        users = f", in use by {plural(len(nodes), 'running task')} on {listing(sorted({*nodes}), 3)}" if nodes else ""
         yield f"The copy can change the real data of {service.name} in {sources(writable)}{users}."
     if (local := local_mounts(service, snapshot)) and len(snapshot.nodes) > 1:
         if has_data:

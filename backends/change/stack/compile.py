@@ -383,7 +383,7 @@ async def record_writes(
             recorder.update(kind, existing or {}, after, name, extra_params, call.headers, by_hand)
     await warn_of_old_versions(recorder, request.name, services.values(), [*not_in_file, *responder.kept])
     if remains := (await read_remains(recorder.engine, request.name, recorder.steps)).text:
-        recorder.warnings.append(f"An earlier removal has not finished. The deploy first waits for {remains} to go.")
+        recorder.warnings.append(f"A removal or stop has not finished. The deploy first waits for {remains} to go.")
     if without_credentials:
         recorder.warnings.append(
             f"The deploy does not change {listing(without_credentials)}, "

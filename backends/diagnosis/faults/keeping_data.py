@@ -22,6 +22,8 @@ from backends.state.data.advice import (
     would_overlap,
 )
 from backends.state.data.stores import nodes_to_classify, stores_at_risk, stores_of
+from backends.state.relations import relations
+from backends.state.slots import stopping_tasks
 from backends.util.wording import listing
 
 if TYPE_CHECKING:
@@ -97,6 +99,10 @@ def _conditions(restart: Restart, snapshot: Snapshot) -> Iterator[str]:
     service, after = restart.service, restart.after
     if names := unmounted_data(service, after, snapshot):
         yield f"First make sure that {service.name} can do without the data in {listing(names)}."
+    is_writer = any(not mount.read_only for mount, _ in stores_of(after, snapshot))
+    is_stopped = service.is_stopped or service.replicas == 0
+    if is_writer and is_stopped and stopping_tasks(relations(snapshot).tasks_of(service.id), snapshot.nodes):
+        yield f"First wait until the old tasks of {service.name} have stopped, or two write to its data at once."
     constraints = after.constraints if restart.is_update else service.constraints
     eligible = [node.id for node in matching_nodes(snapshot.nodes.values(), constraints) if node.takes_tasks]
     for mount, data in stores_of(after, snapshot):

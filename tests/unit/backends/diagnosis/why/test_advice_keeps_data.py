@@ -275,3 +275,15 @@ def test_an_engine_restart_names_the_services_at_risk():
 def test_no_false_alarms(fields):
     fix = checked(with_data(**fields), "update --force app")
     assert (str(fix), fix.warning) == ("docker service update --force app", "")
+
+
+@pytest.mark.parametrize(("replicas", "stops_first"), [(1, True), (2, False)])
+def test_the_only_writer_of_shared_storage_stops_first(replicas, stops_first):
+    order = RolloutConfig(order="start-first")
+    case = with_data(replace(VOLUME, filesystem="nfs"), RUNNING, update_config=order, running=1, replicas=replicas)
+    assert ("stop-first" in checked(case, f"update --force {case.service.name}").steps[0].command) is stops_first
+
+
+def test_a_stopped_service_is_started_only_after_its_old_task_has_ended():
+    case = with_data(task=RUNNING | {"desired_state": "remove"}, replicas=0)
+    assert "old tasks" in checked(case, f"scale {case.service.name}=1").warning
