@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from backends.change.effects import RiskLevel
+from backends.change.maintenance.dependents import likely_needs
 from backends.change.maintenance.extra_replicas import (
     RequestSigns,
     SurgeDefault,
@@ -29,7 +30,7 @@ from backends.state.data.advice import can_leave_data
 from backends.state.data.stores import local_data
 from backends.state.placement import placement
 from backends.state.relations import relations
-from backends.util.wording import duration
+from backends.util.wording import duration, listing
 
 #: The key in a mapping of choices for all services with local data.
 LOCAL_DATA = ""
@@ -64,6 +65,8 @@ class Handling:
     confines: bool = False
     is_pinned: bool = False
     """True if its own placement keeps a new task off the other nodes."""
+    needs: tuple[str, ...] = ()
+    """Names of the services that stay down, and that it probably needs."""
     stops_slowly: bool = False
     """True if Swarm might start a replacement beside the old task. With ``confines``, that is held back."""
 
@@ -105,6 +108,11 @@ class Handling:
         """True if the service is left without a running task, however briefly."""
         is_up = any(task.is_up for task in self.moved.tasks) and not (self.service.is_job or self.service.is_one_off)
         return is_up and not self.elsewhere and self.method is not Method.SURGE
+
+    @property
+    def stays_down(self) -> bool:
+        """True if it has no running task for as long as the node is drained."""
+        return self.is_down and self.method is not Method.MOVE and not (self.is_replaced and self.restarts)
 
     @property
     def loses(self) -> bool:
@@ -153,7 +161,11 @@ def handlings(
             plan = _chosen(plan, node, snapshot, choices, signs.get(service.id, RequestSigns()))
         after = after if plan.method is Method.WAIT or service.is_job else filled
         result.append(plan)
-    return result
+    down = [plan.service for plan in result if plan.stays_down]
+    return [
+        replace(plan, needs=tuple(other.name for other in down if likely_needs(plan.service, other, snapshot)))
+        for plan in result
+    ]
 
 
 def _no_room(service: Service, node: Node, snapshot: Snapshot) -> str:
@@ -206,6 +218,8 @@ def _preferred_methods(plan: Handling, choices: Mapping[str, str]) -> tuple[str,
 def row_of(plan: Handling) -> ServiceRow:
     count = len(plan.moved.tasks)
     after, note, risk = _outcome(plan)
+    if plan.needs and plan.is_replaced and plan.restarts and not plan.loses:
+        note = with_surge_reason(f"down if it needs {listing(plan.needs, 2)}", plan)
     others = [method for method in Method if method is not plan.method and method not in plan.obstacles]
     if not plan.room:
         others = [method for method in others if method is Method.MOVE or plan.method is Method.MOVE]

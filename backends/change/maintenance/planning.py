@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.effects import Action, PredictedEffect
+from backends.change.maintenance.dependents import likely_needs, shares_network
 from backends.change.maintenance.extra_replicas import is_singleton, uses_slot
 from backends.change.maintenance.handling import LOCAL_DATA, Handling, Method, row_of, slow_stop_warning
 from backends.change.maintenance.request_signs import is_health_checked
@@ -195,7 +196,23 @@ async def emptying_warnings(plans: Collection[Handling], inspector: Inspector) -
     outage = [f"Will have an outage: {listing(down, 8)}."] * bool(down)
     unchecked = await missing_health_checks(services, nodes, inspector)
     restarts = _restart_warnings(plans, inspector.snapshot)
+    outage += _dependency_warnings(plans, inspector.snapshot)
     return [*outage, *restarts, *_surge_warnings(plans), *unchecked, *_warnings(moving)]
+
+
+def _dependency_warnings(plans: Collection[Handling], snapshot: Snapshot) -> Iterator[str]:
+    down = {plan.service.id: plan.service for plan in plans if plan.stays_down}
+    needed, users = set[str](), set[str]()
+    for service in (each for id, each in snapshot.services.items() if id not in down and each.running):
+        for other in down.values():
+            if other.ports or shares_network(service, other) or likely_needs(service, other, snapshot):
+                needed.add(other.name)
+                users.add(service.name)
+    if users:
+        yield (
+            f"Whatever needs {listing(sorted(needed), 4)} is down meanwhile too, as {listing(sorted(users), 4)} "
+            "may be. The drain completes even so."
+        )
 
 
 def _restart_warnings(plans: Collection[Handling], snapshot: Snapshot) -> Iterator[str]:

@@ -168,7 +168,7 @@ def _rows(
             row = replace(row, note=note, risk=RiskLevel.STOPS)
         if len(node_ids) > 1 and Method.SURGE not in worst.obstacles:
             if worst.method is Method.DRAIN and worst.surges_if_needed:
-                note = with_surge_reason("no downtime", worst)
+                note = row.note if worst.needs else with_surge_reason("no downtime", worst)
                 row = replace(row, after="extra if needed", note=note, choices=(planning.AUTO, *row.choices))
             else:
                 row = replace(row, choices=(*row.choices, planning.AUTO))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
@@ -10,6 +11,7 @@ from typing import Any, Self
 
 from msgspec.structs import replace as changed
 
+from backends.change.maintenance.dependents import has_crashed, possible_dependents
 from backends.change.maintenance.extra_replicas import RequestSigns
 from backends.change.maintenance.handling import Handling, handlings, slow_stop_warning
 from backends.change.maintenance.request_signs import read_signs
@@ -26,6 +28,7 @@ from backends.model.base import CONFINED_LABEL, MAINTENANCE_LABEL, SURGE_LABEL
 from backends.model.spec import DEFAULT_GRACE, Spec, nested, replicas
 from backends.nodes.cluster_api import Cluster
 from backends.state.constraints import matching_nodes
+from backends.state.data.advice import can_leave_data
 from backends.state.data.stores import local_data, nodes_to_classify
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Listing
@@ -39,6 +42,8 @@ from backends.util.wording import listing
 LOCK = "the nodes"
 #: Seconds between polls, and for Swarm to act on a new spec.
 POLL, _RECONCILE_TIMEOUT = 0.3, 20.0
+#: Seconds for a started task to become healthy, if it may need a service that stays down.
+_PATIENCE = 45.0
 _KINDS = (Kind.NETWORK, Kind.NODE, Kind.SERVICE, Kind.TASK)
 
 
@@ -63,6 +68,8 @@ class EmptyingState(SurgeState):
     """IDs of those that were not healthy at the start, and so are not waited for."""
     expected: dict[str, int] = field(default_factory=dict)
     """``Handling.expected`` by service ID, once the node may have been drained."""
+    staying_down: tuple[str, ...] = ()
+    """IDs of the services that have no running task for as long as the node is drained."""
     held_back: tuple[str, ...] = ()
     """IDs of the services that are confined only until their old tasks have stopped."""
 
@@ -142,14 +149,13 @@ async def raise_with_causes(run: ProcedureRun[Any], problems: Mapping[str, str])
 
 
 async def surge(run: ProcedureRun[Any], extras: Mapping[str, int], snapshot: Snapshot) -> None:
-    """Adds replicas to services, by ID, and waits until they are healthy."""
+    """Adds replicas to services, by ID."""
     if not extras:
         return
     run.save(written=tuple({*run.state.written, *extras}))
     run.progress(f"adding replicas to {listing(sorted(snapshot.services[id].name for id in extras))}")
     for id, extra in extras.items():
         await run.update_service(id, partial(surged, extra=extra))
-    await require_healthy(run, extras, snapshot)
 
 
 async def _rewrite(run: ProcedureRun[Any], service_id: str, label: str, change: Callable[[Spec], Spec]) -> None:
@@ -160,14 +166,18 @@ async def _rewrite(run: ProcedureRun[Any], service_id: str, label: str, change: 
             await run.update_service(service_id, change, always=True)
 
 
-async def scale_back(run: ProcedureRun[Any], service_ids: Collection[str]) -> None:
-    """Removes the extra replicas, and no running task in place of one that has not started."""
+async def scale_back(run: ProcedureRun[Any], service_ids: Collection[str], blocked: Collection[str] = ()) -> None:
+    """Removes the extra replicas, and no running task in place of one that has not started.
+
+    The ``blocked`` services cannot start tasks now, so they are not waited for.
+    """
     for id in service_ids:
         spec = (await run.service(id)).get("Spec", {})
         if extra := extra_of(spec) if spec else 0:
             run.progress(f"scaling {spec['Name']} back")
         if extra > 0:
-            if sum(task.is_up for task in await _active_tasks(run, id)) < (replicas(spec) or 0) - extra:
+            up = sum(task.is_up for task in await _active_tasks(run, id))
+            if up < (replicas(spec) or 0) - extra and id not in blocked:
                 await run.wait([id])
             await _withdraw_failing(run, id)
         await _rewrite(run, id, SURGE_LABEL, own_spec if extra > 0 else unsurged)
@@ -220,7 +230,9 @@ async def empty(
                 confine = partial(plan.confine, node_ids=snapshot.nodes)
                 for _ in range(2):  # a rollback must not release it
                     await run.update_service(plan.service.id, confine, always=True)
-            await surge(run, {plan.service.id: plan.extra for plan in plans if plan.extra}, snapshot)
+            run.state = replace(run.state, staying_down=tuple(plan.service.id for plan in plans if plan.stays_down))
+            extras = {plan.service.id: plan.extra for plan in plans if plan.extra}
+            await _await_surge(run, extras, snapshot)
             if before_drain is not None:
                 await before_drain()
             await run.confirm_locks()
@@ -233,6 +245,50 @@ async def empty(
         await _await_replacements(run, node_id, snapshot)
         for id in run.state.held_back:
             await _rewrite(run, id, CONFINED_LABEL, own_spec)
+
+
+async def _await_surge(run: ProcedureRun[Any], extras: Mapping[str, int], before: Snapshot) -> None:
+    """Adds the extra replicas, and waits for them. A constraint may already have stopped what they need."""
+    if extras:
+        await surge(run, extras, before)
+        await _unless_blocked(run, extras, before, lambda ids: require_healthy(run, ids, before))
+
+
+async def _unless_blocked(
+    run: ProcedureRun[Any], service_ids: Iterable[str], before: Snapshot, wait: Callable[[set[str]], Awaitable[None]]
+) -> set[str]:
+    """Calls ``wait`` with the IDs of services, and anew without each that may fail for lack of one that stays down.
+
+    Returns the IDs of those. Undoing the drain for them would only add to their outage.
+    """
+    ids, blocked, started = {*service_ids}, set[str](), dict[str, float]()
+    suspects = ids & possible_dependents(run.state.staying_down, before)
+
+    async def is_blocked(id: str) -> bool:
+        tasks, now = await _tasks(run, id), run.clock.monotonic()
+        new = [task for task in tasks if not (task.id in before.tasks and before.tasks[task.id].is_over)]
+        starting = [started.setdefault(task.id, now) for task in new if task.state == "starting"]
+        if not any(map(has_crashed, new)) and now - min(starting, default=now) <= _PATIENCE:
+            return False
+        running = [any(task.is_up for task in await _tasks(run, down)) for down in run.state.staying_down]
+        return not all(running)
+
+    while suspects - blocked:
+        waiting, found = asyncio.ensure_future(wait(ids - blocked)), set[str]()
+        try:
+            while not found:
+                await asyncio.wait([waiting], timeout=POLL * 3)
+                has_ended = waiting.done()
+                found = {id for id in suspects - blocked if await is_blocked(id)}
+                if has_ended and not found:
+                    waiting.result()
+                    return blocked
+        finally:
+            waiting.cancel()
+            await asyncio.gather(waiting, return_exceptions=True)
+        blocked |= found
+    await wait(ids - blocked)
+    return blocked
 
 
 async def _release_held_back(run: ProcedureRun[Any], node_id: str, before: Snapshot) -> None:
@@ -286,18 +342,28 @@ async def _await_replacements(run: ProcedureRun[Any], node_id: str, before: Snap
         is_strict = count > 0 and not service.restart.max_attempts
         moves += [MoveWatch(id, name=service.name, leaving=(*tasks.values(),), was_healthy=is_strict)] * bool(tasks)
     node = NodeWatch(node_id, before.node_name(node_id), before.nodes[node_id].version - 1, drained=True)
-    await raise_with_causes(run, await run.follow((node, *moves)))
+
+    async def await_moves(ids: set[str]) -> None:
+        await raise_with_causes(run, await run.follow((node, *(move for move in moves if move.service_id in ids))))
 
     async def is_short(id: str) -> bool:
         own = replicas(unsurged((await run.service(id)).get("Spec", {}))) or 0
         return sum(task.is_up for task in await _active_tasks(run, id)) < min(own, expected[id])
 
-    short = [id for id, count in expected.items() if count and await is_short(id)]
-    await scale_back(run, [id for id in run.state.written if id not in short])
-    if short:  # the extra replicas of others may have taken their room, or a new task has just ended
-        problems = await run.wait(short)
+    async def await_short(ids: set[str]) -> None:
+        problems = await run.wait(ids)
         await raise_with_causes(run, {id: text for id, text in problems.items() if await is_short(id)})
-        await scale_back(run, short)
+
+    blocked = await _unless_blocked(run, expected, before, await_moves)
+    short = [id for id, count in expected.items() if count and id not in blocked and await is_short(id)]
+    await scale_back(run, [id for id in run.state.written if id not in short], blocked)
+    if short:  # the extra replicas of others may have taken their room, or a new task has just ended
+        blocked |= await _unless_blocked(run, short, before, await_short)
+        await scale_back(run, short, blocked)
+    if blocked:
+        names = sorted(before.services[id].name for id in blocked)
+        down = sorted(service.name for id, service in before.services.items() if id in run.state.staying_down)
+        run.warn(f"Not healthy, perhaps for lack of {listing(down, 4)}: {listing(names, 8)}.")
 
 
 def waiting_for(node: Node, snapshot: Snapshot) -> list[Service]:
@@ -384,16 +450,35 @@ async def bring_back(
         ended = frozenset(task.id for task in snapshot.tasks.values() if task.is_over)
         problems = await run.wait((service.id for service in waiting), ended)
     released = {service.id for service in waiting} - problems.keys()
+    problems |= await _restart_abandoned(run, released, snapshot)
     halfway = {id for id in run.state.written if CONFINED_LABEL not in getattr(snapshot.services.get(id), "labels", ())}
     for id in released | halfway:
         await _rewrite(run, id, CONFINED_LABEL, own_spec)
     await set_availability(run, node_id, availability, is_out=is_out)
-    run.try_save(written=(), expected={}, held_back=())
+    run.try_save(written=(), expected={}, staying_down=(), held_back=())
     try:
         await raise_with_causes(run, problems)
     except BackendError as error:
         run.failures.append(str(error))
     return [service.name for service in waiting if service.id in released]
+
+
+async def _restart_abandoned(run: ProcedureRun[Any], returned: Collection[str], before: Snapshot) -> dict[str, str]:
+    """Starts the services that used up their restart attempts while others were down. Returns what ``wait`` does."""
+    stops = [max((t.since or 0.0 for t in relations(before).tasks_of(id) if t.is_over), default=0.0) for id in returned]
+    abandoned, ended = [], set[str]()
+    for service in (before.services[id] for id in possible_dependents(returned, before)):
+        if service.mode is not Mode.REPLICATED or not (service.restart.max_attempts and will_restart(service)):
+            continue
+        tasks = await _tasks(run, service.id)
+        has_failed_since = any(has_crashed(task) and (task.since or 0.0) >= min(stops) for task in tasks)
+        is_down = all(task.is_over for task in tasks) and stalled_replicas(service, tasks)
+        if has_failed_since and is_down and not can_leave_data(service, before) and service.id not in run.state.failing:
+            await _withdraw_stalled(run, service)
+            abandoned.append(service.id)
+            ended.update(task.id for task in tasks)
+    await scale_back(run, abandoned)
+    return await run.wait(abandoned, frozenset(ended)) if abandoned else {}
 
 
 async def _withdraw_stalled(run: ProcedureRun[Any], service: Service) -> None:

@@ -8,7 +8,7 @@ import itertools
 
 import pytest
 
-from backends.change.maintenance import rolling
+from backends.change.maintenance import rolling, steps
 from backends.change.maintenance.stalling import stalled_replicas
 from backends.change.stack.surging import confined, own_spec
 from backends.demo import container_ops
@@ -19,7 +19,7 @@ from backends.demo.swarm.orchestrator import Orchestrator
 from backends.model import Kind, Service, Task
 from backends.model.service import UpdateStatus
 from tests.unit.backends.change import test_maintenance
-from tests.unit.backends.change.test_maintenance import DRAIN, HOME, MAINTAIN, OTHER, kill
+from tests.unit.backends.change.test_maintenance import DRAIN, HOME, MAINTAIN, OTHER, kill, rows
 from tests.unit.backends.change.transfer.test_move import Killed
 
 swarm = test_maintenance.swarm
@@ -186,3 +186,65 @@ async def test_a_container_that_does_not_return_stops_the_maintenance(swarm, con
     assert not result.ok
     assert result.text.count(f"The container proxy has not started again on {HOME}: network not found") == 1
     assert f"Not maintained: {OTHER}" in result.text
+
+
+async def with_app(swarm, monkeypatch, failure, flags="--network back"):
+    """Creates ``app``, whose new tasks fail in this way for as long as ``store`` is down."""
+
+    def run(self, task, container, run=Orchestrator._run):
+        (store,) = (id for id, each in self.world.services.items() if each["Spec"]["Name"] == "store")
+        is_up = any(t["Status"]["State"] == t["DesiredState"] == "running" for t in self.world.tasks_of(store))
+        if is_up or self._service(task)["Spec"]["Name"] != "app":
+            run(self, task, container)
+        elif failure is not None:
+            self._fail_at_start(task, container, failure, "it failed")
+
+    await swarm.docker("network create -d overlay back")
+    await swarm.create("store", "--update-monitor 50ms --network back --mount src=rows,dst=/db")
+    await swarm.create("app", f"--update-monitor 50ms -p 8098:80 {flags}")
+    monkeypatch.setattr(Orchestrator, "_run", run)
+
+
+@pytest.mark.parametrize("failure", [1, None], ids=["crashes", "never healthy"])
+async def test_a_drain_completes_although_an_app_needs_what_waits(swarm, monkeypatch, failure):
+    monkeypatch.setattr(steps, "_PATIENCE", 0.0)
+    await with_app(swarm, monkeypatch, failure)
+    before = await swarm.spec("app")
+    assert "Whatever needs store is down meanwhile too, as app may be" in await warnings(swarm)
+    result = await swarm.run(f"{DRAIN} --wait-timeout 5m")
+    assert result.ok, result.text
+    assert "Not healthy, perhaps for lack of db and store: app." in result.outcome.warnings
+    assert await swarm.spec("app") == before
+
+
+@pytest.mark.parametrize(("failure", "flags"), [(128, "--network back"), (1, "")], ids=["cannot start", "no network"])
+async def test_a_failure_that_a_waiting_service_cannot_cause_undoes_the_drain(swarm, monkeypatch, failure, flags):
+    monkeypatch.setattr(steps, "_PATIENCE", float("inf"))
+    await with_app(swarm, monkeypatch, failure, flags)
+    result = await swarm.run(f"{DRAIN} --service app=drain")
+    assert f"{HOME} is active again" in result.text
+
+
+async def test_a_row_does_not_promise_uptime_to_an_app_that_names_what_waits(swarm):
+    await swarm.create("app", "-p 8098:80 --env DB_HOST=db")
+    found = await rows(swarm)
+    assert found["app"] == ("extra replica", "down if it needs db: publishes a port")
+    assert found["web"] == ("extra replica", "no downtime: publishes a port")
+
+
+async def test_an_app_that_used_up_its_attempts_returns_with_its_database(swarm, monkeypatch):
+    # GIVEN a drain, during which Swarm has given up on the app
+    def sync(self, service, sync=Orchestrator.sync):
+        tasks = self.world.tasks_of(service["ID"])
+        if not (tasks and service["Spec"]["Name"] == "app" and service["Spec"]["Mode"]["Replicated"]["Replicas"]):
+            sync(self, service)
+
+    await with_app(swarm, monkeypatch, 1, "--network back --restart-max-attempts 9")
+    monkeypatch.setattr(Orchestrator, "restart", lambda self, task: task.update(DesiredState="shutdown"))
+    assert (await swarm.run(f"{DRAIN} --service app=drain")).ok
+    monkeypatch.setattr(Orchestrator, "sync", sync)
+    while any(task.is_active for task in await swarm.cluster.engine.list(Kind.TASK, {"service": ["app"]})):
+        await asyncio.sleep(0.01)
+    # WHEN the node is activated THEN the app runs too
+    assert (await swarm.run(ACTIVATE)).ok
+    assert (await swarm.nodes("app")).total() == 1
