@@ -65,19 +65,22 @@ async def draft(request: NodeDrain, inspector: Inspector, cluster: Cluster, env:
     rows = {plan.service.id: planning.checked_row(plan, choices) for plan in plans}
     calls, warnings, moves = list[ApiCall](), list[str](), dict[str, str]()
     needed = DrainState(node=node.id, name=node.name, availability=node.availability)
+    room = emptied({node.id}, snapshot)
     for service in (plan.service for plan in plans if plan.method is Method.MOVE):
         if service.id not in moves:
-            there = _destination(service, node, choices.get(service.id, "").partition(":")[2], snapshot)
+            there = _destination(service, node, choices.get(service.id, "").partition(":")[2], room)
             move = await _drafted_move(service.id, there, inspector, cluster, env)
             moves |= dict.fromkeys((user.id for user in move.procedure.movers), there)
             for user in move.procedure.movers:
                 if choices.get(user.id, "move").partition(":")[0] != Method.MOVE or user.id not in rows:
                     raise refuse(f"{user.name} shares data with {service.name}", "service", "move both, or neither")
+                room = _with_moved(snapshot.services[user.id], there, room)
                 after, note = f"to {snapshot.node_name(there)}", f"down ~ {duration(round(move.procedure.seconds))}"
                 rows[user.id] = replace(rows[user.id], after=after, note=f"with its data; {note}", needs_decision=False)
             calls, warnings = [*calls, *move.steps], [*warnings, *move.warnings]
             needed = replace(needed, nodes=(*needed.nodes, *move.procedure.nodes), spare_image=service.image)
-    plans = handlings(node, snapshot, planning.methods_of(choices) | dict.fromkeys(moves, Method.MOVE), signs)
+    plans = handlings(node, snapshot, planning.methods_of(choices) | dict.fromkeys(moves, Method.MOVE), signs, room)
+    rows |= {plan.service.id: planning.checked_row(plan, choices) for plan in plans if plan.service.id not in moves}
     calls += await planning.emptying_steps(request, node, plans, inspector)
     calls = await planning.with_lost_rollbacks(calls, (p.service for p in plans if p.changes_spec), inspector)
     state = replace(
@@ -93,13 +96,23 @@ async def draft(request: NodeDrain, inspector: Inspector, cluster: Cluster, env:
     return Compiled(request, tuple(calls), tuple(warnings), procedure=state)
 
 
-def _destination(service: Service, node: Node, name: str, snapshot: Snapshot) -> str:
-    """Returns the ID of the named node, or else of the one that Swarm would choose."""
+def _destination(service: Service, node: Node, name: str, room: Snapshot) -> str:
+    """Returns the ID of the named node, or else of the one that Swarm would choose in ``room``."""
     free = changed(service, constraints=tuple(text for text in service.constraints if not names_node(text)))
-    ids = [node_named(snapshot, name, "service")] if name else with_new_tasks(free, 1, emptied({node.id}, snapshot))[0]
+    ids = [node_named(room, name, "service")] if name else with_new_tasks(free, 1, room)[0]
     if not ids or ids[0] == node.id:
         raise refuse(f"No other node can run {service.name}", "service", f"use --service {service.name}=wait")
     return ids[0]
+
+
+def _with_moved(service: Service, node_id: str, room: Snapshot) -> Snapshot:
+    """Returns the room that is left once a service has moved. Raises ``BadCommand`` if earlier ones have taken it."""
+    count = service.replicas or 0
+    nodes, left = with_new_tasks(changed(service, constraints=(f"node.id=={node_id}",)), count, room)
+    if len(nodes) < count:
+        message = f"{room.node_name(node_id)} has no room for {service.name} beside the other services that move"
+        raise refuse(message, "service", f"use --service {service.name}=wait, or {service.name}=move:NODE")
+    return left
 
 
 async def _drafted_move(

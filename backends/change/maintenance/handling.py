@@ -137,10 +137,17 @@ class Handling:
 
 
 def handlings(
-    node: Node, snapshot: Snapshot, choices: Mapping[str, str], signs: Mapping[str, RequestSigns]
+    node: Node,
+    snapshot: Snapshot,
+    choices: Mapping[str, str],
+    signs: Mapping[str, RequestSigns],
+    room: Snapshot | None = None,
 ) -> list[Handling]:
-    """Returns one for each service on ``node``. Both mappings are by service ID. Impossible choices are ignored."""
-    after, result = emptied({node.id}, snapshot), []
+    """Returns one for each service on ``node``. Both mappings are by service ID. Impossible choices are ignored.
+
+    In ``room``, the node is empty, and the services that move with their data have arrived.
+    """
+    after, result = room or emptied({node.id}, snapshot), []
     drained = drain([node], snapshot)
     for moved in sorted((*drained.moved, *drained.jobs), key=lambda moved: moved.service.name):
         service, count = moved.service, len(moved.tasks)
@@ -159,7 +166,7 @@ def handlings(
         if service.mode is Mode.REPLICATED and not service.is_one_off:
             plan = replace(plan, has_data=bool(local_data(service, snapshot)))
             plan = _chosen(plan, node, snapshot, choices, signs.get(service.id, RequestSigns()))
-        after = after if plan.method is Method.WAIT or service.is_job else filled
+        after = after if plan.method in (Method.WAIT, Method.MOVE) or service.is_job else filled
         result.append(plan)
     down = [plan.service for plan in result if plan.stays_down]
     return [

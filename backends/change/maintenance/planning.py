@@ -224,6 +224,8 @@ def _restart_warnings(plans: Collection[Handling], snapshot: Snapshot) -> Iterat
                 f"If a deploy has changed only the registry login of {plan.service.name}, "
                 "its temporary constraint will restart its tasks on other nodes too."
             )
+    if names := sorted({plan.service.name for plan in plans if plan.extra and plan.elsewhere}):
+        yield f"Scaling {listing(names, 8)} back may stop a task on another node: Swarm chooses which ones go."
 
 
 def _surge_warnings(plans: Collection[Handling]) -> Iterator[str]:

@@ -145,7 +145,7 @@ async def forward(run: ProcedureRun[RebalanceState]) -> str:
     snapshot, planned = await steps.read_swarm(run.cluster, with_data=True), run.state.extras
     shifts = _shifts((service for id, service in snapshot.services.items() if id in planned), snapshot)
     extras = {s.service.id: min(len(s.leaving), planned[s.service.id]) for s in shifts if not s.obstacle}
-    await steps.surge(run, extras, snapshot)
+    await steps.surge(run, extras, snapshot, singly=True)
     await steps.require_healthy(run, extras, snapshot)
     await run.confirm_locks()
     await steps.scale_back(run, extras)

@@ -148,14 +148,28 @@ async def raise_with_causes(run: ProcedureRun[Any], problems: Mapping[str, str])
     raise BackendError(" ".join(texts))
 
 
-async def surge(run: ProcedureRun[Any], extras: Mapping[str, int], snapshot: Snapshot) -> None:
-    """Adds replicas to services, by ID."""
+async def surge(run: ProcedureRun[Any], extras: Mapping[str, int], snapshot: Snapshot, *, singly: bool = False) -> None:
+    """Adds replicas to services, by ID. Swarm spreads them evenly only if they come ``singly``."""
     if not extras:
         return
     run.save(written=tuple({*run.state.written, *extras}))
     run.progress(f"adding replicas to {listing(sorted(snapshot.services[id].name for id in extras))}")
     for id, extra in extras.items():
-        await run.update_service(id, partial(surged, extra=extra))
+        for count in range(1 if singly else extra, extra + 1):
+            await run.update_service(id, partial(surged, extra=count))
+            if singly and not await _await_placed(run, id):
+                break
+
+
+async def _await_placed(run: ProcedureRun[Any], service_id: str) -> bool:
+    """Returns whether each replica has got a node in time."""
+    wanted = replicas((await run.service(service_id)).get("Spec", {})) or 0
+    deadline = run.clock.monotonic() + _RECONCILE_TIMEOUT
+    while len({task.slot for task in await _active_tasks(run, service_id) if task.node_id}) < wanted:
+        if run.clock.monotonic() > deadline:
+            return False
+        await run.clock.sleep(POLL)
+    return True
 
 
 async def _rewrite(run: ProcedureRun[Any], service_id: str, label: str, change: Callable[[Spec], Spec]) -> None:

@@ -10,6 +10,7 @@ import pytest
 
 from backends.change.maintenance import rolling, steps
 from backends.change.maintenance.stalling import stalled_replicas
+from backends.change.run.procedure import ProcedureRun
 from backends.change.stack.surging import confined, own_spec
 from backends.demo import container_ops
 from backends.demo import host as demo_host
@@ -20,7 +21,7 @@ from backends.model import Kind, Service, Task
 from backends.model.service import UpdateStatus
 from tests.unit.backends.change import test_maintenance
 from tests.unit.backends.change.test_maintenance import DRAIN, HOME, MAINTAIN, OTHER, kill, rows
-from tests.unit.backends.change.transfer.test_move import Killed
+from tests.unit.backends.change.transfer.test_move import Killed, after
 
 swarm = test_maintenance.swarm
 ACTIVATE = f"dnet-tui activate --wait-timeout 20s {HOME}"
@@ -248,3 +249,40 @@ async def test_an_app_that_used_up_its_attempts_returns_with_its_database(swarm,
     # WHEN the node is activated THEN the app runs too
     assert (await swarm.run(ACTIVATE)).ok
     assert (await swarm.nodes("app")).total() == 1
+
+
+async def test_the_plan_says_that_scaling_back_may_stop_a_task_elsewhere(swarm):
+    await swarm.create("crowd", "-p 8098:80 --replicas 3")
+    assert "may stop a task on another node" not in await warnings(swarm)
+    await swarm.docker("service scale -d crowd=4")
+    while OTHER not in await swarm.nodes("crowd"):
+        await asyncio.sleep(0.01)
+    assert "Scaling crowd back may stop a task on another node" in await warnings(swarm)
+
+
+async def test_rebalancing_adds_one_replica_at_a_time(swarm):
+    counts = []
+
+    async def count():
+        counts.append((await swarm.spec("crowd"))["Mode"]["Replicated"]["Replicas"])
+
+    await swarm.create("crowd", "--replicas 6 --update-monitor 50ms")
+    with after(count, (ProcedureRun, "_send")):
+        assert (await swarm.run("dnet-tui rebalance crowd")).ok
+    assert counts[:4] == [7, 8, 9, 6]
+
+
+async def test_services_that_move_with_their_data_share_the_room(swarm):
+    # GIVEN three services, of which the other node can take one
+    nodes = {node.name: node for node in swarm.cluster.snapshot.nodes.values()}
+    share, home = nodes[OTHER].memory * 3 // 10, await swarm.cluster.engine_at(nodes[HOME].id)
+    await swarm.create("api", f"-p 8098:80 --reserve-memory {share}")
+    for name in ("first", "second"):
+        await home.call("POST", "/volumes/create", body={"Name": name})
+        await swarm.create(name, f"--mount src={name},dst=/db --reserve-memory {share}")
+    await spread(swarm, "guest", f"--constraint node.hostname=={OTHER} --reserve-memory {share * 2}")
+    # THEN the first to move takes the room
+    line = f"{DRAIN} --service first=move"
+    assert (await rows(swarm, line))["api"][0] == "cannot move"
+    assert "No other node can run second" in (await swarm.plan(f"{line} --service second=move"))[0].message
+    assert "no room for second" in (await swarm.plan(f"{line} --service second=move:{OTHER}"))[0].message
