@@ -44,20 +44,28 @@ class SurgeDefault:
 
 def change_obstacle(service: Service, snapshot: Snapshot) -> str:
     """Says why a service must not be scaled or confined now. Any update would resume a paused one."""
-    if service.is_updating or (service.update is not None and service.update.state.endswith("paused")):
-        return "its update is unfinished"
+    if obstacle := _update_obstacle(service):
+        return obstacle
     tasks = relations(snapshot).tasks_of(service.id)
     is_pending = any(task.is_active and not task.node_id for task in tasks)
     return "it has pending tasks" if is_pending else ""
 
 
-def surge_obstacle(service: Service, snapshot: Snapshot) -> str:
-    """Says why a replicated service must not get an extra replica, whatever the user chooses."""
+def _update_obstacle(service: Service) -> str:
+    is_paused = service.update is not None and service.update.state.endswith("paused")
+    return "its update is unfinished" if service.is_updating or is_paused else ""
+
+
+def spec_obstacle(service: Service, snapshot: Snapshot) -> str:
+    """The part of ``surge_obstacle`` that does not depend on the tasks, and so also applies during a surge."""
     if obstacle := _storage_obstacle(service, snapshot):
         return obstacle
-    if is_singleton(service):
-        return "it must never run twice"
-    if obstacle := change_obstacle(service, snapshot):
+    return "it must never run twice" if is_singleton(service) else _update_obstacle(service)
+
+
+def surge_obstacle(service: Service, snapshot: Snapshot) -> str:
+    """Says why a replicated service must not get an extra replica, whatever the user chooses."""
+    if obstacle := spec_obstacle(service, snapshot) or change_obstacle(service, snapshot):
         return obstacle
     running = sum(task.is_up for task in relations(snapshot).tasks_of(service.id))
     return "" if running == service.replicas else "not all of its replicas run"

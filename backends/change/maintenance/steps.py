@@ -12,7 +12,7 @@ from typing import Any, Self
 from msgspec.structs import replace as changed
 
 from backends.change.maintenance.dependents import has_crashed, possible_dependents
-from backends.change.maintenance.extra_replicas import RequestSigns
+from backends.change.maintenance.extra_replicas import RequestSigns, spec_obstacle
 from backends.change.maintenance.handling import Handling, handlings, slow_stop_warning
 from backends.change.maintenance.request_signs import read_signs
 from backends.change.maintenance.stalling import stalled_replicas
@@ -249,6 +249,10 @@ async def empty(
             await _await_surge(run, extras, snapshot)
             if before_drain is not None:
                 await before_drain()
+            if lost := await _lost_surges(run, extras, snapshot):
+                await _await_surge(run, lost, snapshot)
+                if await _lost_surges(run, extras, snapshot):
+                    raise BackendError("Someone keeps changing the services.", hint="Try again later.")
             await run.confirm_locks()
             run.save(
                 expected={plan.service.id: plan.expected for plan in plans if plan.is_replaced},
@@ -266,6 +270,23 @@ async def _await_surge(run: ProcedureRun[Any], extras: Mapping[str, int], before
     if extras:
         await surge(run, extras, before)
         await _unless_blocked(run, extras, before, lambda ids: require_healthy(run, ids, before))
+
+
+async def _lost_surges(run: ProcedureRun[Any], extras: Mapping[str, int], before: Snapshot) -> dict[str, int]:
+    """Returns the ``extras`` that a scale or deploy has removed. Raises ``BackendError`` if one is no longer safe."""
+    if not extras:
+        return {}
+    snapshot, lost = await read_swarm(run.cluster, with_data=True, kinds=(Kind.NODE, Kind.SERVICE)), {}
+    for id, extra in extras.items():
+        spec, service = (await run.service(id)).get("Spec"), snapshot.services.get(id)
+        if not (spec and service and service.replicas):
+            continue
+        obstacle = spec_obstacle(changed(service, replicas=replicas(unsurged(spec))), snapshot)
+        if obstacle not in ("", spec_obstacle(before.services[id], snapshot)):  # a new node's storage may be unknown
+            raise BackendError(f"{service.name} was changed meanwhile, and {obstacle}.", hint="Plan it again.")
+        if extra_of(spec) != extra:
+            lost[id] = extra
+    return lost
 
 
 async def _unless_blocked(
@@ -377,7 +398,7 @@ async def _await_replacements(run: ProcedureRun[Any], node_id: str, before: Snap
     if blocked:
         names = sorted(before.services[id].name for id in blocked)
         down = sorted(service.name for id, service in before.services.items() if id in run.state.staying_down)
-        run.warn(f"Not healthy, perhaps for lack of {listing(down, 4)}: {listing(names, 8)}.")
+        run.warn(f"Did not become healthy without {listing(down, 4)}: {listing(names, 8)}.")
 
 
 def waiting_for(node: Node, snapshot: Snapshot) -> list[Service]:

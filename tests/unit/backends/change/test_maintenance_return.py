@@ -24,7 +24,7 @@ from tests.unit.backends.change.test_maintenance import DRAIN, HOME, MAINTAIN, O
 from tests.unit.backends.change.transfer.test_move import Killed, after
 
 swarm = test_maintenance.swarm
-ACTIVATE = f"dnet-tui activate --wait-timeout 20s {HOME}"
+ACTIVATE = f"dnet-tui activate {HOME}"
 PINNED = f"--update-monitor 50ms --mount src=rows,dst=/db --constraint node.hostname=={HOME}"
 
 
@@ -212,9 +212,9 @@ async def test_a_drain_completes_although_an_app_needs_what_waits(swarm, monkeyp
     await with_app(swarm, monkeypatch, failure)
     before = await swarm.spec("app")
     assert "Whatever needs store is down meanwhile too, as app may be" in await warnings(swarm)
-    result = await swarm.run(f"{DRAIN} --wait-timeout 5m")
+    result = await swarm.run(DRAIN)
     assert result.ok, result.text
-    assert "Not healthy, perhaps for lack of db and store: app." in result.outcome.warnings
+    assert "Did not become healthy without db and store: app." in result.outcome.warnings
     assert await swarm.spec("app") == before
 
 
@@ -286,3 +286,36 @@ async def test_services_that_move_with_their_data_share_the_room(swarm):
     assert (await rows(swarm, line))["api"][0] == "cannot move"
     assert "No other node can run second" in (await swarm.plan(f"{line} --service second=move"))[0].message
     assert "no room for second" in (await swarm.plan(f"{line} --service second=move:{OTHER}"))[0].message
+
+
+def meanwhile(swarm, line):
+    """Runs a docker command once, when the extra replicas are healthy."""
+    lines = [line]
+
+    async def interfere():
+        if lines:
+            await swarm.docker(lines.pop())
+
+    return after(interfere, (steps, "require_healthy"))
+
+
+async def test_extra_replicas_that_someone_removes_are_added_again(swarm):
+    running = []
+
+    async def look():
+        running.append((await swarm.nodes("web")).total())
+
+    with meanwhile(swarm, "service scale -d web=1"), after(look, (ProcedureRun, "_send")):
+        result = await swarm.run(DRAIN)
+    assert result.ok, result.text
+    assert swarm.messages.count("adding replicas to web") == 2
+    assert min(running) == 1
+    assert await swarm.spec("web") == swarm.before[0]
+
+
+async def test_a_service_that_may_no_longer_run_twice_undoes_the_drain(swarm):
+    with meanwhile(swarm, "service update -d --label-add dnet-tui.singleton=true web"):
+        result = await swarm.run(DRAIN)
+    assert "web was changed meanwhile, and it must never run twice" in result.text
+    assert (await swarm.spec("web"))["Mode"]["Replicated"]["Replicas"] == 1
+    assert await swarm.nodes("db") == {HOME: 1}
