@@ -27,16 +27,18 @@ def shares_network(service: Service, other: Service) -> bool:
 
 def possible_dependents(down_ids: Collection[str], snapshot: Snapshot) -> set[str]:
     """Returns the IDs of the other services that can reach those in ``down_ids``, directly or through a third."""
-    found = {id: service for id, service in snapshot.services.items() if id in down_ids}
+    reached = {id: service for id, service in snapshot.services.items() if id in down_ids}
     host = {name for each in snapshot.networks.values() if each.driver == "host" for name in (each.id, each.name)}
-    if any(service.ports for service in found.values()) or host & _networks(found.values()):
+    if any(service.ports for service in reached.values()) or host & _networks(reached.values()):
         return snapshot.services.keys() - down_ids
     while True:
-        networks = _networks(found.values())
-        near = {id: each for id, each in snapshot.services.items() if id not in found and networks & _networks([each])}
+        networks = _networks(reached.values())
+        near = {
+            id: each for id, each in snapshot.services.items() if id not in reached and networks & _networks([each])
+        }
         if not near:
-            return found.keys() - down_ids
-        found |= near
+            return reached.keys() - down_ids
+        reached |= near
 
 
 def has_crashed(task: Task) -> bool:

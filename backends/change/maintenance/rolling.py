@@ -373,24 +373,24 @@ class _Maintenance:
 
     async def _start_containers(self, *, awaits_restarts: bool) -> list[standalone.Standalone]:
         """Makes one attempt. The first start after an activation often fails."""
-        found = await standalone.start_failed(await self._cluster.engine_at(self._node.id), self._state.containers)
-        for each in found:
+        containers = await standalone.start_failed(await self._cluster.engine_at(self._node.id), self._state.containers)
+        for each in containers:
             if each.failed_to_start or (awaits_restarts and each.state == "restarting"):
                 why = redacted_text(each.error) or "it keeps restarting"
                 raise _NotYet(f"The container {each.name} has not started again on {self._node.name}: {why}.")
-        return found
+        return containers
 
     async def _require_containers(self) -> None:
         """Raises ``BackendError`` if a standalone container should run again, and does not. Reports that only once."""
         if not (names := self._state.containers):
             return
         try:
-            found = await self._until(partial(self._start_containers, awaits_restarts=True), _CONTAINER_TIMEOUT)
+            containers = await self._until(partial(self._start_containers, awaits_restarts=True), _CONTAINER_TIMEOUT)
         except BackendError as error:
             self._run.try_save(containers=())
             unknown = f"The standalone {listing(names, 8)} could not be checked on {self._node.name}: {error}"
             raise error if isinstance(error, _NotYet) else BackendError(unknown) from None
-        if stopped := sorted({*names} - {each.name for each in found if each.state in ("running", "paused")}):
+        if stopped := sorted({*names} - {each.name for each in containers if each.state in ("running", "paused")}):
             self._run.warn(f"No longer running on {self._node.name}, and not restarted: {listing(stopped, 8)}.")
 
     async def _is_ready(self) -> None:

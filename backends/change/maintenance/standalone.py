@@ -50,12 +50,12 @@ async def named(engine: Engine, names: Iterable[str]) -> list[Standalone]:
     return [
         Standalone(
             name=name,
-            has_policy=nested(found, "HostConfig", "RestartPolicy", "Name") not in (None, "", "no"),
-            state=str(nested(found, "State", "Status")),
-            error=str(nested(found, "State", "Error") or ""),
+            has_policy=nested(details, "HostConfig", "RestartPolicy", "Name") not in (None, "", "no"),
+            state=str(nested(details, "State", "Status")),
+            error=str(nested(details, "State", "Error") or ""),
         )
         for name in names
-        if (found := await inspect(engine, "containers", name))
+        if (details := await inspect(engine, "containers", name))
     ]
 
 

@@ -43,7 +43,7 @@ LOCK = "the nodes"
 #: Seconds between polls, and for Swarm to act on a new spec.
 POLL, _RECONCILE_TIMEOUT = 0.3, 20.0
 #: Seconds for a started task to become healthy, if it may need a service that stays down.
-_PATIENCE = 45.0
+_HEALTH_TIMEOUT = 45.0
 _KINDS = (Kind.NETWORK, Kind.NODE, Kind.SERVICE, Kind.TASK)
 
 
@@ -303,25 +303,25 @@ async def _unless_blocked(
         tasks, now = await _tasks(run, id), run.clock.monotonic()
         new = [task for task in tasks if not (task.id in before.tasks and before.tasks[task.id].is_over)]
         starting = [started.setdefault(task.id, now) for task in new if task.state == "starting"]
-        if not any(map(has_crashed, new)) and now - min(starting, default=now) <= _PATIENCE:
+        if not any(map(has_crashed, new)) and now - min(starting, default=now) <= _HEALTH_TIMEOUT:
             return False
         running = [any(task.is_up for task in await _tasks(run, down)) for down in run.state.staying_down]
         return not all(running)
 
     while suspects - blocked:
-        waiting, found = asyncio.ensure_future(wait(ids - blocked)), set[str]()
+        waiting, failing = asyncio.ensure_future(wait(ids - blocked)), set[str]()
         try:
-            while not found:
+            while not failing:
                 await asyncio.wait([waiting], timeout=POLL * 3)
                 has_ended = waiting.done()
-                found = {id for id in suspects - blocked if await is_blocked(id)}
-                if has_ended and not found:
+                failing = {id for id in suspects - blocked if await is_blocked(id)}
+                if has_ended and not failing:
                     waiting.result()
                     return blocked
         finally:
             waiting.cancel()
             await asyncio.gather(waiting, return_exceptions=True)
-        blocked |= found
+        blocked |= failing
     await wait(ids - blocked)
     return blocked
 
@@ -522,7 +522,8 @@ async def _withdraw_stalled(run: ProcedureRun[Any], service: Service) -> None:
         return
     run.try_save(written=(*run.state.written, service.id))
     may_give_up = not will_restart(service) or service.restart.max_attempts > 0
-    withdraw, deadline = partial(surged, extra=-count), run.clock.monotonic() + _RECONCILE_TIMEOUT
+    extra = extra_of((await run.service(service.id)).get("Spec", {}))
+    withdraw, deadline = partial(surged, extra=extra - count), run.clock.monotonic() + _RECONCILE_TIMEOUT
     await run.update_service(service.id, withdraw)
     while run.clock.monotonic() < deadline:
         tasks = await _tasks(run, service.id)

@@ -47,8 +47,9 @@ def forgetful(ticking, monkeypatch):
     monkeypatch.setattr(Orchestrator, "_place", place)
 
 
-async def task_ids(swarm, name):
-    return {task.id for task in await swarm.cluster.engine.list(Kind.TASK, {"service": [name]}) if task.is_up}
+async def task_ids(swarm, name, condition):
+    tasks = await swarm.cluster.engine.list(Kind.TASK, {"service": [name]})
+    return {task.id for task in tasks if getattr(task, condition)}
 
 
 async def spread(swarm, name, flags):
@@ -69,7 +70,7 @@ async def test_a_task_that_swarm_has_forgotten_is_started(swarm, is_active):
     await swarm.create("pinned", PINNED)
     await spread(swarm, "pairs", "--update-monitor 50ms --replicas 4 --replicas-max-per-node 2")
     assert (await swarm.run(DRAIN)).ok
-    elsewhere = await task_ids(swarm, "pairs")
+    elsewhere, planned = await task_ids(swarm, "pairs", "is_up"), await task_ids(swarm, "pairs", "is_active")
     for name in ("pinned", "pairs", "db"):
         await swarm.docker(f"service update -d --label-add tier=back {name}")
     before = await swarm.spec("pinned")
@@ -80,9 +81,21 @@ async def test_a_task_that_swarm_has_forgotten_is_started(swarm, is_active):
     result = await swarm.run(ACTIVATE)
     assert result.ok, result.text
     assert await swarm.nodes("pinned") == await swarm.nodes("db") == {HOME: 1}
-    assert await swarm.nodes("pairs") == {HOME: 2, OTHER: 2}
-    assert elsewhere < await task_ids(swarm, "pairs")
+    assert elsewhere == planned & await task_ids(swarm, "pairs", "is_active")
+    assert len(await task_ids(swarm, "pairs", "is_active")) == 4
     assert await swarm.spec("pinned") == await swarm.spec("pinned", "PreviousSpec") == before
+
+
+@pytest.mark.usefixtures("forgetful")
+async def test_a_forgotten_extra_replica_costs_no_running_task(swarm):
+    # GIVEN a surge that an interrupted drain has left, whose extra replica has no node
+    await swarm.docker(f"node update --availability pause {HOME}")
+    await swarm.docker(f"node update --availability pause {OTHER}")
+    running = await task_ids(swarm, "web", "is_up")
+    await swarm.docker("service update -d --replicas 2 --label-add dnet-tui.surge=1:2 web")
+    await swarm.docker("service update -d --label-add tier=front web")
+    assert (await swarm.run(ACTIVATE)).ok
+    assert await task_ids(swarm, "web", "is_up") == running
 
 
 def task(slot, state, node="", created=1.0):
@@ -137,27 +150,27 @@ def containers(swarm, monkeypatch):
     """A reboot stops them all. ``proxy`` then fails to start while its node is drained, and once more."""
     policies = {"proxy": "always", "scratch": "no", "import": "on-failure", "dnet-tui-guard": "always"}
     home = swarm.world(lambda world: world.hosts[HOME])
-    found = {
+    by_name = {
         name: swarm.world(lambda world: add_container(world, home, name, "nginx", restart=policy))  # noqa: B023
         for name, policy in policies.items()
     }
-    found["proxy"]["refusals"] = 1
+    by_name["proxy"]["refusals"] = 1
 
     def reboot(world, host, reboot=demo_host._reboot):
-        for name, container in found.items():
+        for name, container in by_name.items():
             container_ops.die(world, host, container, 0, "" if name == "import" else "network not found")
         reboot(world, host)
 
     def start(world, host, container, start=container_ops.start):
         is_active = world.nodes[host.node_id]["Spec"]["Availability"] == "active"
-        if container is found["proxy"] and (container["refusals"] or not is_active):
+        if container is by_name["proxy"] and (container["refusals"] or not is_active):
             container["refusals"] -= is_active
             raise HttpError(500, "network not found")
         start(world, host, container)
 
     monkeypatch.setattr(demo_host, "_reboot", reboot)
     monkeypatch.setattr(container_ops, "start", start)
-    return found
+    return by_name
 
 
 @pytest.mark.parametrize("how", ["whole", "paused", "finish", "undo"])
@@ -208,7 +221,7 @@ async def with_app(swarm, monkeypatch, failure, flags="--network back"):
 
 @pytest.mark.parametrize("failure", [1, None], ids=["crashes", "never healthy"])
 async def test_a_drain_completes_although_an_app_needs_what_waits(swarm, monkeypatch, failure):
-    monkeypatch.setattr(steps, "_PATIENCE", 0.0)
+    monkeypatch.setattr(steps, "_HEALTH_TIMEOUT", 0.0)
     await with_app(swarm, monkeypatch, failure)
     before = await swarm.spec("app")
     assert "Whatever needs store is down meanwhile too, as app may be" in await warnings(swarm)
@@ -220,7 +233,7 @@ async def test_a_drain_completes_although_an_app_needs_what_waits(swarm, monkeyp
 
 @pytest.mark.parametrize(("failure", "flags"), [(128, "--network back"), (1, "")], ids=["cannot start", "no network"])
 async def test_a_failure_that_a_waiting_service_cannot_cause_undoes_the_drain(swarm, monkeypatch, failure, flags):
-    monkeypatch.setattr(steps, "_PATIENCE", float("inf"))
+    monkeypatch.setattr(steps, "_HEALTH_TIMEOUT", float("inf"))
     await with_app(swarm, monkeypatch, failure, flags)
     result = await swarm.run(f"{DRAIN} --service app=drain")
     assert f"{HOME} is active again" in result.text
