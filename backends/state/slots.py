@@ -12,10 +12,11 @@ from itertools import takewhile
 
 from msgspec import Struct
 
-from backends.model import Mode, Node, Service, Task
+from backends.model import Mode, Node, Service, Snapshot, Task
 from backends.state.constraints import matching_nodes
 from backends.state.exits import SCHEDULE_DELAY, counts_as_stopped_at, ended_badly, is_periodic, is_server
 from backends.state.health_checks import effective_check, has_health_check, unhealthy_window
+from backends.state.relations import relations
 
 #: Failures are counted over this many seconds.
 FAILURE_WINDOW = 600.0
@@ -160,6 +161,15 @@ def slots_of(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Node],
             del groups[key]
     rules = _SlotRules(service, tasks, nodes, now, _makes_room(service, tasks, nodes))
     return tuple(rules.slot(groups[key]) for key in sorted(groups))
+
+
+def has_finished(service: Service, snapshot: Snapshot) -> bool:
+    """Whether a service has done its work for good, as a migration has. Scaling or updating it would run it again."""
+    tasks = relations(snapshot).tasks_of(service.id)
+    if any(task.is_active for task in tasks):
+        return False
+    slots = slots_of(service, tasks, snapshot.nodes, snapshot.taken)
+    return bool(slots) and all(slot.completed for slot in slots)
 
 
 def stopping_tasks(tasks: Iterable[Task], nodes: Mapping[str, Node]) -> list[Task]:

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import did_you_mean, refuse
-from backends.change.deploy.requests import StackImageUpdate, StackRestart, StackStart, StackStop
+from backends.change.deploy.requests import StackImageUpdate, StackInterruption, StackRestart, StackStart, StackStop
 from backends.change.service.compile import platforms_of
 from backends.change.service.logins import has_login
 from backends.change.service.registry import failure_reason, look_up
@@ -22,6 +22,7 @@ from backends.change.steps import Lookup, Recorder
 from backends.model import Snapshot
 from backends.model.service import is_pinned
 from backends.model.spec import Spec, as_object, ensure_dict, forced, image_of, nested, replicas
+from backends.state.slots import has_finished
 from backends.util.errors import BackendError
 from backends.util.wording import listing
 
@@ -38,14 +39,20 @@ async def _read(recorder: Recorder, stack: str) -> StackState:
 
 
 def _update_all(
-    recorder: Recorder, state: StackState, change: Callable[[Spec], Spec], order: DependsOn, awaited: Collection[str]
+    recorder: Recorder,
+    state: StackState,
+    change: Callable[[Spec], Spec],
+    order: DependsOn,
+    awaited: Collection[str],
+    finished: Collection[str] = (),
 ) -> None:
     """Applies the function ``change`` to each service spec of a stack, and queues an update for each spec that changed.
 
-    The updates are queued in dependency order. Jobs are skipped, because any update would run them again.
+    The updates are queued in dependency order. Jobs and the ``finished`` services are skipped, because any update
+    would run them again.
     """
     for name, service in sorted(state.services.items()):
-        if is_job(service["Spec"]):
+        if is_job(service["Spec"]) or name in finished:
             continue
         if (after := change(service["Spec"])) != service["Spec"]:
             recorder.update("service", service, after, name)
@@ -68,9 +75,19 @@ def _order(recorder: Recorder, depends_on: DependsOn, awaited: Collection[str]) 
     ]
 
 
+async def with_finished(
+    request: StackInterruption, snapshot: Snapshot, engine: Lookup, env: CommandEnvironment
+) -> tuple[StackInterruption, Snapshot]:
+    members = (service for service in snapshot.services.values() if service.stack == request.name)
+    finished = frozenset(service.name for service in members if has_finished(service, snapshot))
+    return replace(request, finished=finished), snapshot
+
+
 async def stop(request: StackStop, recorder: Recorder, env: CommandEnvironment) -> None:
     state = await _read(recorder, request.name)
-    _update_all(recorder, state, stopped, inverted(state.data.depends_on), (STARTED, HEALTHY, COMPLETED))
+    _update_all(
+        recorder, state, stopped, inverted(state.data.depends_on), (STARTED, HEALTHY, COMPLETED), request.finished
+    )
 
 
 async def start(request: StackStart, recorder: Recorder, env: CommandEnvironment) -> None:
@@ -80,7 +97,7 @@ async def start(request: StackStart, recorder: Recorder, env: CommandEnvironment
 
 async def restart(request: StackRestart, recorder: Recorder, env: CommandEnvironment) -> None:
     state = await _read(recorder, request.name)
-    _update_all(recorder, state, _forced, state.data.depends_on, (STARTED, HEALTHY, COMPLETED))
+    _update_all(recorder, state, _forced, state.data.depends_on, (STARTED, HEALTHY, COMPLETED), request.finished)
 
 
 def _forced(spec: Spec) -> Spec:

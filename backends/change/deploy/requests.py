@@ -122,7 +122,13 @@ class StackRollback(SingleTargetRequest):
         return (self.name, self.revision) if self.revision else (self.name,)
 
 
-class StackStop(SingleTargetRequest):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class StackInterruption(SingleTargetRequest):
+    finished: frozenset[str] = field(default=frozenset(), compare=False)
+    """Names of the services that have finished their work, and so are left alone."""
+
+
+class StackStop(StackInterruption):
     syntax = "dnet-tui stop STACK"
     can_pin = True
     flags = FlagTable((_WAIT, _DETACH))
@@ -134,7 +140,7 @@ class StackStart(SingleTargetRequest):
     flags = FlagTable((_WAIT, _DETACH))
 
 
-class StackRestart(SingleTargetRequest):
+class StackRestart(StackInterruption):
     syntax = "dnet-tui restart STACK"
     can_pin = True
     flags = FlagTable((_WAIT, _DETACH))

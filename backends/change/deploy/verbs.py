@@ -25,6 +25,7 @@ from backends.change.diagnostic import Diagnostic, error
 from backends.change.names import check_name
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.request import SingleTargetRequest
+from backends.change.run.guarding import guard_facts, stopped_volumes, with_guard_warnings
 from backends.change.service.changes import REPLICA_COUNTS
 from backends.change.service.images import with_restart_warnings
 from backends.change.stack import plan
@@ -33,6 +34,7 @@ from backends.change.stack.requests import StackRemove
 from backends.change.steps import Compiled
 from backends.change.verb import CheckContext, Verb
 from backends.model import Kind, Snapshot
+from backends.state.slots import has_finished
 from backends.util.wording import listing
 
 #: For each command: its title, its success message, and its message if there is nothing to do.
@@ -66,8 +68,10 @@ def _plan(request: SingleTargetRequest, snapshot: Snapshot, compiled: Compiled |
         rows = (
             replace(row, values=tuple(v for v in row.values if v.path in REPLICA_COUNTS)) for row in summary.services
         )
-        summary = replace(summary, services=tuple(rows))
-    jobs = sorted(each.name for each in snapshot.services.values() if each.stack == request.name and each.is_job)
+        guarded = guard_facts(stopped_volumes(compiled, snapshot), "until dnet-tui start")
+        summary = replace(summary, services=tuple(rows), facts=(*summary.facts, *guarded))
+    members = (each for each in snapshot.services.values() if each.stack == request.name)
+    jobs = sorted(each.name for each in members if each.is_job or has_finished(each, snapshot))
     if jobs and compiled.writes and isinstance(request, StackStop | StackStart | StackRestart):
         return replace(summary, facts=(("jobs", f"{listing(jobs)}: will not be stopped or rerun"), *summary.facts))
     return summary
@@ -115,9 +119,21 @@ VERBS = (
         on_success=remember_deploy,
     ),
     _verb(StackRollback, rollback.rollback, fetch_inputs=rollback.with_revision, preflight=rollback.preflight),
-    _verb(StackStop, operate.stop, undo=lambda request, *_: Undo(StackStart(name=request.name))),
+    _verb(
+        StackStop,
+        operate.stop,
+        fetch_inputs=operate.with_finished,
+        preflight=with_guard_warnings,
+        undo=lambda request, *_: Undo(StackStart(name=request.name)),
+    ),
     _verb(StackStart, operate.start, undo=lambda request, *_: Undo(StackStop(name=request.name))),
-    _verb(StackRestart, operate.restart, preflight=with_restart_warnings, undo=lambda *_: Undo()),
+    _verb(
+        StackRestart,
+        operate.restart,
+        fetch_inputs=operate.with_finished,
+        preflight=with_restart_warnings,
+        undo=lambda *_: Undo(),
+    ),
     _verb(
         StackImageUpdate,
         operate.update_images,

@@ -21,6 +21,7 @@ from backends.change.plan_summary import PlanSummary, ServiceRow, Undo
 from backends.change.predict.capacity import with_new_tasks
 from backends.change.predict.drain import drain, emptied
 from backends.change.predict.inspector import Inspector, engine_in_time
+from backends.change.run.guarding import guard_facts, volumes_in_use
 from backends.change.run.procedure import ProcedureRun, ProcedureVerb, Remaining
 from backends.change.service.pinning import names_node
 from backends.change.steps import ApiCall, Compiled
@@ -139,6 +140,8 @@ def summary(request: NodeDrain, snapshot: Snapshot, compiled: Compiled | None) -
     if moved := [snapshot.services[id].name for id in state.moves]:
         main.append(f"First moves {listing(moved)}: the data is copied, and the service pinned to its new node.")
     facts = [fact for fact in drain([snapshot.nodes[state.node]], snapshot).facts() if fact[0] != "addresses"]
+    leaving = (task for task in snapshot.tasks.values() if task.node_id == state.node)
+    facts += guard_facts(volumes_in_use(leaving, snapshot), "until dnet-tui activate")
     return PlanSummary(f"Drain {state.name}", tuple(main), action="Drain", rows=state.rows, facts=tuple(facts))
 
 

@@ -19,6 +19,8 @@ from backends.change.predict.inspector import Inspector
 from backends.change.predict.tasks import deleted, login_may_differ
 from backends.change.prediction import predicted
 from backends.change.request import Request
+from backends.change.run.guarding import unreachable_warnings, volumes_in_use
+from backends.change.run.interference import deploy_warnings
 from backends.change.stack.surging import own_spec, surged
 from backends.change.steps import ApiCall, Recorder, segment
 from backends.model import Node, Service, Snapshot
@@ -197,7 +199,8 @@ async def emptying_warnings(plans: Collection[Handling], inspector: Inspector) -
     unchecked = await missing_health_checks(services, nodes, inspector)
     restarts = _restart_warnings(plans, inspector.snapshot)
     outage += _dependency_warnings(plans, inspector.snapshot)
-    return [*outage, *restarts, *_surge_warnings(plans), *unchecked, *_warnings(moving)]
+    waiting = await _waiting_warnings(plans, inspector)
+    return [*outage, *waiting, *restarts, *_surge_warnings(plans), *unchecked, *_warnings(moving)]
 
 
 def _dependency_warnings(plans: Collection[Handling], snapshot: Snapshot) -> Iterator[str]:
@@ -226,6 +229,14 @@ def _restart_warnings(plans: Collection[Handling], snapshot: Snapshot) -> Iterat
             )
     if names := sorted({plan.service.name for plan in plans if plan.extra and plan.elsewhere}):
         yield f"Scaling {listing(names, 8)} back may stop a task on another node: Swarm chooses which ones go."
+
+
+async def _waiting_warnings(plans: Collection[Handling], inspector: Inspector) -> list[str]:
+    """Says what a deploy or a prune could do to the services that stay with their data."""
+    waiting = [plan for plan in plans if plan.has_data and plan.method is Method.WAIT]
+    homes = [(own_spec((await inspector.service(plan.service.id))["Spec"]), plan.homes) for plan in waiting]
+    volumes = volumes_in_use((task for plan in waiting for task in plan.moved.tasks), inspector.snapshot)
+    return [*deploy_warnings(homes, inspector.snapshot), *await unreachable_warnings(volumes, inspector)]
 
 
 def _surge_warnings(plans: Collection[Handling]) -> Iterator[str]:

@@ -100,6 +100,8 @@ class _Maintenance:
         self._run.progress("checking the swarm")
         if self._run.resumed:
             await self._require_access()
+            if self._state.left and self._state.step is not NodeStep.WAITING:
+                await steps.hold_waiting(self._run, self._node.id)
         while self._state.left:
             await actions[self._state.step]()
         results = "; ".join(f"{node.name}: {node.result}" for node in self._state.queue[:8])

@@ -21,6 +21,7 @@ from backends.change.names import node_named
 from backends.change.plan_summary import PlanRefusal, PlanSummary, ServiceRow
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.quorum import is_manager, votes
+from backends.change.run.guarding import guard_facts, volumes_in_use
 from backends.change.run.procedure import ProcedureVerb, Remaining, RootNeeded, reach
 from backends.change.steps import ApiCall, Compiled, segment
 from backends.model import Kind, Node, Snapshot
@@ -244,6 +245,8 @@ def summary(request: Maintain, snapshot: Snapshot, compiled: Compiled | None) ->
     main = (f"{plural(len(state.queue), 'node')}, one at a time: {doing}.",)
     facts = [("runs", state.command)] * bool(state.command) + [("order", ", ".join(state.left))]
     facts += [("root", "from a helper container, where the login is not root")] * state.uses_helpers
+    leaving = (task for task in snapshot.tasks.values() if task.node_id in state.nodes)
+    facts += guard_facts(volumes_in_use(leaving, snapshot), "meanwhile")
     facts.append(("on error", "stops at the first new problem"))
     fragile, counts = [node.name for node in state.queue if node.may_break_quorum], votes(snapshot)
     refusal = None

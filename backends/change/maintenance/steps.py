@@ -13,11 +13,12 @@ from msgspec.structs import replace as changed
 
 from backends.change.maintenance.dependents import has_crashed, possible_dependents
 from backends.change.maintenance.extra_replicas import RequestSigns, spec_obstacle
-from backends.change.maintenance.handling import Handling, handlings, slow_stop_warning
+from backends.change.maintenance.handling import Handling, Method, handlings, slow_stop_warning
 from backends.change.maintenance.request_signs import read_signs
 from backends.change.maintenance.stalling import stalled_replicas
 from backends.change.predict.inspector import Inspector, engine_in_time
 from backends.change.predict.tasks import will_restart
+from backends.change.run import guarding
 from backends.change.run.moves import MoveWatch
 from backends.change.run.procedure import ProcedureRun, ProcedureState
 from backends.change.run.watch import NodeWatch
@@ -29,6 +30,7 @@ from backends.model.spec import DEFAULT_GRACE, Spec, nested, replicas
 from backends.nodes.cluster_api import Cluster
 from backends.state.constraints import matching_nodes
 from backends.state.data.advice import can_leave_data
+from backends.state.data.problems import data_problems
 from backends.state.data.stores import local_data, nodes_to_classify
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Listing
@@ -72,6 +74,8 @@ class EmptyingState(SurgeState):
     """IDs of the services that have no running task for as long as the node is drained."""
     held_back: tuple[str, ...] = ()
     """IDs of the services that are confined only until their old tasks have stopped."""
+    waiting: tuple[str, ...] = ()
+    """IDs of the services that wait for the node with their data."""
 
     def allowing(self, plans: Collection[Handling]) -> Self:
         """Adds the downtime and the losses of ``plans`` to those that the user confirms."""
@@ -229,6 +233,7 @@ async def empty(
         if node_in(snapshot, node_id).availability == "drain":
             snapshot = await read_swarm(run.cluster)
         else:
+            await _guard_volumes(run, node_id, snapshot)  # no relay task can start on a paused node
             await set_availability(run, node_id, "pause")
             await scale_back(run, run.state.written)
             await _await_jobs(run, node_id, snapshot)
@@ -244,6 +249,9 @@ async def empty(
                 confine = partial(plan.confine, node_ids=snapshot.nodes)
                 for _ in range(2):  # a rollback must not release it
                     await run.update_service(plan.service.id, confine, always=True)
+            waiting = tuple(plan.service.id for plan in plans if plan.has_data and plan.method is Method.WAIT)
+            for id in waiting:
+                await run.keep_placement(id)
             run.state = replace(run.state, staying_down=tuple(plan.service.id for plan in plans if plan.stays_down))
             extras = {plan.service.id: plan.extra for plan in plans if plan.extra}
             await _await_surge(run, extras, snapshot)
@@ -257,6 +265,7 @@ async def empty(
             run.save(
                 expected={plan.service.id: plan.expected for plan in plans if plan.is_replaced},
                 held_back=tuple(plan.service.id for plan in plans if plan.is_held_back),
+                waiting=waiting,
             )
         await set_availability(run, node_id, "drain")
         await _release_held_back(run, node_id, snapshot)
@@ -324,6 +333,13 @@ async def _unless_blocked(
         blocked |= failing
     await wait(ids - blocked)
     return blocked
+
+
+async def _guard_volumes(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) -> None:
+    tasks = await fetch_tasks(run.cluster.engine, snapshot, {"node": [node_id]})
+    volumes = guarding.volumes_in_use(tasks.values(), snapshot)
+    for text in await guarding.place(run.cluster, guarding.DRAIN, volumes):
+        run.warn(text)
 
 
 async def _release_held_back(run: ProcedureRun[Any], node_id: str, before: Snapshot) -> None:
@@ -444,6 +460,15 @@ def _activated(node: Node, snapshot: Snapshot) -> Snapshot:
     return replace(snapshot, nodes={**snapshot.nodes, node.id: changed(node, availability="active")})
 
 
+async def hold_waiting(run: ProcedureRun[Any], node_id: str) -> None:
+    """Resumes holding the services that wait for a node with their data."""
+    with contextlib.suppress(BackendError):  # the managers may still be electing a leader
+        snapshot = await read_swarm(run.cluster)
+        for service in waiting_for(node_in(snapshot, node_id), snapshot):
+            if local_data(service, snapshot):
+                await run.keep_placement(service.id)
+
+
 def has_leftovers(node: Node, snapshot: Snapshot) -> bool:
     """Whether activating a node takes more than setting its availability."""
     confined_here = (each for each in snapshot.services.values() if CONFINED_LABEL in each.labels)
@@ -489,8 +514,12 @@ async def bring_back(
     halfway = {id for id in run.state.written if CONFINED_LABEL not in getattr(snapshot.services.get(id), "labels", ())}
     for id in released | halfway:
         await _rewrite(run, id, CONFINED_LABEL, own_spec)
+    run.let_go()
+    if node is not None and availability != "drain":
+        _report_strays(run, node_id, await read_swarm(run.cluster))
+        await guarding.release(run.cluster, guarding.DRAIN, [node_id])
     await set_availability(run, node_id, availability, is_out=is_out)
-    run.try_save(written=(), expected={}, staying_down=(), held_back=())
+    run.try_save(written=(), expected={}, staying_down=(), held_back=(), waiting=())
     try:
         await raise_with_causes(run, problems)
     except BackendError as error:
@@ -514,6 +543,18 @@ async def _restart_abandoned(run: ProcedureRun[Any], returned: Collection[str], 
             ended.update(task.id for task in tasks)
     await scale_back(run, abandoned)
     return await run.wait(abandoned, frozenset(ended)) if abandoned else {}
+
+
+def _report_strays(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) -> None:
+    """A deploy may have freed a waiting service while no process held it. By now, both copies may have new data."""
+    for problem in data_problems(snapshot):
+        has_left = any(stray.home == node_id and stray.witnessed for stray in problem.strays)
+        if has_left and problem.service.id not in run.state.may_lose:
+            text = f"{problem.service.name} {problem.sentence(snapshot)}."
+            if problem.service.id in run.state.waiting:
+                run.failures.append(text)
+            else:
+                run.warn(f"{text} See dnet-tui why.")
 
 
 async def _withdraw_stalled(run: ProcedureRun[Any], service: Service) -> None:

@@ -16,6 +16,7 @@ from msgspec import json
 
 from backends.change.steps import Lookup, filters, image_segments, inspect_path, query
 from backends.model import Kind, Service, Snapshot
+from backends.model.api import Engine
 from backends.model.spec import Spec, as_object, nested
 from backends.model.wire import container as wire_container
 from backends.model.wire import storage as wire_storage
@@ -37,7 +38,7 @@ cluster state with those tasks added. Raises ``BackendError``.
 NODE_TIMEOUT = 5.0
 
 
-async def engine_in_time(cluster: Cluster, node_id: str) -> Lookup:
+async def engine_in_time(cluster: Cluster, node_id: str) -> Engine:
     """The ``EngineOf`` for a cluster. Waits longer if the relay service may have to start."""
     relay = cluster.nodes.relay_service if cluster.nodes else None
     async with asyncio.timeout(max(NODE_TIMEOUT, relay.start_limit if relay and relay.automatic else 0.0)):

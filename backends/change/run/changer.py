@@ -31,6 +31,7 @@ from backends.change.plan import ConfirmationLevel, Plan, plan, plan_of, preview
 from backends.change.predict.inspector import Inspector, engine_in_time
 from backends.change.predict.other_tasks import affected_services
 from backends.change.request import Request, redacted_line
+from backends.change.run import guarding
 from backends.change.run.bound import (
     BoundEngine,
     Prepared,
@@ -435,6 +436,7 @@ class Changer:
                 return await replace(self, tracker=operation.part(0)).submit(
                     prepared, override=override, on_progress=on_progress, on_waiting=on_waiting
                 )
+        unguarded = await guarding.before_change(prepared.compiled, prepared.snapshot, self.cluster)
         engine = self.engine  # a failover must not move the remaining steps to another machine
         send_all = partial(
             send,
@@ -453,6 +455,7 @@ class Changer:
             outcome = await run.run(partial(send_all, before_write=run.before_write))
         else:
             outcome = await send_all()
+        outcome = replace(outcome, warnings=(*outcome.warnings, *unguarded))
         remember = verb_of(plan.request).on_success
         if remember is not None and outcome.state is OutcomeState.DONE:
             await remember(plan.request, engine, self.environment)
@@ -524,6 +527,8 @@ class Changer:
                 self._close(prepared, result)
         if result.status in (ChangeStatus.DONE, ChangeStatus.FAILING) and goals:
             await record_result(self.engine, outcome, succeeded=result.ok)
+        if outcome.state is OutcomeState.DONE:
+            await guarding.after_change(prepared.compiled, prepared.snapshot, self.cluster)
         final = await with_left_data(await with_causes(result, self.cluster), prepared, goals, self.cluster)
         final = with_unchecked_images(final, prepared.compiled)
         if final.message != result.message:

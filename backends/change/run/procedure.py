@@ -10,6 +10,7 @@ import asyncio
 import contextlib
 from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Awaitable, Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any, Generic, TypeVar
 
 import msgspec
@@ -21,7 +22,9 @@ from backends.change.diagnostic import format_diagnostic
 from backends.change.effects import PredictedEffect
 from backends.change.predict.inspector import Inspector
 from backends.change.request import Request
+from backends.change.run import guarding
 from backends.change.run.bound import Prepared
+from backends.change.run.interference import harm, is_overridden, is_restricted, reimposed
 from backends.change.run.journal import ChangeStatus, Journal, JournalEntry
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.progress import TransferProgress
@@ -33,17 +36,22 @@ from backends.change.service.convergence import Convergence, ConvergenceState, W
 from backends.change.stack.lock import StackLock
 from backends.change.steps import ApiCall, Compiled, Recorder, inspect
 from backends.change.verb import R, Verb
-from backends.model import KnownCause
+from backends.model import KnownCause, Task
 from backends.model.api import Engine
 from backends.model.spec import Spec, ensure_dict
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.unprompted import unprompted_engine
 from backends.state.feed.clock import Clock
+from backends.state.fresh_tasks import fetch_tasks
 from backends.util.errors import BackendError, Unreachable
 from backends.util.wording import duration, listing
 
 #: Seconds between two reports of a transfer's progress.
 _REPORT_INTERVAL = 0.25
+#: Seconds between two looks at the services that a procedure holds.
+_WATCH_INTERVAL = 0.3
+#: How often a write is tried while someone else's writes get ahead of it.
+_ATTEMPTS = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -64,6 +72,8 @@ class ProcedureState:
     """The state of another procedure that runs as its current step."""
     restarts: tuple[str, ...] = ()
     """IDs of the nodes whose engines it may restart, by a reboot or by the user's command."""
+    guarded: tuple[str, ...] = ()
+    """IDs of the nodes on which it may place guard containers."""
 
 
 S = TypeVar("S", bound=ProcedureState)
@@ -103,6 +113,10 @@ class ProcedureVerb(Verb[R], Generic[R, S]):
 
 class Halted(BackendError):
     """Ends a procedure without undoing it. Its record is kept."""
+
+
+class _Overtaken(BackendError):
+    """Someone else changed an object between its read and its write."""
 
 
 class NodesNeeded(Unreachable):
@@ -190,6 +204,11 @@ class ProcedureRun(Generic[S]):
     suspended: str = ""
     """If set, however the procedure ends, it is left to ``recover`` with this message."""
     parent: ProcedureRun[Any] | None = None
+    interfered: asyncio.Event = field(default_factory=asyncio.Event)
+    """Set once someone else has started a held service. ``failures`` then says what happened."""
+    _holds: dict[str, Spec] = field(default_factory=dict)
+    """The specs whose placement must last, by service ID."""
+    _service_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
     _warnings: list[str] = field(default_factory=list)
     _updated: set[str] = field(default_factory=set)
     _locks: list[StackLock] = field(default_factory=list)
@@ -236,6 +255,14 @@ class ProcedureRun(Generic[S]):
     def warn(self, text: str) -> None:
         self._warnings.append(text)
 
+    async def guard(self, volumes: guarding.NodeVolumes, like: Spec | None = None) -> None:
+        """Keeps a prune from deleting volumes until the procedure has ended. ``like`` creates a missing one."""
+        self._warnings += await guarding.place(self.cluster, self.id, volumes, like)
+
+    async def _release_guards(self) -> None:
+        for node_id in await guarding.release(self.cluster, self.id, self.state.guarded):
+            self.warn(guarding.leftover_warning(self.id, self.cluster.snapshot.node_name(node_id)))
+
     async def confirm_locks(self) -> None:
         for lock in self._locks:
             await lock.confirm()
@@ -269,6 +296,7 @@ class ProcedureRun(Generic[S]):
                 message = await (verb.back if undo else verb.forward)(part)
             finally:
                 self._in_doubt |= part._in_doubt
+            await part._release_guards()
         self.save(part={}, committed=False)
         if self.operation.running.cancel.is_set() and not undo:  # it came when the part could only be finished
             raise BackendError(f"it was cancelled. {message}")
@@ -300,22 +328,86 @@ class ProcedureRun(Generic[S]):
 
         outcome = await uninterrupted(to_the_end())
         if outcome.state is not OutcomeState.DONE:
-            raise BackendError(outcome.message)
+            raise (_Overtaken if outcome.state is OutcomeState.CONFLICT else BackendError)(outcome.message)
         return outcome
 
     async def service(self, id: str) -> Spec:
-        """Inspects a service. The result is empty if it has been removed."""
-        return await inspect(self.cluster.engine, "services", id) or {}
+        """Inspects a service, after restoring its hold if someone has overridden that. Empty if it has been removed."""
+        async with self._service_lock:
+            return await _retried(partial(self._read_held, id))
 
     async def update_service(self, id: str, change: Callable[[Spec], Spec], *, always: bool = False) -> None:
-        """Applies ``change`` to the current spec. Skips a removed service and, unless ``always``, an equal spec."""
-        current, recorder = await self.service(id), Recorder(self.cluster.engine)
-        if current and ((after := change(current["Spec"])) != current["Spec"] or always):
-            after = {**after, "TaskTemplate": {**after["TaskTemplate"]}}
-            ensure_dict(after["TaskTemplate"], "Placement")  # see service/missing_placement.py
-            recorder.update("service", current, after, after["Name"])
-            self._updated.add(f"service/{id}")
-            await self.send_recorded(recorder)
+        """Applies ``change`` to the current spec. Skips a removed service and, unless ``always``, an equal spec.
+
+        A spec that stops or confines the service is held until another one is written.
+        """
+
+        async def attempt() -> None:
+            current = await self._read_held(id)
+            if current and ((after := change(current["Spec"])) != current["Spec"] or always):
+                await self._write_service(current, after)
+
+        async with self._service_lock:
+            await _retried(attempt)
+
+    async def keep_placement(self, id: str) -> None:
+        """Holds a service's present spec, until ``let_go``."""
+        if current := await self.service(id):
+            self._holds[id] = current["Spec"]
+
+    def let_go(self) -> None:
+        self._holds.clear()
+
+    async def _write_service(self, current: Spec, spec: Spec) -> None:
+        id, recorder = current["ID"], Recorder(self.cluster.engine)
+        spec = {**spec, "TaskTemplate": {**spec["TaskTemplate"]}}
+        ensure_dict(spec["TaskTemplate"], "Placement")  # see service/missing_placement.py
+        recorder.update("service", current, spec, spec["Name"])
+        self._updated.add(f"service/{id}")
+
+        async def write() -> None:
+            earlier = self._holds.pop(id, None)  # if the response is lost, it is unknown which spec is ours
+            try:
+                await self.send_recorded(recorder)
+            except BackendError:
+                if earlier and not self._in_doubt:
+                    self._holds[id] = earlier
+                raise
+            if is_restricted(spec) or (earlier and not is_restricted(earlier)):
+                self._holds[id] = spec
+
+        await uninterrupted(write())
+
+    async def _read_held(self, id: str) -> Spec:
+        current = await inspect(self.cluster.engine, "services", id) or {}
+        ours = self._holds.get(id)
+        if not (current and ours and is_overridden(ours, current["Spec"], self.cluster.snapshot.nodes.values())):
+            return current
+        await uninterrupted(self._reimpose(ours, current))
+        return await inspect(self.cluster.engine, "services", id) or {}
+
+    async def _reimpose(self, ours: Spec, current: Spec) -> None:
+        async def tasks() -> Iterable[Task]:
+            return (
+                await fetch_tasks(self.cluster.engine, self.cluster.snapshot, {"service": [current["ID"]]})
+            ).values()
+
+        started = [task for task in await tasks() if task.is_active]  # a stop deletes them
+        await self._write_service(current, reimposed(ours, current["Spec"]))
+        started += [task for task in await tasks() if not task.is_over]
+        if text := harm(ours, started, self.cluster.snapshot):
+            self.progress(text)
+            self.failures += [text] * (text not in self.failures)
+            self.interfered.set()
+        else:
+            self.warn(f"Someone updated {ours['Name']} meanwhile. Its placement was set back before that did harm.")
+
+    async def _watch_holds(self) -> None:
+        while True:
+            await asyncio.sleep(_WATCH_INTERVAL)
+            for id in tuple(self._holds):
+                with contextlib.suppress(BackendError):
+                    await self.service(id)
 
     async def update_node(self, id: str, change: Callable[[Spec], Spec]) -> None:
         """Like ``update_service``."""
@@ -383,10 +475,13 @@ class ProcedureRun(Generic[S]):
 
     async def _journaled(self, undo: bool) -> ChangeResult:
         started = self.clock.monotonic()
+        watching = asyncio.ensure_future(self._watch_holds())
         try:
             with offering(self.cluster, self.state.spare_image, self.state.nodes):
                 status, message = await self._locked(undo)
         finally:
+            watching.cancel()
+            await asyncio.wait([watching])
             await self.release_locks()
         if self.failures:
             status = ChangeStatus.FAILING if status is ChangeStatus.DONE else status
@@ -422,6 +517,7 @@ class ProcedureRun(Generic[S]):
             return ChangeStatus.FAILING, f"{cause}{_sentence(error)} Steps remain: run dnet-tui recover."
         if self._in_doubt:
             return ChangeStatus.UNKNOWN, f"{cause}{message} A request may still be applied: run dnet-tui recover."
+        await self._release_guards()
         self.operation.discard()
         return ChangeStatus.FAILING if cause else ChangeStatus.DONE, f"{cause}{message}"
 
@@ -436,20 +532,30 @@ class ProcedureRun(Generic[S]):
 
     async def _forward(self) -> str:
         work = asyncio.ensure_future(self.verb.forward(self))
-        cancel = asyncio.ensure_future(self.operation.running.cancel.wait())
+        # One that suspends may be running the user's command, and ends by itself after that.
+        events = (self.operation.running.cancel, *[self.interfered] * (not self.verb.suspends))
+        stops = [asyncio.ensure_future(event.wait()) for event in events]
         try:
-            await asyncio.wait((work, cancel), return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait((work, *stops), return_when=asyncio.FIRST_COMPLETED)
             if not self.state.committed:
                 work.cancel()
             await asyncio.wait((work,))
         finally:
-            cancel.cancel()
-            work.cancel()
+            for task in (work, *stops):
+                task.cancel()
         if work.cancelled():
             if self.verb.suspends and self.operation.running.signalled and not self.suspended:
                 self.suspended = f"It was interrupted while {self.state.phase}. To go on, run dnet-tui recover."
-            raise BackendError("it was cancelled.")
+            is_cancelled = self.operation.running.cancel.is_set()
+            raise BackendError("it was cancelled." if is_cancelled else "another change interfered.")
         return work.result()
+
+
+async def _retried(attempt: Callable[[], Awaitable[_T]]) -> _T:
+    for _ in range(_ATTEMPTS - 1):
+        with contextlib.suppress(_Overtaken):
+            return await attempt()
+    return await attempt()
 
 
 def _sentence(error: Exception) -> str:

@@ -11,9 +11,10 @@ from collections.abc import Collection, Iterable
 
 from backends.change.cli.flag_error import refuse
 from backends.change.service.pinning import constraints_of
-from backends.model import Service
-from backends.model.base import HELD_CONSTRAINTS_LABEL, HELD_LABEL
+from backends.model import Node, Service
+from backends.model.base import HELD_CONSTRAINTS_LABEL, HELD_LABEL, STOPPED_CONSTRAINT
 from backends.model.spec import Spec, assign, ensure_dict, nested
+from backends.state.constraints import matching_nodes
 from backends.util.quoting import command_line
 
 
@@ -29,9 +30,16 @@ def refuse_if_held(service: Service) -> None:
         raise refuse(f"{service.name} is stopped for another operation ({title})", "", hint)
 
 
-def held(spec: Spec, title: str, homes: Collection[str], node_ids: Iterable[str]) -> Spec:
-    """Returns a copy of ``spec`` that may run only on the nodes in ``homes``, or anywhere if there are none."""
-    result, added = restricted(released(spec), homes, node_ids)
+def held(spec: Spec, title: str, homes: Collection[str], nodes: Collection[Node]) -> Spec:
+    """Returns a copy of ``spec`` that may run only on the nodes in ``homes``, or anywhere if there are none.
+
+    If its own constraints ensure that, it gets no other. A task keeps the constraints with which it was created, and
+    Swarm treats later updates differently if they are not its service's.
+    """
+    own = released(spec)
+    constraints = [text for text in constraints_of(own) if text != STOPPED_CONSTRAINT]
+    stays_home = all(node.id in homes for node in matching_nodes(nodes, constraints))
+    result, added = restricted(own, () if stays_home else homes, [node.id for node in nodes])
     ensure_dict(result, "Labels").update({HELD_LABEL: title, HELD_CONSTRAINTS_LABEL: added})
     return result
 

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import Any
 
+from backends.change.run.guarding import volumes_in_use
 from backends.change.run.identity import digest
 from backends.change.run.procedure import ProcedureRun
 from backends.change.service.check import checked_service
@@ -36,6 +37,7 @@ _KILLED = "137"
 
 async def stop(run: ProcedureRun[Any], users: DataUsers) -> None:
     """Stops the users, and waits until their containers have exited. Raises ``BackendError``."""
+    await _guard(run, users)
     for user in users.services:
         spec = (await run.service(user.id)).get("Spec")
         has_moved = user.homes and {task.node_id for task in placed(await tasks_of(run, user))} - {*user.homes}
@@ -59,9 +61,19 @@ async def stop(run: ProcedureRun[Any], users: DataUsers) -> None:
                 run.warn(f"{name} did not stop within its grace period and was killed, as in a crash.")
 
 
+async def _guard(run: ProcedureRun[Any], users: DataUsers) -> None:
+    """A stopped service leaves all its volumes unused, not only those that are copied."""
+    tasks = [task for user in users.services for task in await tasks_of(run, user)]
+    volumes = volumes_in_use(tasks, run.prepared.snapshot)
+    for place in users.places if users.names else ():
+        if place.kind == "volume":
+            volumes.setdefault(place.node, set()).add(place.name)
+    await run.guard(volumes)
+
+
 async def hold(run: ProcedureRun[Any], user: ServiceUser, change: Callable[[Spec], Spec] = lambda spec: spec) -> None:
     """In one update, applies ``change`` to a service, stops it and confines it to its homes."""
-    title, nodes = run.operation.record.title, await _node_ids(run)
+    title, nodes = run.operation.record.title, await _nodes(run)
     await run.update_service(user.id, lambda spec: stopped(held(change(released(spec)), title, user.homes, nodes)))
 
 
@@ -143,7 +155,7 @@ def _confined(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> Spec:
         return spec
     run.warn(f"{user.name} is now constrained to {listing([node.name for node in homes])}, to keep it with its data.")
     if homes[1:]:
-        return with_constraints(spec, constraints_of(held(spec, "", user.homes, snapshot.nodes)))
+        return with_constraints(spec, constraints_of(held(spec, "", user.homes, snapshot.nodes.values())))
     return pinned(spec, homes[0], snapshot)
 
 
@@ -171,10 +183,22 @@ async def launch(run: ProcedureRun[Any], users: DataUsers) -> tuple[dict[str, st
                     spec = stopped(spec)
                 await _scale_up(run, user, spec)
                 awaited += [user.id] * user.was_up
+            elif run.resumed:
+                await _report_strays(run, user)
     for each in users.containers:
         with trying(each.id, each.name):
             await run.send(ApiCall("POST", f"/containers/{segment(each.id)}/start", missing_ok=True), node=each.node)
+            if not await inspect(await run.cluster.engine_at(each.node), "containers", each.id):
+                run.failures.append(f"The container {each.name} was removed while it was stopped, as a prune does.")
     return problems, await run.wait(awaited)
+
+
+async def _report_strays(run: ProcedureRun[Any], user: ServiceUser) -> None:
+    """A deploy may have ended the hold while no process watched it. By now, both copies may have new data."""
+    strays = {task.node_id for task in placed(await tasks_of(run, user))} - {*user.homes}
+    if user.homes and strays:
+        here, home = (listing(sorted(map(run.cluster.snapshot.node_name, ids))) for ids in (strays, {*user.homes}))
+        run.failures.append(f"Someone has started {user.name} on {here} since, but its data is on {home}.")
 
 
 async def release(
@@ -202,7 +226,7 @@ async def _scale_up(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> No
         await _wait_for_old_tasks(run, user)
     if user.replicas is None:
         return await run.update_service(user.id, started)
-    title, nodes = run.operation.record.title, await _node_ids(run)
+    title, nodes = run.operation.record.title, await _nodes(run)
     by_slot = len(set(user.homes)) > 1 and len(user.homes) == user.replicas and is_reproducible(user.homes)
 
     def scaled(count: int, homes: Sequence[str], now: Spec) -> Spec:
@@ -246,8 +270,8 @@ async def tasks_of(run: ProcedureRun[Any], user: ServiceUser) -> list[Task]:
         return []
 
 
-async def _node_ids(run: ProcedureRun[Any]) -> list[str]:
-    return [node.id for node in await run.cluster.engine.list(Kind.NODE) if isinstance(node, Node)]
+async def _nodes(run: ProcedureRun[Any]) -> list[Node]:
+    return [node for node in await run.cluster.engine.list(Kind.NODE) if isinstance(node, Node)]
 
 
 async def _active(run: ProcedureRun[Any], users: DataUsers) -> list[tuple[str, Container]]:

@@ -13,7 +13,9 @@ from backends.change.predict import volumes
 from backends.change.predict.inspector import Inspector
 from backends.change.prediction import predicted
 from backends.change.request import Request
+from backends.change.run.guarding import guard_facts, volumes_in_use
 from backends.change.run.identity import digest
+from backends.change.run.interference import deploy_warnings
 from backends.change.run.procedure import reach
 from backends.change.stack.holding import held, refuse_if_held, released
 from backends.change.stack.order import HEALTHY
@@ -27,6 +29,8 @@ from backends.model.spec import DEFAULT_GRACE, Spec, nested, replicas
 from backends.nodes.cluster_api import Cluster
 from backends.state.fresh_tasks import with_fresh_tasks
 from backends.state.relations import relations
+from backends.state.slots import has_finished
+from backends.util.wording import listing
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -127,7 +131,9 @@ async def find_users(
     writers_only: bool = False,
     returns: bool = True,
 ) -> DataUsers:
-    """Returns ``services`` without jobs, plus whatever else runs on the data. Fetches their tasks into ``inspector``.
+    """Returns ``services``, plus whatever else runs on the data. Fetches their tasks into ``inspector``.
+
+    Jobs and services that have finished are left out, since a restart would run them again.
 
     Raises ``BadCommand`` if one cannot be stopped or, with ``returns``, could not start again where it is.
     """
@@ -147,6 +153,7 @@ async def find_users(
     listed = [
         _service_user(service, nested(await inspector.service(service.id), "Spec"), inspector.snapshot, [*engines])
         for service in sorted(by_id.values(), key=lambda service: service.name)
+        if not has_finished(service, inspector.snapshot)
     ]
     for user in listed if returns else ():
         if problem := return_problem(user, inspector.snapshot):
@@ -231,6 +238,26 @@ def restart_effects(users: DataUsers) -> tuple[PredictedEffect, ...]:
     return tuple(PredictedEffect(Action.RESTART, kind, name, certain=False) for kind, name in named)
 
 
+def guarded_nodes(users: DataUsers, snapshot: Snapshot) -> tuple[str, ...]:
+    """Returns the IDs of the nodes on which the users, or their data, may need a guard."""
+    tasks = (task for user in users.services for task in relations(snapshot).tasks_of(user.id))
+    return tuple({*volumes_in_use(tasks, snapshot), *(place.node for place in users.places if place.kind == "volume")})
+
+
+def downtime_facts(users: DataUsers, snapshot: Snapshot) -> Iterator[tuple[str, str]]:
+    """Yields a plan's rows on what else the stop of the users entails."""
+    stopping = [user for user in users.services if user.replicas != 0]
+    if names := [user.name for user in stopping if user.replicas]:
+        yield "logs", f"Swarm deletes the logs and task history of {listing(names, 8)} when they stop"
+    tasks = (task for user in stopping for task in relations(snapshot).tasks_of(user.id))
+    yield from guard_facts(volumes_in_use(tasks, snapshot), "meanwhile")
+
+
+async def downtime_warnings(users: DataUsers, inspector: Inspector) -> list[str]:
+    homes = [((await inspector.service(user.id))["Spec"], user.homes) for user in users.services if user.replicas]
+    return [*deploy_warnings(homes, inspector.snapshot)]
+
+
 async def planned_steps(
     request: Request, users: DataUsers, inspector: Inspector, final: Callable[[Spec], Spec] | None = None
 ) -> tuple[list[ApiCall], list[ApiCall]]:
@@ -244,7 +271,7 @@ async def planned_steps(
         spec, effects = current["Spec"], []
         after = final(released(spec)) if final else released(spec)
         if user.replicas != 0:
-            hold = held(spec, request.short_name(), user.homes, snapshot.nodes)
+            hold = held(spec, request.short_name(), user.homes, snapshot.nodes.values())
             recorder.update("service", current, stopped(hold), user.name)
             count = user.replicas or len(placed(relations(snapshot).tasks_of(user.id)))
             effects.append(PredictedEffect(Action.START, "task", owner=user.name, count=count))

@@ -9,7 +9,7 @@ from backends.demo.handlers import data_helper
 from backends.demo.http import HttpError, HttpRequest, HttpResponse, json_response
 from backends.demo.make.container import add_container
 from backends.demo.profiles import profile_of
-from backends.model.relay import NAME_PREFIX
+from backends.model.relay import GUARD_LABEL, NAME_PREFIX
 from backends.nodes.volumes import script
 
 _NAMES = ("brave_noether", "calm_lovelace", "eager_hopper", "keen_turing", "quiet_curie", "vivid_euler")
@@ -25,7 +25,8 @@ def create(api: Api, request: HttpRequest) -> HttpResponse:
         raise HttpError(400, "the demo can browse only a volume that a container mounts")
     host_config, image = body.get("HostConfig") or {}, str(body.get("Image", ""))
     tagged = image if ":" in image.rpartition("/")[2] else f"{image}:latest"
-    if not any(tagged in stored["RepoTags"] for stored in host.images.values()):
+    is_guard = GUARD_LABEL in (body.get("Labels") or ())
+    if not is_guard and not any(tagged in stored["RepoTags"] for stored in host.images.values()):
         raise HttpError(404, f"No such image: {tagged}")
     taken = {str(existing["Name"])[1:] for existing in host.containers.values()}
     name = request.query.get("name") or next(

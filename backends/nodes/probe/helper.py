@@ -185,7 +185,8 @@ async def run(
     name = name or f"dnet-tui-helper-{secrets.token_hex(3)}"
     sweeping = asyncio.create_task(sweep(engine, info.system_time))
     try:
-        async with _imported(engine, labels or {}) if image == IMAGE else contextlib.nullcontext(image) as reference:
+        source = imported_image(engine, labels or {}) if image == IMAGE else contextlib.nullcontext(image)
+        async with source as reference:
             created = await engine.call(
                 "POST", "/containers/create", params={"name": name}, body={"Image": reference, **spec}
             )
@@ -200,7 +201,7 @@ async def run(
 
 
 @contextlib.asynccontextmanager
-async def _imported(engine: Engine, labels: Mapping[str, str]) -> AsyncIterator[str]:
+async def imported_image(engine: Engine, labels: Mapping[str, str]) -> AsyncIterator[str]:
     """Imports an almost empty image for a temporary container, and yields the image's ID.
 
     The image is removed at the end of the ``with`` block. A container that was created from the image keeps its files.

@@ -82,6 +82,8 @@ class Manifest(Struct, frozen=True, kw_only=True):
     parts: tuple[BackupPart, ...] = ()
     services: dict[str, dict[str, Any]] = {}
     """Specs by name, with network names in place of IDs."""
+    finished: tuple[str, ...] = ()
+    """The names of the services that had finished their work, such as migrations."""
     networks: dict[str, dict[str, Any]] = {}
     configs: dict[str, dict[str, Any]] = {}
     secrets: dict[str, dict[str, str]] = {}

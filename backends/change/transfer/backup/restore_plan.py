@@ -21,7 +21,7 @@ from backends.change.service.images import check_images, warned
 from backends.change.service.pinning import constraints_of, pin_of
 from backends.change.stack.history import plan_revision
 from backends.change.stack.revisions import reference_key, references
-from backends.change.stack.stopping import is_job
+from backends.change.stack.stopping import is_job, stopped
 from backends.change.steps import ApiCall, Compiled, Recorder
 from backends.change.transfer.archive.files import PIPE, reading, resolved
 from backends.change.transfer.archive.manifest import BackupPart, Manifest
@@ -30,8 +30,18 @@ from backends.change.transfer.backup.placing import Placing
 from backends.change.transfer.backup.restoring import RestoreState, RestoreTarget, marked_names
 from backends.change.transfer.backup.selection import check_outside, read_nodes, read_tasks, users_of
 from backends.change.transfer.marking import mark_step
+from backends.change.transfer.move.scope import nodes_of
 from backends.change.transfer.requests import Restore
-from backends.change.transfer.users import Place, ServiceUser, helper_step, planned_steps, write_effects
+from backends.change.transfer.users import (
+    Place,
+    ServiceUser,
+    downtime_facts,
+    downtime_warnings,
+    guarded_nodes,
+    helper_step,
+    planned_steps,
+    write_effects,
+)
 from backends.model import Snapshot
 from backends.model.api import Engine, Json
 from backends.model.spec import Spec, as_object, nested, replicas
@@ -40,6 +50,7 @@ from backends.nodes.volumes.data import NodeData
 from backends.nodes.volumes.measurement import obstacle
 from backends.state.constraints import matching_nodes
 from backends.state.data.stores import store, stores_of
+from backends.state.slots import has_finished
 from backends.util.redaction import redacted
 from backends.util.wording import listing, size
 
@@ -52,7 +63,9 @@ async def draft(request: Restore, inspector: Inspector, cluster: Cluster, env: C
         raise refuse(f"Restoring a {manifest.kind} needs a swarm manager", "", "use one, or run docker swarm init")
     await read_tasks(inspector, cluster)
     placing = Placing(manifest, inspector.snapshot, request.options.values("node"))
-    specs = {name: placing.adapted(spec) for name, spec in manifest.services.items() if not is_job(spec)}
+    skipped = _one_shots(manifest, inspector.snapshot)
+    specs = {name: placing.adapted(spec) for name, spec in manifest.services.items() if name not in skipped}
+    specs |= {name: stopped(specs[name]) for name in _left_stopped(manifest, inspector.snapshot)}
     engines = await reach(cluster, (part.node for part in placing.parts))
     await read_nodes(inspector, cluster, engines)
     check_outside(file, placing.parts, inspector.snapshot)
@@ -68,6 +81,7 @@ async def draft(request: Restore, inspector: Inspector, cluster: Cluster, env: C
         phase="copying the backup to the nodes",
         locks=(*users.locks, manifest.name if manifest.kind == "stack" else f"{manifest.kind} {manifest.name}"),
         nodes=tuple({place.node for place in users.places}),
+        guarded=guarded_nodes(users, snapshot),
         name=manifest.name,
         targets=targets,
         users=users,
@@ -85,7 +99,20 @@ async def draft(request: Restore, inspector: Inspector, cluster: Cluster, env: C
         effects += unmounted(existing[name], checked_service(spec, existing[name].id).service, snapshot)
     swap = helper_step(*effects)
     steps = (*await _creations(compiled, inspector), *stops, swap, *marks, *starts)
-    return replace(compiled, steps=steps, procedure=state)
+    warnings = (*compiled.warnings, *await downtime_warnings(users, inspector))
+    return replace(compiled, steps=steps, warnings=warnings, procedure=state)
+
+
+def _one_shots(manifest: Manifest, snapshot: Snapshot) -> list[str]:
+    """Returns the names of the jobs and finished services, which any write would run again on the restored data."""
+    finished = {service.name for service in snapshot.services.values() if has_finished(service, snapshot)}
+    return [name for name, spec in manifest.services.items() if is_job(spec) or name in finished]
+
+
+def _left_stopped(manifest: Manifest, snapshot: Snapshot) -> list[str]:
+    """Returns the names of the other services that had finished when they were backed up, unless they run now."""
+    running = {service.name for service in snapshot.services.values() if nodes_of(service, snapshot)}
+    return sorted({*manifest.finished} & manifest.services.keys() - running - {*_one_shots(manifest, snapshot)})
 
 
 async def _swarm_writes(
@@ -201,12 +228,15 @@ def _facts(manifest: Manifest, compiled: Compiled, snapshot: Snapshot) -> Iterat
     steps = (step for step in compiled.writes if step.parsed.collection in ("networks", "configs"))
     if created := [f"{step.parsed.collection[:-1]} {nested(step.body, 'Name')}" for step in steps]:
         yield "creates", listing(created, 8)
+    yield from downtime_facts(compiled.procedure.users, snapshot)
     yield from compiled.stack.facts if compiled.stack else ()
 
 
 def _cautions(manifest: Manifest, state: RestoreState, snapshot: Snapshot) -> Iterator[str]:
-    if jobs := [name for name, spec in manifest.services.items() if is_job(spec)]:
-        yield f"Jobs are not restored, because that would run them: {listing(jobs)}."
+    if names := _one_shots(manifest, snapshot):
+        yield f"Jobs and finished services are not restored, because that would run them: {listing(names)}."
+    if names := _left_stopped(manifest, snapshot):
+        yield f"Restored with 0 replicas, because they had finished and would run again: {listing(names)}."
     for user in state.restored:
         if user.replicas == 0 and user.name in state.users.names:
             yield f"{user.name} had 0 replicas when it was backed up, so it will stay stopped."
@@ -214,9 +244,10 @@ def _cautions(manifest: Manifest, state: RestoreState, snapshot: Snapshot) -> It
             yield f"No node meets the constraints of {user.name}, so it will not run."
         if len(set(user.homes)) > 1:
             yield f"{user.name} starts on its data, but cannot be pinned, because that is on several nodes."
-    stopped = {user.name for user in state.users.services}
+    handled = {user.name for user in state.users.services}
     for name in sorted({target.place.name for target in state.targets if not target.shared}):
-        if others := [s.name for s in store(snapshot, name).services if s.name not in stopped and not s.is_job]:
+        servers = [s for s in store(snapshot, name).services if not (s.is_job or has_finished(s, snapshot))]
+        if others := [service.name for service in servers if service.name not in handled]:
             yield f"{listing(others)} may use another node's copy of {name}, which is not replaced."
 
 

@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from backends.change.effects import Action, PredictedEffect
+from backends.change.run import guarding
 from backends.change.run.outcome import id_of
 from backends.change.run.procedure import ProcedureRun, ProcedureState, Remaining
 from backends.change.stack import history
@@ -81,9 +82,14 @@ async def forward(run: ProcedureRun[RestoreState]) -> str:
         run.progress(f"putting {target.place.name} in place")
         data = await _data(run, target)
         if number > run.state.swapped:
+            await wait_for_exit(run, run.state.users)  # someone may have started one
             await data.swap(_transfer(run, target))
             run.try_save(swapped=number)
         await data.commit(_transfer(run, target))
+    for user in run.state.users.services if run.state.targets else ():
+        await run.service(user.id)
+    if run.interfered.is_set():
+        run.failures.append("That was while the data was replaced, so it may be damaged. Restore it again.")
     for node, names in marked_names(run.state.targets, run.cluster.snapshot).items():
         await mark_current(run, node, names)
     await start_in_order(run, run.state.users, run.state.depends_on, "The data is restored.")
@@ -137,6 +143,8 @@ async def _stage(run: ProcedureRun[RestoreState], archive: ArchiveReader, manife
                 pass
             continue
         data = staged[target.path] = await _data(run, target, part.definition)
+        if target.place.kind == "volume":
+            await run.guard({target.place.node: [target.place.name]}, part.definition)
         label = f"copying {data.source} to {data.node}"
         chunks = run.metered(archive.part(part.path), label, part.measurement.stream_bytes)
         await data.stage(_transfer(run, target), chunks, prefix=part.path, replace=target.replaces)
@@ -155,7 +163,7 @@ def _holder(run: ProcedureRun[RestoreState]) -> str:
 
 def _parked(run: ProcedureRun[RestoreState], restored: Spec | None, spec: Spec) -> Spec:
     homes = next(user.homes for user in run.state.restored if user.name == spec["Name"])
-    return stopped(held(restored or spec, _holder(run), homes, run.prepared.snapshot.nodes))
+    return stopped(held(restored or spec, _holder(run), homes, run.prepared.snapshot.nodes.values()))
 
 
 async def _ids(run: ProcedureRun[RestoreState], collection: str) -> dict[str, str]:
@@ -198,6 +206,8 @@ async def back(run: ProcedureRun[RestoreState]) -> str:
     problems = []
     for target in run.state.targets:
         try:
+            if not target.existed:
+                await guarding.release(run.cluster, run.id, [target.place.node], only=target.place.name)
             await (await _data(run, target)).abort(_transfer(run, target), remove=not target.existed)
         except BackendError as error:
             problems.append(str(error))

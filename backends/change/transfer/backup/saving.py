@@ -37,6 +37,9 @@ from backends.change.transfer.requests import Backup
 from backends.change.transfer.users import (
     DataUsers,
     Place,
+    downtime_facts,
+    downtime_warnings,
+    guarded_nodes,
     helper_step,
     planned_steps,
     read_depends_on,
@@ -47,6 +50,7 @@ from backends.nodes.cluster_api import Cluster
 from backends.nodes.volumes.data import NodeData
 from backends.nodes.volumes.measurement import estimate_seconds
 from backends.state.data.stores import store
+from backends.state.slots import has_finished
 from backends.util.wording import duration, listing, plural, size
 
 
@@ -66,6 +70,8 @@ async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: Co
         manifest = await with_objects(manifest, ids, inspector.engine)
     services = [checked_service(spec, ids[name]).service for name, spec in manifest.services.items()]
     await selection.read_tasks(inspector, cluster)
+    finished = tuple(service.name for service in members if has_finished(service, inspector.snapshot))
+    manifest = structs.replace(manifest, finished=finished)
     source = request.options.text("from")
     # With an earlier backup, _check_plan decides about a displaced service.
     manifest = await _with_parts(manifest, services, source, inspector, cluster, allows_strays=earlier is not None)
@@ -76,11 +82,13 @@ async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: Co
     if not manifest.live:
         users = await selection.users_of(users.places, inspector, cluster, writers_only=True)
     stops, starts = await planned_steps(request, users, inspector)
+    warnings += await downtime_warnings(users, inspector)
     await check_anonymous(stops, inspector.snapshot, cluster)
     state = BackupState(
         phase="writing the backup",
         locks=users.locks,
         nodes=tuple({user.node for user in users.containers}),
+        guarded=guarded_nodes(users, inspector.snapshot) if users.names else (),
         file=file,
         users=users,
         depends_on=await read_depends_on(users, inspector),
@@ -186,6 +194,7 @@ def plan(request: Backup, snapshot: Snapshot, compiled: Compiled | None) -> Plan
         seconds = sum(estimate_seconds(part.measurement, verified=False) for part in manifest.parts)
         main.append(f"Stops {listing(names, 8)} for about {duration(seconds)}, plus the time to stop and start.")
     facts = [(str(p.kind), f"{p.name} on {snapshot.node_name(p.node)}, {size(p.size)}") for p in manifest.parts]
+    facts += downtime_facts(compiled.procedure.users, snapshot)
     if manifest.services:
         counts = f"{plural(len(manifest.networks), 'network')}, {plural(len(manifest.configs), 'config')}"
         facts.append(("includes", f"{counts} and all environment variables, unencrypted"))

@@ -26,7 +26,9 @@ from backends.change.transfer.move.state import MovedStore, MoveState, OldPlacem
 from backends.change.transfer.requests import Move
 from backends.change.transfer.users import (
     Place,
+    downtime_facts,
     find_users,
+    guarded_nodes,
     helper_step,
     planned_steps,
     read_depends_on,
@@ -43,6 +45,7 @@ from backends.nodes.volumes.measurement import estimate_seconds, obstacle
 from backends.state.data.current import copies_to_read
 from backends.state.data.stores import store, stores_of
 from backends.state.fresh_tasks import fetch_tasks
+from backends.state.slots import has_finished
 from backends.util.quoting import command_line
 from backends.util.wording import duration, listing, size
 
@@ -78,6 +81,7 @@ async def draft(request: Move, inspector: Inspector, cluster: Cluster, env: Comm
     state = MoveState(
         locks=users.locks,
         nodes=tuple({node.id, *sources.values()}),
+        guarded=(node.id, *guarded_nodes(users, inspector.snapshot)),
         users=replace(users, places=tuple({*places, *(replace(place, node=node.id) for place in places)})),
         placements={spec["Name"]: _old_placement(spec, node) for spec in specs.values()},
         depends_on=await read_depends_on(users, inspector),
@@ -168,8 +172,16 @@ def _warnings(state: MoveState, snapshot: Snapshot) -> Iterator[str]:
             yield f"{user.name} is stopped too, but does not move: it goes on using the old copy."
     for container in state.users.containers:
         yield f"The container {container.name} cannot move. It stays stopped, because it would use the old copy."
-    for name in sorted({s.name for each in state.stores for s in store(snapshot, each.name).services if s.is_job}):
-        yield f"The job {name} is not pinned, since that would run it. Give it {state.pin} before its next run."
+    sharing = {service.name: service for each in state.stores for service in store(snapshot, each.name).services}
+    for name, service in sorted(sharing.items()):
+        if service.is_job or has_finished(service, snapshot):
+            noun = "job" if service.is_job else "finished service"
+            yield f"The {noun} {name} is not pinned, since that would run it. Give it {state.pin} before its next run."
+    if names := [service.name for service in movers if service.stack]:
+        yield (
+            f"A docker stack deploy, meanwhile or later, could start {listing(names, 8)} without the current data. "
+            f"This line in the Compose file prevents that: {pinning.compose_line(state.pin)}"
+        )
     for name, old in state.placements.items():
         if dropped := [text for text in old.dropped if text != old.pin]:
             yield f"{name} loses the constraint {listing(dropped)}. Replace it in the Compose file too."
@@ -193,6 +205,7 @@ def summary(request: Move, snapshot: Snapshot, compiled: Compiled | None) -> Pla
             why = "disposable" if each.disposable else "read-only" if mount.read_only else "shared"
             facts.append(("not copied", f"{each.name} ({why})"))
     failure = "it can only be finished once the copy is replaced" if state.replaces_own else "returns to the source"
+    facts += downtime_facts(state.users, snapshot)
     facts += [("on error", failure), ("Compose", pinning.compose_line(state.pin))]
     losses = tuple(f"What {each.name} now holds on {there} is deleted." for each in state.copied if each.replaces)
     return PlanSummary(title, tuple(main), action="Move", losses=losses, facts=(*dict.fromkeys(facts),))

@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 
 from backends.change.effects import Action, PredictedEffect
+from backends.change.run import guarding
 from backends.change.run.procedure import ProcedureRun, Remaining, reach
 from backends.change.service.pinning import compose_line, pin_of
 from backends.change.stack.holding import holder, released
@@ -56,10 +57,13 @@ async def _copy(run: ProcedureRun[MoveState]) -> None:
     targets = []
     for number, store in enumerate(state.copied, 1):
         source = NodeData(engines[store.source], store.name, name_of(store.source))
-        target = NodeData(engines[state.destination], store.name, state.destination_name, await source.definition())
+        definition = await source.definition()
+        target = NodeData(engines[state.destination], store.name, state.destination_name, definition)
         label = store.name + f" ({number} of {len(state.copied)})" * (len(state.copied) > 1)
         if run.resumed:
             await target.abort(run.id)
+        if definition:
+            await run.guard({state.destination: [store.name]}, definition)
         async with contextlib.aclosing(source.read()) as chunks:
             metered = run.metered(chunks, f"copying {label}", store.stream_bytes)
             await target.stage(run.id, metered, replace=store.replaces or state.installed)
@@ -130,6 +134,7 @@ async def back(run: ProcedureRun[MoveState]) -> str:
     try:
         for store in state.copied:
             engine = (await reach(run.cluster, [state.destination], state.spare_image))[state.destination]
+            await guarding.release(run.cluster, run.id, [state.destination], only=store.name)
             await NodeData(engine, store.name, there).abort(run.id, remove=not store.existed)
     except BackendError as error:
         raise BackendError(f"{done} A partial copy may remain on {there}: {error}", hint=error.hint) from error

@@ -10,6 +10,7 @@ from backends.state.constraints import matching_nodes
 from backends.state.data.current import copies_to_move
 from backends.state.data.stores import DataStore, stores_of
 from backends.state.relations import relations
+from backends.state.slots import has_finished
 from backends.util.wording import listing
 
 
@@ -44,6 +45,8 @@ def _check_movable(service: Service, snapshot: Snapshot) -> None:
         raise refuse(
             f"{service.name} is a {'job' if service.is_job else 'global service'}, which cannot move", "SERVICE"
         )
+    if has_finished(service, snapshot):
+        raise refuse(f"{service.name} has finished, and a move would run it again", "SERVICE", "move the data's server")
     if any(".Node." in mount.source for mount in service.mounts):
         raise refuse(f"The name of a mount of {service.name} depends on its node", "SERVICE", "use a fixed name")
     writes = any(store.at_risk and not mount.read_only for mount, store in stores_of(service, snapshot))
@@ -68,6 +71,6 @@ def _allowed(service: Service, snapshot: Snapshot) -> set[str]:
 
 def _follows(other: Service, store: DataStore, source: str, snapshot: Snapshot) -> bool:
     """Whether another user of a store must move too. One that is confined to other nodes has its own copy."""
-    if other.is_job or other.mode.is_global or other.is_one_off:
+    if other.is_job or other.mode.is_global or other.is_one_off or has_finished(other, snapshot):
         return False
     return source in ((store.kind == "bind" and nodes_of(other, snapshot)) or _allowed(other, snapshot))

@@ -25,6 +25,7 @@ from backends.change.stack.last_deploy import deploy_record, load_deploy, save_d
 from backends.change.stack.reconcile import reconciled_spec
 from backends.change.stack.stopping import stopped
 from backends.change.stack.surging import confined, surged
+from backends.model import Node
 
 FILE = ComposeFile(
     "/srv/shop/compose.yaml",
@@ -374,7 +375,11 @@ def _export_with(**fields: Any) -> ExportedStack:
 
 def test_an_export_leaves_out_temporary_changes() -> None:
     spec, networks = _with(STORED, Configs=None), [{"Id": "n1", "Name": "front"}]
-    for changed in (surged(spec, 1), confined(spec, ["a"], ["a", "b"], 1), held(spec, "backup", ["a"], ["a", "b"])):
+    for changed in (
+        surged(spec, 1),
+        confined(spec, ["a"], ["a", "b"], 1),
+        held(spec, "backup", ["a"], [Node(id="a"), Node(id="b")]),
+    ):
         assert export_stack("shop", [changed], networks, []) == _export_with()
 
 

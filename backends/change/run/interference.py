@@ -1,0 +1,98 @@
+"""Notices when someone else's update, such as a ``docker stack deploy``, frees a service that a procedure holds.
+
+Swarm has no lock for a service, and a deploy replaces its whole spec. So the procedure writes its placement again.
+"""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Collection, Iterable, Iterator
+
+from backends.change.service.check import checked_service
+from backends.change.service.pinning import compose_line, constraint_for, constraints_of, unpinned
+from backends.change.stack.holding import holder, with_constraints
+from backends.change.stack.stopping import stopped
+from backends.model import STACK_LABEL, STOPPED_LABEL, Node, Snapshot, Task
+from backends.model.base import (
+    CONFINED_LABEL,
+    HELD_CONSTRAINTS_LABEL,
+    HELD_LABEL,
+    PINNED_LABEL,
+    STOPPED_CONSTRAINT,
+)
+from backends.model.spec import Spec, assign, ensure_dict, nested, replicas
+from backends.state.constraints import matching_nodes
+from backends.state.data.advice import can_leave_data
+from backends.state.data.stores import stores_at_risk
+from backends.util.wording import listing
+
+_LABELS = (HELD_LABEL, HELD_CONSTRAINTS_LABEL, STOPPED_LABEL, CONFINED_LABEL, PINNED_LABEL)
+
+
+def is_restricted(spec: Spec) -> bool:
+    """Whether a procedure has stopped a service, or keeps it on certain nodes."""
+    return bool(holder(spec)) or nested(spec, "Labels", CONFINED_LABEL) is not None
+
+
+def _is_stopped(spec: Spec) -> bool:
+    return bool(holder(spec)) and stopped(spec) is spec
+
+
+def _homes(spec: Spec, nodes: Collection[Node]) -> set[str]:
+    constraints = [text for text in constraints_of(spec) if text != STOPPED_CONSTRAINT]
+    return {node.id for node in matching_nodes(nodes, constraints)}
+
+
+def is_overridden(ours: Spec, theirs: Spec, nodes: Collection[Node]) -> bool:
+    """Whether ``theirs`` lets a task start that ``ours`` does not, or has lost the mark of the hold."""
+    if _is_stopped(ours) and stopped(theirs) is not theirs:
+        return True
+    return is_restricted(ours) > is_restricted(theirs) or not _homes(theirs, nodes) <= _homes(ours, nodes)
+
+
+def reimposed(ours: Spec, theirs: Spec) -> Spec:
+    """Returns ``theirs`` with the placement of ``ours``, and stopped if that is. Their other changes are kept."""
+    result = with_constraints(theirs, constraints_of(ours))
+    assign(result["TaskTemplate"]["Placement"], "MaxReplicas", nested(ours, "TaskTemplate", "Placement", "MaxReplicas"))
+    for label in _LABELS:
+        assign(ensure_dict(result, "Labels"), label, nested(ours, "Labels", label))
+    if holder(ours) and replicas(ours) is not None:
+        result["Mode"] = copy.deepcopy(ours["Mode"])
+    return result
+
+
+def harm(ours: Spec, tasks: Iterable[Task], snapshot: Snapshot) -> str:
+    """Says what the ``tasks`` of an overridden service may have written where. Empty if none should not have run."""
+    name, homes = ours["Name"], _homes(ours, snapshot.nodes.values())
+    nodes = {task.node_id for task in tasks if task.node_id}
+    cause = f"Someone updated {name} meanwhile, as docker stack deploy does"
+    stores = listing(sorted({data.name for _, data in stores_at_risk(checked_service(ours).service, snapshot)}))
+    if strays := listing(sorted(map(snapshot.node_name, nodes - homes))):
+        home = listing(sorted(map(snapshot.node_name, homes)), 3)
+        if not stores:
+            return f"{cause}, and Swarm sent it to {strays} too early. Its placement was set back."
+        return (
+            f"{cause}, and Swarm sent it to {strays}, away from its data on {home}. Its placement was set back. "
+            f"Anything that it wrote until then is only in {stores} on {strays}."
+        )
+    if _is_stopped(ours):
+        where = listing(sorted(map(snapshot.node_name, nodes)))
+        wrote = f" Until then, it may have written to {stores} on {where}." if stores and where else ""
+        return f"{cause}, which started it too early. It was stopped again.{wrote}"
+    return ""
+
+
+def deploy_warnings(homes: Iterable[tuple[Spec, Collection[str]]], snapshot: Snapshot) -> Iterator[str]:
+    """Warns of the services that a deploy could start away from their data. Each spec comes with its nodes' IDs.
+
+    A pin does not count, since the Compose file may lack it.
+    """
+    by_line: dict[str, set[str]] = {}
+    for spec, node_ids in homes:
+        if nested(spec, "Labels", STACK_LABEL) and can_leave_data(checked_service(unpinned(spec)).service, snapshot):
+            nodes = [snapshot.nodes[id] for id in set(node_ids) if id in snapshot.nodes]
+            line = compose_line(constraint_for(nodes[0], snapshot)) if len(nodes) == 1 else ""
+            by_line.setdefault(line, set()).add(spec["Name"])
+    for line, names in by_line.items():
+        risk = f"A docker stack deploy meanwhile could start {listing(sorted(names), 8)} without the data."
+        yield f"{risk} This line in the Compose file prevents that: {line}" if line else risk

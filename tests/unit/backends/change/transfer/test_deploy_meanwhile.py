@@ -1,0 +1,136 @@
+"""A plain ``docker stack deploy`` while dnet-tui has a service stopped, on the simulated swarm."""
+
+from __future__ import annotations
+
+import asyncio
+import copy
+
+import pytest
+
+from backends.change.run.procedure import ProcedureRun
+from backends.nodes.volumes.data import NodeData
+from tests.unit.backends.change.transfer import test_move
+from tests.unit.backends.change.transfer.test_backup import run
+from tests.unit.backends.change.transfer.test_move import DATA, SOURCE, TARGET, after, killed_after
+
+swarm = test_move.swarm
+
+
+def spec_of(swarm, name="db"):
+    return copy.deepcopy(swarm.server.world.find("service", name)["Spec"])
+
+
+def on(node, spec):
+    spec["TaskTemplate"]["Placement"]["Constraints"] = [f"node.hostname=={node}"]
+    return spec
+
+
+async def deploy(swarm, spec):
+    service = swarm.server.world.find("service", spec["Name"])
+    path = f"/services/{service['ID']}/update?version={service['Version']['Index']}"
+    await swarm.changer.engine.call("POST", path, body=spec)
+
+
+def once(action):
+    actions = [action]
+    return lambda: actions.pop()() if actions else asyncio.sleep(0)
+
+
+@pytest.mark.parametrize("command", ["backup db {}/db.tar", f"move db {TARGET}"])
+async def test_a_service_that_starts_elsewhere_is_returned_at_once(swarm, tmp_path, command):
+    # GIVEN a copy that would never end, and a deploy with a new variable that lets the service leave
+    file = on(TARGET, spec_of(swarm))
+    file["TaskTemplate"]["ContainerSpec"]["Env"] = ["RELEASE=2"]
+
+    async def interfere(*_, **__):
+        await deploy(swarm, file)
+        await asyncio.Event().wait()
+        yield b""
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(NodeData, "read", interfere)
+        result = await swarm.move(f"dnet-tui {command.format(tmp_path)}")
+
+    # THEN the command fails and says what is where, and the service has its data and the new variable
+    assert not result.ok
+    assert "another change interfered" in result.message
+    assert f"sent it to {TARGET}, away from its data on {SOURCE}" in result.message
+    assert f"only in tables on {TARGET}" in result.message
+    await swarm.assert_on(SOURCE)
+    assert spec_of(swarm)["TaskTemplate"]["ContainerSpec"]["Env"] == ["RELEASE=2"]
+
+
+async def test_a_service_that_is_scaled_up_while_its_data_is_replaced_fails_the_restore(swarm, tmp_path):
+    await run(swarm, f"backup db {tmp_path}/db.tar")
+
+    with after(once(lambda: swarm.scale("db", 1)), (NodeData, "swap")):
+        result = await swarm.move(f"dnet-tui restore {tmp_path}/db.tar")
+
+    assert not result.ok
+    assert "started it too early" in result.message
+    assert "Restore it again" in result.message
+    await swarm.assert_on(SOURCE)
+
+
+async def test_a_deploy_that_does_no_harm_is_a_warning(swarm, tmp_path):
+    file = spec_of(swarm)
+
+    with after(once(lambda: deploy(swarm, file)), (ProcedureRun, "wait")):
+        result = await swarm.move(f"dnet-tui backup db {tmp_path}/db.tar")
+
+    assert result.ok, result.text
+    assert "before that did harm" in result.outcome.warnings[0]
+    await swarm.assert_on(SOURCE)
+
+
+async def test_a_deploy_between_a_read_and_a_write_does_not_leave_the_service_held(swarm, tmp_path):
+    file, send = spec_of(swarm), ProcedureRun.send_recorded
+    interfere = once(lambda: deploy(swarm, file))
+
+    async def overtaken(self, recorder):
+        if self.state.committed:
+            await interfere()
+        return await send(self, recorder)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(ProcedureRun, "send_recorded", overtaken)
+        await swarm.move(f"dnet-tui backup db {tmp_path}/db.tar")
+
+    await swarm.assert_on(SOURCE)
+
+
+async def test_a_recovery_reports_a_service_that_has_left_since_the_kill(swarm, tmp_path):
+    file = on(TARGET, spec_of(swarm))
+    with killed_after(2):
+        await run(swarm, f"backup db {tmp_path}/db.tar")
+    await deploy(swarm, file)
+    await swarm.until(lambda: swarm.nodes("db") == [TARGET])
+
+    result = await swarm.recover(undo=True)
+
+    assert not result.ok
+    assert f"started db on {TARGET} since, but its data is on {SOURCE}" in result.message
+
+
+async def test_the_plan_gives_the_compose_line_unless_the_file_has_one(swarm, tmp_path):
+    async def warnings():
+        return " ".join((await swarm.prepare(f"dnet-tui backup db {tmp_path}/db.tar")).plan.all_warnings)
+
+    spec = spec_of(swarm) | {"Labels": {"com.docker.stack.namespace": "shop"}}
+    await deploy(swarm, spec)
+    assert "stack deploy" not in await warnings()
+    # The file may lack a pin that dnet-tui has added.
+    await deploy(swarm, spec | {"Labels": spec["Labels"] | {"dnet-tui.pinned": f"node.hostname=={SOURCE}"}})
+    assert f"prevents that: deploy: {{placement: {{constraints: [node.hostname=={SOURCE}]}}}}" in await warnings()
+
+
+async def test_the_new_task_of_a_pinned_service_has_its_constraints(swarm, tmp_path):
+    """Otherwise Swarm ignores a later change of its ports, and replaces the task for a new registry login."""
+    await run(swarm, f"backup db {tmp_path}/db.tar")
+
+    id = swarm.server.world.find("service", "db")["ID"]
+    (task,) = (
+        t for t in swarm.server.world.tasks.values() if t.get("ServiceID") == id and t["DesiredState"] == "running"
+    )
+    assert task["Spec"]["Placement"] == spec_of(swarm)["TaskTemplate"]["Placement"]
+    assert swarm.host(SOURCE).data["tables"] == DATA

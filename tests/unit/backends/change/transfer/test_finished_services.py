@@ -1,0 +1,60 @@
+"""A migration that has finished must not run again, on the simulated swarm."""
+
+from __future__ import annotations
+
+import pytest
+
+from backends.demo import container_ops
+from tests.unit.backends.change.transfer import test_move
+from tests.unit.backends.change.transfer.test_backup import refusal, run
+from tests.unit.backends.change.transfer.test_move import SOURCE, TARGET
+
+swarm = test_move.swarm
+IN_STACK = "com.docker.stack.namespace=post"
+
+
+def seed_tasks(swarm):
+    id = swarm.server.world.find("service", "seed")["ID"]
+    return {t["ID"]: t["Status"]["State"] for t in swarm.server.world.tasks.values() if t.get("ServiceID") == id}
+
+
+@pytest.fixture
+async def finished(swarm):
+    """The tasks of ``seed``, which shares the volume and the stack of ``db``."""
+    await swarm.docker(f"service update -d --label-add {IN_STACK} db")
+    await swarm.create("seed", f"--label {IN_STACK} --restart-condition on-failure --mount src=tables,dst=/db")
+    (task,) = seed_tasks(swarm)
+    container = swarm.server.world.tasks[task]["Status"]["ContainerStatus"]["ContainerID"]
+    world = swarm.server.world
+    container_ops.die(world, swarm.host(SOURCE), container := swarm.host(SOURCE).containers[container], 0)
+    swarm.server.scene.orchestrator.on_container_exit(container)
+    assert seed_tasks(swarm) == {task: "complete"}
+    return seed_tasks(swarm)
+
+
+@pytest.mark.parametrize(
+    "commands",
+    [[f"move db {TARGET}"], ["backup post {}", "restore {}"], ["stop post", "start post"], ["restart post"]],
+    ids=lambda commands: commands[0].split()[0],
+)
+async def test_it_is_left_alone(swarm, finished, tmp_path, commands):
+    for command in commands:
+        await run(swarm, command.format(tmp_path / "post.tar"))
+
+    assert seed_tasks(swarm) == finished
+
+
+async def test_it_cannot_be_moved_and_the_plan_says_that_it_stays(swarm, finished):
+    assert "would run it again" in await refusal(swarm, f"move seed {TARGET}")
+    warnings = (await swarm.prepare(f"dnet-tui move db {TARGET}")).plan.all_warnings
+    assert any("finished service seed is not pinned" in text for text in warnings)
+
+
+async def test_a_restore_recreates_it_without_running_it(swarm, finished, tmp_path):
+    await run(swarm, f"backup post {tmp_path}/post.tar")
+    await swarm.docker("service rm seed")
+
+    await run(swarm, f"restore {tmp_path}/post.tar")
+
+    assert swarm.spec("seed")["Mode"] == {"Replicated": {"Replicas": 0}}
+    assert seed_tasks(swarm) == {}
