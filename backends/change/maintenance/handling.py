@@ -93,6 +93,10 @@ class Handling:
         return self.stops_slowly and self.confines
 
     @property
+    def waits_with_data(self) -> bool:
+        return self.has_data and self.method is Method.WAIT
+
+    @property
     def changes_spec(self) -> bool:
         return bool(self.extra) or self.confines
 

@@ -233,7 +233,7 @@ def _restart_warnings(plans: Collection[Handling], snapshot: Snapshot) -> Iterat
 
 async def _waiting_warnings(plans: Collection[Handling], inspector: Inspector) -> list[str]:
     """Says what a deploy or a prune could do to the services that stay with their data."""
-    waiting = [plan for plan in plans if plan.has_data and plan.method is Method.WAIT]
+    waiting = [plan for plan in plans if plan.waits_with_data]
     homes = [(own_spec((await inspector.service(plan.service.id))["Spec"]), plan.homes) for plan in waiting]
     volumes = volumes_in_use((task for plan in waiting for task in plan.moved.tasks), inspector.snapshot)
     return [*deploy_warnings(homes, inspector.snapshot), *await unreachable_warnings(volumes, inspector)]

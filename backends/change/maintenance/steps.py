@@ -13,7 +13,7 @@ from msgspec.structs import replace as changed
 
 from backends.change.maintenance.dependents import has_crashed, possible_dependents
 from backends.change.maintenance.extra_replicas import RequestSigns, spec_obstacle
-from backends.change.maintenance.handling import Handling, Method, handlings, slow_stop_warning
+from backends.change.maintenance.handling import Handling, handlings, slow_stop_warning
 from backends.change.maintenance.request_signs import read_signs
 from backends.change.maintenance.stalling import stalled_replicas
 from backends.change.predict.inspector import Inspector, engine_in_time
@@ -74,8 +74,8 @@ class EmptyingState(SurgeState):
     """IDs of the services that have no running task for as long as the node is drained."""
     held_back: tuple[str, ...] = ()
     """IDs of the services that are confined only until their old tasks have stopped."""
-    waiting: tuple[str, ...] = ()
-    """IDs of the services that wait for the node with their data."""
+    waiting: dict[str, tuple[str, ...]] = field(default_factory=dict)
+    """``Handling.homes`` by the ID of each service that waits for the node with its data."""
 
     def allowing(self, plans: Collection[Handling]) -> Self:
         """Adds the downtime and the losses of ``plans`` to those that the user confirms."""
@@ -249,7 +249,7 @@ async def empty(
                 confine = partial(plan.confine, node_ids=snapshot.nodes)
                 for _ in range(2):  # a rollback must not release it
                     await run.update_service(plan.service.id, confine, always=True)
-            waiting = tuple(plan.service.id for plan in plans if plan.has_data and plan.method is Method.WAIT)
+            waiting = {plan.service.id: plan.homes for plan in plans if plan.waits_with_data}
             for id in waiting:
                 await run.keep_placement(id)
             run.state = replace(run.state, staying_down=tuple(plan.service.id for plan in plans if plan.stays_down))
@@ -519,7 +519,7 @@ async def bring_back(
         _report_strays(run, node_id, await read_swarm(run.cluster))
         await guarding.release(run.cluster, guarding.DRAIN, [node_id])
     await set_availability(run, node_id, availability, is_out=is_out)
-    run.try_save(written=(), expected={}, staying_down=(), held_back=(), waiting=())
+    run.try_save(written=(), expected={}, staying_down=(), held_back=(), waiting={})
     try:
         await raise_with_causes(run, problems)
     except BackendError as error:
@@ -547,14 +547,15 @@ async def _restart_abandoned(run: ProcedureRun[Any], returned: Collection[str], 
 
 def _report_strays(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) -> None:
     """A deploy may have freed a waiting service while no process held it. By now, both copies may have new data."""
-    for problem in data_problems(snapshot):
-        has_left = any(stray.home == node_id and stray.witnessed for stray in problem.strays)
-        if has_left and problem.service.id not in run.state.may_lose:
-            text = f"{problem.service.name} {problem.sentence(snapshot)}."
-            if problem.service.id in run.state.waiting:
-                run.failures.append(text)
-            else:
-                run.warn(f"{text} See dnet-tui why.")
+    for id in run.state.waiting.keys() & snapshot.services.keys():
+        nodes = {task.node_id for task in relations(snapshot).tasks_of(id) if task.is_active and task.node_id}
+        if strays := listing(sorted(map(snapshot.node_name, nodes - {*run.state.waiting[id]}))):
+            name, home = snapshot.services[id].name, snapshot.node_name(node_id)
+            run.failures.append(f"Someone has started {name} on {strays} since, but its data is on {home}.")
+    known = {*run.state.waiting, *run.state.may_lose}
+    for problem in (problem for problem in data_problems(snapshot) if problem.service.id not in known):
+        if any(stray.home == node_id and stray.witnessed for stray in problem.strays):
+            run.warn(f"{problem.service.name} {problem.sentence(snapshot)}. See dnet-tui why.")
 
 
 async def _withdraw_stalled(run: ProcedureRun[Any], service: Service) -> None:

@@ -88,8 +88,8 @@ async def test_a_database_that_left_while_no_process_held_it_is_reported(swarm):
 
     result = await swarm.recover(undo=True)
 
-    assert not result.ok, result.outcome.warnings
-    assert f"its data in volume tables behind on {HOME}" in result.message
+    assert not result.ok
+    assert f"started db on {OTHER} since, but its data is on {HOME}" in result.message
 
 
 async def test_a_recovery_holds_the_waiting_database_again(swarm):

@@ -20,16 +20,18 @@ def seed_tasks(swarm):
 
 @pytest.fixture
 async def finished(swarm):
-    """The tasks of ``seed``, which shares the volume and the stack of ``db``."""
+    """The version of ``seed``, which shares the volume and the stack of ``db``. Any write would run it again."""
     await swarm.docker(f"service update -d --label-add {IN_STACK} db")
-    await swarm.create("seed", f"--label {IN_STACK} --restart-condition on-failure --mount src=tables,dst=/db")
+    await swarm.create(
+        "seed", f"--label {IN_STACK} --restart-condition on-failure --entrypoint up --mount src=tables,dst=/db"
+    )
     (task,) = seed_tasks(swarm)
     container = swarm.server.world.tasks[task]["Status"]["ContainerStatus"]["ContainerID"]
     world = swarm.server.world
     container_ops.die(world, swarm.host(SOURCE), container := swarm.host(SOURCE).containers[container], 0)
     swarm.server.scene.orchestrator.on_container_exit(container)
     assert seed_tasks(swarm) == {task: "complete"}
-    return seed_tasks(swarm)
+    return dict(world.find("service", "seed")["Version"])
 
 
 @pytest.mark.parametrize(
@@ -41,7 +43,7 @@ async def test_it_is_left_alone(swarm, finished, tmp_path, commands):
     for command in commands:
         await run(swarm, command.format(tmp_path / "post.tar"))
 
-    assert seed_tasks(swarm) == finished
+    assert swarm.server.world.find("service", "seed")["Version"] == finished
 
 
 async def test_it_cannot_be_moved_and_the_plan_says_that_it_stays(swarm, finished):
