@@ -15,13 +15,13 @@ from backends.change.predict.inspector import Inspector, engine_in_time
 from backends.change.stack.stopping import stopped
 from backends.change.steps import Compiled
 from backends.model import STOPPED_LABEL, Service, Snapshot, Task
-from backends.model.base import STOPPED_CONSTRAINT
+from backends.model.base import HELD_LABEL, STOPPED_CONSTRAINT
 from backends.model.relay import GUARD_LABEL
 from backends.model.spec import as_object, nested
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.volumes import guard
 from backends.state.constraints import matching_nodes
-from backends.state.data.mounts import store_name
+from backends.state.data.mounts import named_mounts, store_name
 from backends.state.data.stores import store
 from backends.state.relations import relations
 from backends.util.errors import BackendError
@@ -92,7 +92,7 @@ async def release(cluster: Cluster, owner: str, node_ids: Iterable[str], only: s
 
 def leftover_warning(owner: str, node: str) -> str:
     listed = command_line("docker ps -aq --filter", f"label={GUARD_LABEL}={owner}")
-    return f"An idle container may still keep a volume in use on {node}. To remove it, run docker rm -f $({listed})."
+    return f"An idle container may still keep a volume in use on {node}. There, {listed} lists it for removal."
 
 
 async def _remove(
@@ -162,4 +162,6 @@ async def _release_services(cluster: Cluster, services: list[Service], snapshot:
     for service in services:
         constraints = [text for text in service.constraints if text != STOPPED_CONSTRAINT]
         node_ids.update(node.id for node in matching_nodes(snapshot.nodes.values(), constraints))
-    await _remove(cluster, node_ids, lambda owner, _: owner in ids, timeout)
+    # The record of the procedure that held a service may have been discarded.
+    held = {name for service in services if HELD_LABEL in service.labels for name, _ in named_mounts(service)}
+    await _remove(cluster, node_ids, lambda owner, volume: owner in ids or volume in held, timeout)

@@ -12,6 +12,7 @@ from backends.change.effects import RiskLevel
 from backends.change.run.recovery import discard, find_unfinished
 from backends.diagnosis.why.conclude import diagnose
 from backends.model import LOCK_LABEL, Config, Kind
+from backends.model.relay import GUARD_LABEL
 from backends.nodes.volumes.data import NodeData
 from backends.state.findings import findings, held_services
 from tests.unit.backends.change.transfer import test_move
@@ -144,7 +145,8 @@ async def test_an_abandoned_hold_is_reported_and_ends_without_its_record(swarm, 
         seen = replace(seen, own_configs=own_configs, listed={**seen.listed, Kind.CONFIG: 1.0})
         return [f.message for f in findings(seen, db.updated + after) if f.key == db.key]
 
-    # GIVEN a killed backup
+    # GIVEN a killed backup of a service that can run anywhere
+    await swarm.docker(f"service update -d --constraint-rm node.hostname=={SOURCE} db")
     with killed_after(2):
         await run(swarm, f"backup db {file}")
     await swarm.until(lambda: held_services(swarm.cluster.snapshot))
@@ -160,6 +162,7 @@ async def test_an_abandoned_hold_is_reported_and_ends_without_its_record(swarm, 
     case = case_of(name="db", labels=db.labels, constraints=db.constraints, replicas=0, desired=0, task=ended)
     assert (await swarm.do(str(diagnose(case).explanation.fix)))[0].ok
     assert (swarm.nodes("db"), [*swarm.spec("db")["Labels"]]) == ([SOURCE], ["dnet-tui.pinned"])
+    assert not any(GUARD_LABEL in each["Config"]["Labels"] for each in swarm.host(SOURCE).containers.values())
     await run(swarm, f"backup db {file}")
 
 

@@ -130,7 +130,7 @@ async def test_a_guard_that_fails_is_a_warning(swarm, tmp_path, monkeypatch):
     assert result.ok
     unguarded, left = result.outcome.warnings
     assert unguarded == f"A prune on {SOURCE} could delete tables meanwhile: The disk is full."
-    assert "docker rm -f" in left
+    assert "docker ps -aq --filter" in left
 
 
 async def test_a_container_that_was_pruned_while_stopped_is_reported(swarm, tmp_path):
