@@ -15,6 +15,7 @@ from backends.change.predict.summary import warnings
 from backends.change.prediction import predicted
 from backends.change.service.changes import changed_values, changes
 from backends.change.service.check import checked_service
+from backends.change.service.one_off import describe
 from backends.change.steps import ApiCall, Recorder
 from backends.state.data.marks import marks
 from backends.util.errors import ApiError, NotFound, Unreachable
@@ -356,3 +357,12 @@ def test_start_on_shared_storage_while_the_old_task_stops(monkeypatch):
     swarm.snapshot = replace(swarm.snapshot, tasks=by_id(*stopping))
     monkeypatch.setattr(Inspector, "read_stores", AsyncMock())  # the engine of ``Swarm`` lists no tasks
     swarm.check(spec(NFS), NONE, "db adds a second writer to data: its old task is still stopping.")
+
+
+@pytest.mark.parametrize(
+    ("mount", "is_named"), [(NFS, True), (DATA | {"VolumeOptions": {"Labels": {"a": "b"}}}, False)]
+)
+def test_a_copy_names_the_writers_on_other_nodes_if_the_storage_is_shared(mount, is_named):
+    snapshot = Swarm().running(spec(mount), "w1").snapshot
+    plan = describe(snapshot.services["db"], spec(mount), snapshot, {}, snapshot.nodes["w2"], (), has_data=True)
+    assert plan.cautions[0].endswith("in use by 1 running task on w1.") is is_named

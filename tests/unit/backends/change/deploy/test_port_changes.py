@@ -4,6 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from backends.change.predict.summary import task_counts
+from backends.change.service.convergence import Watch, evaluate_convergence
 from backends.diagnosis.why.report import why_entries
 from backends.model import Network, PublishedPort, Service, ServiceNetwork, Snapshot, Task, UpdateStatus
 from backends.state.findings import findings
@@ -91,3 +92,18 @@ def test_check_and_why_report_a_stale_task(has, wants):
     (entry,) = why_entries(snapshot, snapshot.services["s"].key, 0.0)
     assert entry.is_problem
     assert entry.status.endswith("docker service update --force web")
+
+
+async def test_a_rollback_of_only_the_ports_becomes_a_forced_update(shop):
+    await running(shop, "a", flags="--publish target=80,published=18001,mode=host")
+    previous = shop.world.find("service", "a")["PreviousSpec"]
+    previous["TaskTemplate"]["Placement"]["Constraints"] = ["node.role==worker"]
+    previous["EndpointSpec"]["Ports"][0]["PublishedPort"] = 18002
+    (write,) = (await shop.plan("docker service rollback a")).compiled.writes
+    assert "rollback" not in write.parsed.params
+    assert write.body["TaskTemplate"]["ForceUpdate"] == 1
+
+
+def test_a_change_that_leaves_a_task_stale_says_so():
+    status = evaluate_convergence(Watch("s", replaces=False), snapshot_of((PORT,), (), version=1), steady=60.0)
+    assert "publishes 8001:80/tcp" in status.note
