@@ -31,9 +31,11 @@ from backends.change.service.images import with_restart_warnings
 from backends.change.stack import plan
 from backends.change.stack.compile import remember_deploy
 from backends.change.stack.requests import StackRemove
+from backends.change.stack.stopping import log_facts
 from backends.change.steps import Compiled
 from backends.change.verb import CheckContext, Verb
 from backends.model import Kind, Snapshot
+from backends.model.spec import replicas
 from backends.state.slots import has_finished
 from backends.util.wording import listing
 
@@ -68,8 +70,9 @@ def _plan(request: SingleTargetRequest, snapshot: Snapshot, compiled: Compiled |
         rows = (
             replace(row, values=tuple(v for v in row.values if v.path in REPLICA_COUNTS)) for row in summary.services
         )
-        guarded = guard_facts(stopped_volumes(compiled, snapshot), "until dnet-tui start")
-        summary = replace(summary, services=tuple(rows), facts=(*summary.facts, *guarded))
+        logs = log_facts([target.name for target in compiled.targets if replicas(target.after) == 0])
+        guarded = guard_facts(stopped_volumes(compiled, snapshot), "dnet-tui start")
+        summary = replace(summary, services=tuple(rows), facts=(*summary.facts, *logs, *guarded))
     members = (each for each in snapshot.services.values() if each.stack == request.name)
     jobs = sorted(each.name for each in members if each.is_job or has_finished(each, snapshot))
     if jobs and compiled.writes and isinstance(request, StackStop | StackStart | StackRestart):

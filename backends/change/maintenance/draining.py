@@ -141,7 +141,7 @@ def summary(request: NodeDrain, snapshot: Snapshot, compiled: Compiled | None) -
         main.append(f"First moves {listing(moved)}: the data is copied, and the service pinned to its new node.")
     facts = [fact for fact in drain([snapshot.nodes[state.node]], snapshot).facts() if fact[0] != "addresses"]
     leaving = (task for task in snapshot.tasks.values() if task.node_id == state.node)
-    facts += guard_facts(volumes_in_use(leaving, snapshot), "until dnet-tui activate")
+    facts += guard_facts(volumes_in_use(leaving, snapshot), "dnet-tui activate")
     return PlanSummary(f"Drain {state.name}", tuple(main), action="Drain", rows=state.rows, facts=tuple(facts))
 
 

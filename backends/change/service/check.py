@@ -27,7 +27,7 @@ from backends.model import Kind, Mode, Network, Node, Service, Snapshot
 from backends.model.spec import Spec, nested
 from backends.model.wire import decode
 from backends.state.constraints import parse_constraint, satisfies
-from backends.state.placement import placement
+from backends.state.placement import placement, placement_after_update
 from backends.state.ports import PublishedAt
 from backends.state.relations import relations
 from backends.util.wording import listing, plural
@@ -267,7 +267,9 @@ def _placement(checked: CheckedService, snapshot: Snapshot) -> Iterator[Diagnost
             yield warning(f"{text} matches none of {plural(len(nodes), 'node')}: tasks would stay pending.", flag)
     if not nodes or None in constraints.values():
         return
-    where = placement(checked.service, snapshot)
+    old = snapshot.services.get(checked.service.id)
+    adds_no_task = old is not None and old.running and old.replicas == checked.service.replicas
+    where = (placement_after_update if adds_no_task else placement)(checked.service, snapshot)
     if not where.fitting:
         message = f"No node can run a task now: {where.summary}."
         yield Diagnostic(

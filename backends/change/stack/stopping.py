@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import copy
+from collections.abc import Sequence
 
 from backends.model import STOPPED_LABEL
 from backends.model.base import STOPPED_CONSTRAINT
 from backends.model.spec import Spec, assign, ensure_dict, nested, replicas
+from backends.util.wording import listing
 
 
 def is_job(spec: Spec) -> bool:
@@ -33,6 +35,11 @@ def stopped(spec: Spec) -> Spec:
     else:
         result["Mode"]["Replicated"]["Replicas"] = 0
     return result
+
+
+def log_facts(names: Sequence[str]) -> tuple[tuple[str, str], ...]:
+    """Returns a plan's row on the named services, which are scaled to 0."""
+    return (("logs", f"Swarm deletes the logs and task history of {listing(names, 8)}"),) if names else ()
 
 
 def started(spec: Spec) -> Spec:

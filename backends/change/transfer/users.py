@@ -20,7 +20,7 @@ from backends.change.run.procedure import reach
 from backends.change.stack.holding import held, refuse_if_held, released
 from backends.change.stack.order import HEALTHY
 from backends.change.stack.revisions import read_revisions
-from backends.change.stack.stopping import stopped
+from backends.change.stack.stopping import log_facts, stopped
 from backends.change.stack_change import DependsOn
 from backends.change.steps import ApiCall, Recorder, inspect, segment
 from backends.model import STACK_LABEL, Container, Kind, Service, Snapshot, Task
@@ -30,7 +30,6 @@ from backends.nodes.cluster_api import Cluster
 from backends.state.fresh_tasks import with_fresh_tasks
 from backends.state.relations import relations
 from backends.state.slots import has_finished
-from backends.util.wording import listing
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -247,10 +246,9 @@ def guarded_nodes(users: DataUsers, snapshot: Snapshot) -> tuple[str, ...]:
 def downtime_facts(users: DataUsers, snapshot: Snapshot) -> Iterator[tuple[str, str]]:
     """Yields a plan's rows on what else the stop of the users entails."""
     stopping = [user for user in users.services if user.replicas != 0]
-    if names := [user.name for user in stopping if user.replicas]:
-        yield "logs", f"Swarm deletes the logs and task history of {listing(names, 8)} when they stop"
+    yield from log_facts([user.name for user in stopping if user.replicas])
     tasks = (task for user in stopping for task in relations(snapshot).tasks_of(user.id))
-    yield from guard_facts(volumes_in_use(tasks, snapshot), "meanwhile")
+    yield from guard_facts(volumes_in_use(tasks, snapshot))
 
 
 async def downtime_warnings(users: DataUsers, inspector: Inspector) -> list[str]:
