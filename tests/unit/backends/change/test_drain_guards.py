@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import copy
+from functools import partial
 
 import pytest
 
+from backends.change.run.procedure import ProcedureRun
 from backends.change.stack.lock import StackLock
-from backends.demo.make.task import set_state
+from backends.demo.make.task import add_task, set_state
 from tests.unit.backends.change import small_swarm
 from tests.unit.backends.change.small_swarm import HOME, NEW, NFS, OLD, OTHER, SHARED, TABLES, kill
+from tests.unit.backends.change.transfer.test_move import after
 
 swarm = small_swarm.swarm
 DRAIN, ACTIVATE = f"drain --local-data wait {HOME}", f"activate {HOME}"
@@ -20,6 +23,20 @@ SLOW_WRITER = f"{SHARED} --stop-grace-period 5m"
 
 def fail_new_tasks(swarm):
     swarm.world.failing.append(("nginx", 1, "broken"))
+
+
+def set_states(swarm, name, old, new):
+    for task in swarm.tasks(name):
+        if task["Status"]["State"] == old:
+            set_state(swarm.world, task, new)
+
+
+def place_pending(swarm, name):
+    """Unlike the simulation's own scheduling, this replaces no task of a service that has given up."""
+    simulation = swarm.server.scene.orchestrator
+    for task in swarm.tasks(name):
+        if task["Status"]["State"] == "pending":
+            simulation._place(task, 0.0)
 
 
 def stored(swarm, name):
@@ -110,6 +127,7 @@ async def test_a_waiting_replica_does_not_start_on_the_data_of_another_one(swarm
     assert swarm.nodes() == [OTHER]
     # WHEN only one of its nodes is back THEN it stays confined
     await swarm.do(f"drain {OTHER}")
+    swarm.when("starting db", kill)
     await swarm.do(ACTIVATE)
     assert swarm.nodes() == [HOME]
 
@@ -183,13 +201,60 @@ async def test_scaling_back_waits_until_enough_replicas_run(swarm):
     # GIVEN an undo, before which the old task has ended and the extra replica has not started
     await swarm.create("web", SERVES)
     await swarm.kill(DRAIN, lambda: swarm.replicas("web") == 2)
-    for task in swarm.tasks("web"):
-        set_state(swarm.world, task, "starting")
+    set_states(swarm, "web", "running", "starting")
     swarm.when(lambda: swarm.steps[-1].startswith("web"), lambda: counts.append(swarm.replicas("web")))
-    swarm.when(lambda: counts, lambda: [set_state(swarm.world, task, "running") for task in swarm.tasks("web")])
+    swarm.when(lambda: counts, lambda: set_states(swarm, "web", "starting", "running"))
     counts = []
     assert (await swarm.recover(undo=True)).ok
     assert (counts, swarm.replicas("web")) == ([2], 1)
+
+
+async def test_a_replacement_that_ends_at_the_last_moment_undoes_the_drain(swarm):
+    async def crash():
+        if swarm.availability() == "drain" and not swarm.world.failing:
+            swarm.crash("web")
+
+    await swarm.create("web", SERVES)
+    with after(crash, (ProcedureRun, "follow")):
+        assert not (await swarm.run(DRAIN)).ok
+    assert swarm.availability() == "active"
+
+
+async def test_an_extra_replica_stays_until_enough_others_run(swarm):
+    async def restart_tasks():
+        if swarm.availability() == "drain" and "restarting" not in swarm.steps:
+            swarm.steps.append("restarting")
+            set_states(swarm, "web", "running", "starting")
+            swarm.when("web", resume)
+
+    def resume():
+        seen.append("scaling web back" in swarm.steps)
+        set_states(swarm, "web", "starting", "running")
+
+    await swarm.create("web", SERVES)
+    seen = []
+    with after(restart_tasks, (ProcedureRun, "follow")):
+        await swarm.do(DRAIN)
+    assert (seen, swarm.replicas("web")) == ([False], 1)
+
+
+async def test_a_node_is_not_drained_while_someone_keeps_removing_the_extra_replica(swarm):
+    async def scale_down():
+        if swarm.replicas("web") == 2:
+            swarm.scale("web", 1)
+
+    await swarm.create("web", SERVES)
+    with after(scale_down, (ProcedureRun, "wait")):
+        assert "Someone keeps changing" in (await swarm.run(DRAIN)).text
+    assert swarm.nodes("web") == [HOME]
+
+
+async def test_a_resumed_drain_replaces_an_extra_replica_that_has_not_started(swarm):
+    await swarm.create("web", SERVES)
+    await swarm.kill(DRAIN, lambda: swarm.replicas("web") == 2)
+    set_state(swarm.world, swarm.tasks("web")[-1], "starting")
+    assert (await swarm.recover(undo=False)).ok
+    assert swarm.nodes("web") == [OTHER]
 
 
 async def test_a_replacement_that_fails_undoes_the_drain(swarm):
@@ -277,6 +342,37 @@ async def test_a_finished_migration_does_not_run_again(swarm):
     swarm.server.scene.orchestrator.reschedule = lambda: None
     swarm.when(lambda: swarm.replicas("once") == 0, kill)
     assert await swarm.run(ACTIVATE) is not None
+
+
+@pytest.mark.parametrize(
+    ("flags", "is_pending"), [(TABLES, True), ("--label dnet-tui.confined=0:0:", True), ("", False)]
+)
+async def test_an_activation_does_not_restart_a_service_that_is_not_waiting_for_it(swarm, flags, is_pending):
+    # GIVEN a service without a running task, which Swarm would not start by itself
+    await swarm.create("web", flags)
+    swarm.add_node("third", availability="drain")
+    swarm.server.scene.orchestrator.reschedule = lambda: None
+    swarm.crash("web")
+    for task in swarm.tasks("web"):
+        task["DesiredState"] = "shutdown"
+    if is_pending:
+        add_task(swarm.world, swarm.world.find("service", "web"), 1)["CreatedAt"] = swarm.world.stamp(60)
+    swarm.set_node(HOME, Availability="pause")
+    assert "Scales web" not in " ".join((await swarm.plan(ACTIVATE)).plan.main)
+
+
+@pytest.mark.parametrize(("flags", "ago", "nodes"), [("", 0, 1), ("--mount src=files,dst=/files", 0, 0), ("", 60, 0)])
+async def test_an_app_that_gave_up_is_restarted_only_if_that_is_safe_and_our_doing(swarm, flags, ago, nodes):
+    await swarm.create_db("-p 5432")
+    await swarm.create("app", f"--restart-max-attempts 1 {flags}", on=OTHER)
+    await swarm.do(DRAIN)
+    swarm.server.scene.orchestrator.reschedule = partial(place_pending, swarm, "db")
+    (task,) = swarm.tasks("app")
+    task["DesiredState"] = "shutdown"
+    set_state(swarm.world, task, "failed", exit_code=1)
+    task["Status"]["Timestamp"] = swarm.world.stamp(ago)
+    await swarm.do(ACTIVATE)
+    assert len(swarm.nodes("app")) == nodes
 
 
 @pytest.mark.parametrize("flags", [TABLES, "--hostname n{{.Task.Slot}}", "--placement-pref spread=node.labels.zone"])

@@ -164,6 +164,13 @@ async def test_a_node_that_someone_has_drained_since_the_plan_stays_drained(swar
     await swarm.do(prepared)
 
 
+async def test_a_drained_node_is_not_activated_for_the_service_that_waits_for_it(swarm, hosts):
+    await swarm.create_db()
+    await swarm.do(f"drain {HOME}")
+    swarm.when(lambda: swarm.availability() != "drain", kill)
+    await swarm.do(f"{PATCH} {HOME}")
+
+
 async def test_an_undo_leaves_a_node_alone_whose_turn_has_not_come(swarm, hosts):
     await swarm.kill(BOTH, at(swarm, "waiting", 1))
     swarm.set_node(OTHER, Availability="drain")
@@ -346,6 +353,29 @@ async def test_a_service_that_fails_after_the_last_node_fails_the_maintenance(sw
     await swarm.create("web", on=OTHER)
     swarm.when(at(swarm, "checking"), lambda: swarm.crash("web"))
     assert not (await swarm.run(f"{PATCH} {HOME}")).ok
+
+
+async def test_only_a_container_that_docker_failed_to_start_is_started(swarm, hosts):
+    def restart_engine():
+        for name, container in containers.items():
+            container["State"].update(Status="exited", Running=False, Error="no network" * (name != "stopped"))
+
+    containers = {name: swarm.container(name, restart="always") for name in ("proxy", "stopped")}
+    containers["plain"] = swarm.container("plain")
+    containers["old"] = swarm.container("old", restart="always", state="exited")
+    swarm.when("patch", restart_engine)
+    await swarm.do(f"{PATCH} {HOME}")
+    assert [name for name, container in containers.items() if container["State"]["Running"]] == ["proxy"]
+
+
+@pytest.mark.parametrize("undo", [False, True])
+async def test_a_container_that_keeps_restarting_is_reported_without_its_secret(swarm, hosts, undo):
+    proxy = swarm.container("proxy", restart="always")
+    await swarm.kill(f"{PATCH} {HOME}", at(swarm, "activating"))
+    proxy["State"].update(Status="restarting", Error="cannot mount o=password=hunter2hunter2")
+    swarm.lose_patience()
+    text = (await swarm.recover(undo=undo)).text
+    assert (text.count("proxy has not started again"), "hunter2" in text) == (1, False)
 
 
 def drop_large_packets(do, _, response):

@@ -142,6 +142,18 @@ async def test_a_cancel_lets_a_step_finish_and_then_undoes_the_rest(swarm):
     assert (swarm.nodes(), swarm.availability(), swarm.locks()) == ([OTHER], "active", set())
 
 
+async def test_a_procedure_cannot_be_undone_while_its_step_can_only_be_finished(swarm):
+    await swarm.kill(DRAIN, lambda: swarm.saved.get("part", {}).get("committed"))
+    assert "can only be finished" in await swarm.recovery(undo=True)
+
+
+async def test_an_undo_that_fails_is_not_repeated(swarm):
+    await swarm.kill(MOVE, lambda: swarm.replicas() == 0)
+    swarm.server.faults.set(updates_of_db(swarm), "error", 1)
+    assert "Steps remain" in (await swarm.recover(undo=True)).text
+    assert (swarm.replicas(), len(swarm.records())) == (0, 1)
+
+
 async def test_a_step_that_is_killed_is_undone_with_its_procedure(swarm):
     await swarm.kill(DRAIN, lambda: swarm.replicas() == 0)
     assert (await swarm.recover(undo=True)).ok

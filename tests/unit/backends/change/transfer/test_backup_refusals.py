@@ -146,8 +146,9 @@ async def test_a_manifest_that_is_huge_or_lacks_a_spec_is_refused():
         (header(f"{ROOT}/x", tarfile.DIRTYPE, size=BLOCK), "unsupported type"),
         (header(f"{ROOT}/x", path=f"{ROOT}/..\0"), "outside its volume"),
         (header(f"{ROOT}/x", tarfile.XHDTYPE, size=1 << 30), "oversized header"),
+        (header(f"{ROOT}/x").replace(b"/x", b"/y"), "invalid header"),
     ],
-    ids=["long name", "directory with content", "NUL", "huge header"],
+    ids=["long name", "directory with content", "NUL", "huge header", "wrong checksum"],
 )
 def test_a_member_that_tar_could_read_differently_is_refused(member, why):
     with pytest.raises(ValueError, match=why):

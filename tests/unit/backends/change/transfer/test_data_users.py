@@ -8,8 +8,9 @@ import pytest
 
 from backends.demo import container_ops
 from backends.demo.make.task import set_state
+from backends.nodes.volumes.data import NodeData
 from tests.unit.backends.change import small_swarm
-from tests.unit.backends.change.small_swarm import HOME, NEW, NFS, OLD, OTHER, SHARED, TABLES, cancel
+from tests.unit.backends.change.small_swarm import HOME, NEW, NFS, OLD, OTHER, SHARED, TABLES, cancel, kill
 
 swarm = small_swarm.swarm
 SLOTS = "--mount src=shard{{.Task.Slot}},dst=/db"
@@ -69,6 +70,24 @@ async def test_a_running_job_is_not_cut_off_from_the_data(swarm, restore, monkey
     monkeypatch.setattr(swarm.server.scene.orchestrator, "_complete", lambda *_: None)
     await swarm.create("report", f"{TABLES} --mode replicated-job")
     assert "is using the data" in await swarm.refusal(restore)
+
+
+async def test_a_finished_job_is_not_written_to_which_would_run_it_again(swarm, restore):
+    await swarm.create("report", f"{TABLES} --mode replicated-job")
+    swarm.settle()
+    before = copy.deepcopy(swarm.world.find("service", "report"))
+    await swarm.kill(restore, lambda: swarm.saved.get("committed"))
+    assert (await swarm.recover(undo=False)).ok
+    assert swarm.world.find("service", "report") == before
+
+
+async def test_a_service_that_is_removed_during_the_plan_is_noticed(swarm, restore, monkeypatch):
+    async def measure(data, measure=NodeData.measure):
+        swarm.remove("db")
+        return await measure(data)
+
+    monkeypatch.setattr(NodeData, "measure", measure)
+    assert "db has just been removed" in await swarm.refusal(restore)
 
 
 async def test_a_service_that_could_not_start_again_is_not_stopped(swarm, restore):
@@ -144,6 +163,7 @@ async def test_a_service_that_is_not_as_planned_is_not_stopped(swarm, restore, c
         swarm.set_node(HOME, Availability="drain")
         swarm.settle()
     before = swarm.nodes()
+    swarm.when("stopping", kill)
     assert "has changed or moved" in (await swarm.run(prepared)).text
     assert (swarm.nodes(), swarm.data()) == (before, NEW)
 
@@ -186,10 +206,10 @@ async def test_a_writer_that_had_to_be_killed_is_reported(swarm, restore, monkey
 
 
 async def test_a_service_without_replicas_stays_without(swarm, restore):
-    await swarm.create("idle", f"{TABLES} --replicas 0")
+    await swarm.create("idle", f"{TABLES} --replicas 0 --label dnet-tui.stopped=1")
     await swarm.do(MOVE)
     assert swarm.replicas("idle") == 0
-    assert swarm.spec("idle")["Labels"].keys() == {"dnet-tui.pinned"}
+    assert swarm.spec("idle")["Labels"].keys() == {"dnet-tui.pinned", "dnet-tui.stopped"}
 
 
 async def test_an_undo_before_the_stop_changes_no_service(swarm, restore):

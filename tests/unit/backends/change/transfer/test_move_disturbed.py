@@ -142,6 +142,13 @@ async def test_a_finish_does_not_abandon_a_copy_that_is_in_use_if_the_service_th
     assert swarm.spec()["TaskTemplate"]["Placement"]["Constraints"] == [f"node.hostname=={OTHER}"]
 
 
+async def test_a_move_cannot_be_undone_once_a_finish_has_found_the_copy_in_use(swarm):
+    await swarm.kill(MOVE, lambda: swarm.saved.get("started") and swarm.replicas() == 1)
+    swarm.when("starting db", kill)
+    assert await swarm.recover(undo=False) is None
+    assert "can only be finished" in await swarm.recovery(undo=True)
+
+
 async def test_a_move_cannot_be_undone_once_the_service_is_released_on_the_copy(swarm):
     await swarm.kill(MOVE, lambda: [*swarm.spec()["Labels"]] == ["dnet-tui.pinned"])
     assert "can only be finished" in await swarm.recovery(undo=True)

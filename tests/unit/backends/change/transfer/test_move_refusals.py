@@ -106,7 +106,8 @@ async def test_a_stopped_service_moves_only_if_every_node_was_asked_for_its_data
 async def test_a_service_that_is_held_for_an_interrupted_move_is_left_alone(swarm):
     await swarm.create_db()
     await swarm.kill(MOVE, lambda: swarm.replicas() == 0)
-    assert "stopped for another operation" in await swarm.refusal(MOVE)
+    for line in (MOVE, f"move db {HOME}"):
+        assert "stopped for another operation" in await swarm.refusal(line)
 
 
 @pytest.mark.parametrize("line", [MOVE, "backup db {folder}/db.tar"])

@@ -87,6 +87,12 @@ async def test_another_service_of_the_same_name_is_not_overwritten(swarm):
     assert "another mode or stack" in await swarm.refusal(await restore_of(swarm, services=service()))
 
 
+async def test_a_service_that_another_operation_holds_does_not_get_another_spec(swarm):
+    await swarm.create_db()
+    await swarm.kill(f"move db {OTHER}", lambda: swarm.replicas() == 0)
+    assert "stopped for another operation" in await swarm.refusal(await restore_of(swarm, services=service()))
+
+
 async def test_present_configs_and_subnets_are_kept(swarm):
     add_config(swarm.world, "settings", "ours")
     add_network(swarm.world, "ours", "10.0.5.0/24")
@@ -217,8 +223,9 @@ async def test_an_undo_starts_the_service_even_if_the_copy_cannot_be_removed(swa
 
 
 async def test_the_restored_copy_becomes_the_current_one(swarm, restore):
+    await swarm.do(f"backup --live tables {swarm.folder}/tables.tar")
     swarm.scale("db", 0)
-    await swarm.do(f"{restore} --node {HOME}={OTHER}")
+    await swarm.do(f"restore {swarm.folder}/tables.tar --node {HOME}={OTHER}")
     assert f"{HOME} already has an old copy" in await swarm.refusal(f"move db {HOME}")
 
 
