@@ -223,6 +223,9 @@ class SmallSwarm:
         """Lets each wait time out at once, until the undo begins or the command ends."""
         self.clock.leap = 30.0
 
+    def regain_patience(self):
+        self.clock.leap = 0.0
+
     def keep_running(self, name="db"):
         """The service's present tasks ignore the order to stop."""
         tasks, simulation = [task["ID"] for task in self.tasks(name)], self.server.scene.orchestrator
@@ -304,13 +307,13 @@ class SmallSwarm:
         except Killed:
             return None
         finally:
-            self.clock.leap = 0.0
+            self.regain_patience()
             self.settle()
 
     def _progress(self, text):
         text = getattr(text, "text", text)
         if text.startswith("undoing"):
-            self.clock.leap = 0.0
+            self.regain_patience()
         self.stepped(text)
 
     def _watch(self, _, goals):

@@ -219,17 +219,20 @@ async def test_an_undo_before_the_stop_changes_no_service(swarm, restore):
     assert swarm.world.find("service", "db") == before
 
 
-async def test_a_service_that_a_full_disk_keeps_down_is_started_by_recover(swarm, restore):
+async def test_a_service_that_a_full_disk_keeps_down_is_left_to_recover(swarm, restore):
     swarm.when("after swap", lambda: swarm.world.failing.append(("nginx", 1, "no space left on device")))
     assert "run dnet-tui recover" in (await swarm.run(restore)).text
-    # WHEN the node has lost its task, and has room again
-    swarm.world.failing.clear()
-    for task in swarm.tasks():
-        task["DesiredState"] = "shutdown"
-        set_state(swarm.world, task, "failed", error="no space left on device")
-    swarm.when(lambda: swarm.replicas() == 0, lambda: swarm.steps.append("scaled to 0"))
-    await swarm.recover(undo=False)
-    assert (swarm.nodes(), "scaled to 0" in swarm.steps, swarm.records()) == ([HOME], True, [])
+    assert "dnet-tui.held" in swarm.spec()["Labels"]
+
+
+async def test_recover_replaces_a_task_that_a_node_with_a_full_disk_has_lost(swarm, restore):
+    await swarm.kill(restore, lambda: "after swap" in swarm.steps and swarm.replicas() == 1)
+    (task,) = swarm.tasks()
+    set_state(swarm.world, task, "assigned")
+    swarm.when("starting db", swarm.lose_patience)
+    swarm.when(lambda: swarm.replicas() == 0, swarm.regain_patience)
+    assert (await swarm.recover(undo=False)).ok
+    assert swarm.nodes() == [HOME]
 
 
 async def test_a_task_that_stays_pending_is_newer_than_its_spec(swarm, restore):

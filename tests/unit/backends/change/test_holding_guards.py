@@ -1,0 +1,140 @@
+"""How long a procedure defends its services against deploys, and their volumes against prunes."""
+
+from __future__ import annotations
+
+import copy
+
+import pytest
+
+from backends.change.run.interference import is_overridden, reimposed
+from backends.change.stack.holding import held, with_constraints
+from backends.change.stack.stopping import stopped
+from backends.change.stack.surging import confined
+from backends.model import Node
+from backends.model.relay import GUARD_LABEL
+from tests.unit.backends.change import small_swarm
+from tests.unit.backends.change.small_swarm import HOME, NEW, OLD, OTHER
+
+swarm = small_swarm.swarm
+MOVE, PATCH = f"move db {OTHER}", "maintain --local-data wait --run patch"
+NODES = [Node(id=id, hostname=id) for id in "abc"]
+OWN = {"Name": "db", "Labels": {}, "Mode": {"Replicated": {"Replicas": 1}}, "TaskTemplate": {"Placement": {}}}
+HELD = stopped(held(OWN, "Move", ["a"], NODES))
+
+
+def guarded(swarm):
+    """Returns the node and the volume of each guard."""
+    return sorted(
+        (host.name, container["Mounts"][-1]["Name"])
+        for host in swarm.world.hosts.values()
+        for container in host.containers.values()
+        if GUARD_LABEL in container["Config"]["Labels"]
+    )
+
+
+def deploy(swarm):
+    """Replaces the spec of ``db`` with one that lets it run anywhere."""
+    template = swarm.spec()["TaskTemplate"] | {"Placement": {}}
+    swarm.edit("db", lambda spec: spec.update(copy.deepcopy(OWN | {"TaskTemplate": template})))
+
+
+@pytest.fixture
+async def restore(swarm):
+    await swarm.create_db()
+    await swarm.do(f"backup --live db {swarm.folder}/db.tar")
+    swarm.write(NEW)
+    return f"restore {swarm.folder}/db.tar"
+
+
+@pytest.mark.parametrize(
+    "theirs",
+    [HELD | {"Mode": OWN["Mode"]}, HELD | {"Labels": {}}, with_constraints(HELD, [])],
+    ids=["scaled up", "unmarked", "freed"],
+)
+def test_each_part_of_a_hold_is_set_back(theirs):
+    assert is_overridden(HELD, theirs, NODES)
+    assert reimposed(HELD, theirs) == HELD
+
+
+def test_the_limit_that_keeps_a_waiting_replica_off_other_data_is_set_back():
+    ours = confined(OWN, "ab", "abc", per_node=1)
+    assert reimposed(ours, OWN) == ours
+
+
+async def test_a_refused_write_does_not_end_the_hold(swarm):
+    await swarm.create_db()
+    path = f"/services/{swarm.world.find('service', 'db')['ID']}/update"
+    swarm.when("after commit", lambda: swarm.server.faults.set(path, "error", 1))
+    swarm.when("undoing", lambda: deploy(swarm))
+    assert f"sent it to {OTHER}, away from its data" in (await swarm.run(MOVE)).text
+    assert swarm.nodes() == [HOME]
+
+
+async def test_a_pinned_service_is_returned_after_every_deploy(swarm, monkeypatch):
+    monkeypatch.setattr("backends.change.run.procedure._WATCH_INTERVAL", 0.001)
+    await swarm.create_db(f"--constraint node.hostname=={HOME}")
+    swarm.when("patch", lambda: deploy(swarm))
+    swarm.when("Someone updated db", lambda: deploy(swarm))
+    await swarm.run(f"{PATCH} {HOME}")
+    assert swarm.spec()["TaskTemplate"]["Placement"]["Constraints"] == [f"node.hostname=={HOME}"]
+
+
+async def test_a_deploy_after_the_node_is_back_is_not_set_back(swarm, monkeypatch):
+    await swarm.create_db(f"--constraint node.hostname=={HOME}")
+    monkeypatch.setattr("backends.change.run.procedure._WATCH_INTERVAL", 0.001)
+    swarm.when(lambda: swarm.saved.get("step") == "checking", lambda: deploy(swarm))
+    await swarm.do(f"{PATCH} {HOME}")
+    assert swarm.spec()["TaskTemplate"]["Placement"] == {}
+
+
+async def test_data_is_not_swapped_under_a_container_that_has_just_started(swarm, restore):
+    swarm.when("putting", lambda: (swarm.container("late"), swarm.lose_patience()))
+    assert "late did not stop" in (await swarm.run(restore)).text
+    assert swarm.data() == NEW
+
+
+async def test_a_start_during_the_swap_fails_the_restore(swarm, restore):
+    swarm.when("after swap", lambda: swarm.scale("db", 1))
+    assert "may be damaged" in (await swarm.run(restore)).text
+
+
+@pytest.mark.parametrize("line", [MOVE, f"drain --local-data move {HOME}"])
+async def test_both_copies_are_guarded_until_a_move_has_ended(swarm, line):
+    await swarm.create_db()
+    seen = []
+    swarm.when("after stage", lambda: seen.extend(guarded(swarm)))
+    await swarm.do(line)
+    assert (seen, guarded(swarm)) == ([(HOME, "tables"), (OTHER, "tables")], [])
+
+
+async def test_the_volumes_that_are_not_copied_are_guarded_too(swarm):
+    swarm.write(OLD, name="log")
+    await swarm.create_db("--mount src=log,dst=/log")
+    await swarm.kill(f"backup tables {swarm.folder}/db.tar", "reading")
+    assert guarded(swarm) == [(HOME, "log"), (HOME, "tables")]
+
+
+async def test_the_volume_of_a_stopped_container_is_guarded(swarm):
+    swarm.write(OLD)
+    swarm.container("tool")
+    await swarm.kill(f"backup tables {swarm.folder}/db.tar", "reading")
+    assert guarded(swarm) == [(HOME, "tables")]
+
+
+@pytest.mark.parametrize("verb", ["move", "restore"])
+async def test_an_undo_removes_the_volume_that_was_created_for_the_copy(swarm, restore, verb):
+    await swarm.kill(MOVE if verb == "move" else f"{restore} --node {HOME}={OTHER}", "after stage")
+    assert (OTHER, "tables") in guarded(swarm)
+    assert (await swarm.recover(undo=True)).ok
+    assert ("tables" in swarm.world.hosts[OTHER].volumes, guarded(swarm)) == (False, [])
+
+
+async def test_the_guard_of_a_drain_outlasts_other_commands_on_its_node(swarm):
+    await swarm.create_db()
+    swarm.write(OLD, name="files")
+    swarm.container("tool", "files")
+    for line in (f"drain {HOME}", f"backup files {swarm.folder}/files.tar", f"{PATCH} {HOME}"):
+        await swarm.do(line)
+        assert guarded(swarm) == [(HOME, "tables")]
+    await swarm.do(f"activate {HOME}")
+    assert guarded(swarm) == []
