@@ -184,10 +184,10 @@ async def _rewrite(run: ProcedureRun[Any], service_id: str, label: str, change: 
             await run.update_service(service_id, change, always=True)
 
 
-async def scale_back(run: ProcedureRun[Any], service_ids: Collection[str], blocked: Collection[str] = ()) -> None:
+async def scale_back(run: ProcedureRun[Any], service_ids: Collection[str], at_once: Collection[str] = ()) -> None:
     """Removes the extra replicas, and no running task in place of one that has not started.
 
-    The ``blocked`` services cannot start tasks now, so they are not waited for.
+    It first waits for the missing tasks of a service, unless its ID is in ``at_once``.
     """
     for id in service_ids:
         spec = (await run.service(id)).get("Spec", {})
@@ -195,7 +195,7 @@ async def scale_back(run: ProcedureRun[Any], service_ids: Collection[str], block
             run.progress(f"scaling {spec['Name']} back")
         if extra > 0:
             up = sum(task.is_up for task in await _active_tasks(run, id))
-            if up < (replicas(spec) or 0) - extra and id not in blocked:
+            if up < (replicas(spec) or 0) - extra and id not in at_once:
                 await run.wait([id])
             await _withdraw_failing(run, id)
         await _rewrite(run, id, SURGE_LABEL, own_spec if extra > 0 else unsurged)
@@ -276,9 +276,29 @@ async def empty(
 
 async def _await_surge(run: ProcedureRun[Any], extras: Mapping[str, int], before: Snapshot) -> None:
     """Adds the extra replicas, and waits for them. A constraint may already have stopped what they need."""
+
+    async def await_healthy(ids: set[str]) -> None:
+        async with _in_background(require_healthy(run, ids, before)) as waiting:
+            while not waiting.done():
+                await asyncio.wait([waiting], timeout=POLL * 3)
+                services = run.cluster.snapshot.services
+                if any(id in services and services[id].mounts != before.services[id].mounts for id in ids):
+                    await _lost_surges(run, extras, before)  # before two tasks write there
+            waiting.result()
+
     if extras:
         await surge(run, extras, before)
-        await _unless_blocked(run, extras, before, lambda ids: require_healthy(run, ids, before))
+        await _unless_blocked(run, extras, before, await_healthy)
+
+
+@contextlib.asynccontextmanager
+async def _in_background(work: Awaitable[None]) -> AsyncIterator[asyncio.Future[None]]:
+    task = asyncio.ensure_future(work)
+    try:
+        yield task
+    finally:
+        task.cancel()
+        await asyncio.gather(task, return_exceptions=True)
 
 
 async def _lost_surges(run: ProcedureRun[Any], extras: Mapping[str, int], before: Snapshot) -> dict[str, int]:
@@ -291,7 +311,10 @@ async def _lost_surges(run: ProcedureRun[Any], extras: Mapping[str, int], before
         if not (spec and service and service.replicas):
             continue
         obstacle = spec_obstacle(changed(service, replicas=replicas(unsurged(spec))), snapshot)
-        if obstacle not in ("", spec_obstacle(before.services[id], snapshot)):  # a new node's storage may be unknown
+        # An unchanged service has an obstacle too if the storage of its new node is unknown.
+        old = before.services[id]
+        if obstacle and (service.mounts != old.mounts or obstacle != spec_obstacle(old, snapshot)):
+            await scale_back(run, [id], at_once=[id])  # an undo would first wait for both tasks to run
             raise BackendError(f"{service.name} was changed meanwhile, and {obstacle}.", hint="Plan it again.")
         if extra_of(spec) != extra:
             lost[id] = extra
@@ -318,8 +341,8 @@ async def _unless_blocked(
         return not all(running)
 
     while suspects - blocked:
-        waiting, failing = asyncio.ensure_future(wait(ids - blocked)), set[str]()
-        try:
+        failing = set[str]()
+        async with _in_background(wait(ids - blocked)) as waiting:
             while not failing:
                 await asyncio.wait([waiting], timeout=POLL * 3)
                 has_ended = waiting.done()
@@ -327,9 +350,6 @@ async def _unless_blocked(
                 if has_ended and not failing:
                     waiting.result()
                     return blocked
-        finally:
-            waiting.cancel()
-            await asyncio.gather(waiting, return_exceptions=True)
         blocked |= failing
     await wait(ids - blocked)
     return blocked

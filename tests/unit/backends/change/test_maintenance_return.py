@@ -332,3 +332,15 @@ async def test_a_service_that_may_no_longer_run_twice_undoes_the_drain(swarm):
     assert "web was changed meanwhile, and it must never run twice" in result.text
     assert (await swarm.spec("web"))["Mode"]["Replicated"]["Replicas"] == 1
     assert await swarm.nodes("db") == {HOME: 1}
+
+
+async def test_a_writable_mount_that_is_added_ends_the_surge_at_once(swarm, monkeypatch):
+    async def add_mount(*_):
+        await swarm.docker("service update -d --mount-add type=bind,src=/srv/files,dst=/files web")
+        await asyncio.Event().wait()  # the extra replica is still starting
+
+    monkeypatch.setattr(steps, "require_healthy", add_mount)
+    result = await asyncio.wait_for(swarm.run(DRAIN), 120)
+    assert "web was changed meanwhile" in result.text
+    assert swarm.messages.index("scaling web back") < swarm.messages.index("undoing the completed steps")
+    assert (await swarm.spec("web"))["Mode"]["Replicated"]["Replicas"] == 1
