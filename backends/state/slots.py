@@ -6,6 +6,7 @@ status time of its tasks, even of ended ones, whenever its engine restarts.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Mapping, Sequence
 from enum import StrEnum
 from itertools import takewhile
@@ -165,11 +166,13 @@ def slots_of(service: Service, tasks: Sequence[Task], nodes: Mapping[str, Node],
 
 def has_finished(service: Service, snapshot: Snapshot) -> bool:
     """Whether a service has done its work for good, as a migration has. Scaling or updating it would run it again."""
-    tasks = relations(snapshot).tasks_of(service.id)
+    return has_finished_with(service, relations(snapshot).tasks_of(service.id))
+
+
+def has_finished_with(service: Service, tasks: Sequence[Task]) -> bool:
     if any(task.is_active for task in tasks):
         return False
-    slots = slots_of(service, tasks, snapshot.nodes, snapshot.taken)
-    return bool(slots) and all(slot.completed for slot in slots)
+    return any(slot.completed for slot in slots_of(service, tasks, {}, math.inf))
 
 
 def stopping_tasks(tasks: Iterable[Task], nodes: Mapping[str, Node]) -> list[Task]:

@@ -16,7 +16,7 @@ from backends.change.maintenance.overlays import check_overlays
 from backends.change.maintenance.planning import require_none_out
 from backends.change.maintenance.rolling_state import MaintainState, MaintenanceProgress, NodeStep, QueuedNode, Reboot
 from backends.change.predict.quorum import is_manager, votes
-from backends.change.run.procedure import Halted, ProcedureRun, reach
+from backends.change.run.procedure import INTERFERED, Halted, ProcedureRun, reach
 from backends.change.run.watch import NodeWatch
 from backends.model import Kind, Node, Snapshot
 from backends.model.base import MAINTENANCE_LABEL
@@ -229,6 +229,8 @@ class _Maintenance:
         await steps.empty(
             self._run, self._node.id, (lambda: self._require_overlays(earlier[0], is_out=False)) if earlier else None
         )
+        if self._run.interfered.is_set():
+            raise BackendError(INTERFERED)
         if not self._state.restarts:
             return self._enter(NodeStep.ACTIVATING)
         _, facts = await self._until(self._reach_host, _RESPONSE_TIMEOUT)
@@ -447,6 +449,7 @@ class _Maintenance:
         if state.step is NodeStep.WAITING:
             return f"Not maintained: {listing(state.left, 8)}."
         run.operation.running.cancel.clear()
+        await steps.hold_waiting(run, state.node.id)
         done = await self._let_step_end()
         left = state.left[bool(done) :]
         text = " ".join(filter(None, (done, f"Not maintained: {listing(left, 8)}." * bool(left))))

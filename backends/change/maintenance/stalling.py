@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Sequence
 
 from backends.model import Service, Task
+from backends.state.slots import has_finished_with
 
 
-def stalled_replicas(service: Service, tasks: Collection[Task]) -> int:
+def stalled_replicas(service: Service, tasks: Sequence[Task]) -> int:
     """Returns by how many replicas a service must be scaled down and up again, so that all of them start.
 
     Swarm forgets a pending task once its service has been written (moby/moby#53722). It also gives up on a service
@@ -15,9 +16,7 @@ def stalled_replicas(service: Service, tasks: Collection[Task]) -> int:
     """
     active = [task for task in tasks if task.is_active]
     if not active:
-        newest = {task.slot: task for task in sorted(tasks, key=lambda task: task.created or 0.0)}
-        has_finished = any(task.state == "complete" for task in newest.values())  # as a migration does
-        return 0 if has_finished else service.replicas or 0
+        return 0 if has_finished_with(service, tasks) else service.replicas or 0
     placed = {task.slot for task in active if task.node_id}
     if placed and service.update is not None and service.update.state.endswith("paused"):
         return 0  # any write would resume the update

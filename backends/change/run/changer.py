@@ -456,6 +456,8 @@ class Changer:
         else:
             outcome = await send_all()
         outcome = replace(outcome, warnings=(*outcome.warnings, *unguarded))
+        if outcome.state in (OutcomeState.REFUSED, OutcomeState.CONFLICT) and not outcome.done:
+            await guarding.after_refusal(prepared.compiled, prepared.snapshot, self.cluster)
         remember = verb_of(plan.request).on_success
         if remember is not None and outcome.state is OutcomeState.DONE:
             await remember(plan.request, engine, self.environment)

@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import Any
 
 from backends.change.predict.inspector import Inspector, engine_in_time
-from backends.change.stack.stopping import stopped
+from backends.change.stack.stopping import is_stopped
 from backends.change.steps import Compiled
 from backends.model import STOPPED_LABEL, Service, Snapshot, Task
 from backends.model.base import HELD_LABEL, STOPPED_CONSTRAINT
@@ -42,7 +42,7 @@ def volumes_in_use(tasks: Iterable[Task], snapshot: Snapshot) -> dict[str, set[s
         service = snapshot.services.get(task.service_id)
         if service is None or not (task.is_active and task.node_id):
             continue
-        for mount in (mount for mount in service.mounts if mount.type == "volume"):
+        for mount in (mount for mount in service.mounts if mount.type == "volume" and not mount.device):
             name = store_name(mount, service, task.slot, snapshot.nodes.get(task.node_id))
             if name and store(snapshot, name).at_risk:
                 volumes.setdefault(task.node_id, set()).add(name)
@@ -113,7 +113,7 @@ async def _remove(
     return [id for failed in await asyncio.gather(*map(on_node, set(node_ids))) for id in failed]
 
 
-# Changes that are no procedures
+# Changes that are not procedures
 
 
 def _being_stopped(compiled: Compiled, snapshot: Snapshot) -> Mapping[str, NodeVolumes]:
@@ -136,11 +136,22 @@ async def with_guard_warnings(compiled: Compiled, inspector: Inspector) -> Compi
 
 
 async def before_change(compiled: Compiled, snapshot: Snapshot, cluster: Cluster) -> list[str]:
-    """Guards what a change stops, and frees the volumes that it removes by name. Returns warnings."""
+    """Guards what a change stops, and frees the volumes that it removes, unless a procedure needs them.
+
+    Returns warnings.
+    """
     if compiled.request.short_name() == "volume rm":
-        await _remove(cluster, [snapshot.node_id], lambda _, volume: volume in compiled.request.subjects)
+        users = {name: store(cluster.snapshot, name).services for name in compiled.request.subjects}
+        free = {name for name, services in users.items() if not any(HELD_LABEL in each.labels for each in services)}
+        await _remove(cluster, [snapshot.node_id], lambda _, volume: volume in free)
     placing = (place(cluster, id, volumes) for id, volumes in _being_stopped(compiled, snapshot).items())
     return [text for warnings in await asyncio.gather(*placing) for text in warnings]
+
+
+async def after_refusal(compiled: Compiled, snapshot: Snapshot, cluster: Cluster) -> None:
+    """Removes the guards of a change that was not applied at all."""
+    for id, volumes in _being_stopped(compiled, snapshot).items():
+        await release(cluster, id, volumes)
 
 
 async def after_change(compiled: Compiled, before: Snapshot, cluster: Cluster) -> None:
@@ -148,7 +159,7 @@ async def after_change(compiled: Compiled, before: Snapshot, cluster: Cluster) -
     updated = {each.id: as_object(each.after) for each in compiled.targets}
     deleted = {step.parsed.name for step in compiled.writes if step.method == "DELETE"}
     with_guards = [each for each in before.services.values() if STOPPED_LABEL in each.labels and each.mounts]
-    started = [each for each in with_guards if each.id in updated and stopped(updated[each.id]) is not updated[each.id]]
+    started = [each for each in with_guards if each.id in updated and not is_stopped(updated[each.id])]
     removed = [each for each in with_guards if not deleted.isdisjoint((each.id, each.name))]
     drained = (id for id, node in before.nodes.items() if node.availability == "drain")
     activated = [id for id in drained if nested(updated.get(id), "Availability") == "active"]
@@ -165,4 +176,4 @@ async def _release_services(cluster: Cluster, services: list[Service], snapshot:
         node_ids.update(node.id for node in matching_nodes(snapshot.nodes.values(), constraints))
     # The record of the procedure that held a service may have been discarded.
     held = {name for service in services if HELD_LABEL in service.labels for name, _ in named_mounts(service)}
-    await _remove(cluster, node_ids, lambda owner, volume: owner in ids or volume in held, timeout)
+    await _remove(cluster, node_ids, lambda owner, volume: owner in ids or (volume in held and owner != DRAIN), timeout)

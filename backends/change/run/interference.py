@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterable, Iterator
 from backends.change.service.check import checked_service
 from backends.change.service.pinning import compose_line, constraint_for, constraints_of, unpinned
 from backends.change.stack.holding import holder, with_constraints
-from backends.change.stack.stopping import stopped
+from backends.change.stack.stopping import is_stopped
 from backends.model import STACK_LABEL, STOPPED_LABEL, Node, Snapshot, Task
 from backends.model.base import (
     CONFINED_LABEL,
@@ -34,8 +34,8 @@ def is_restricted(spec: Spec) -> bool:
     return bool(holder(spec)) or nested(spec, "Labels", CONFINED_LABEL) is not None
 
 
-def _is_stopped(spec: Spec) -> bool:
-    return bool(holder(spec)) and stopped(spec) is spec
+def _is_held_down(spec: Spec) -> bool:
+    return bool(holder(spec)) and is_stopped(spec)
 
 
 def _homes(spec: Spec, nodes: Collection[Node]) -> set[str]:
@@ -45,24 +45,31 @@ def _homes(spec: Spec, nodes: Collection[Node]) -> set[str]:
 
 def is_overridden(ours: Spec, theirs: Spec, nodes: Collection[Node]) -> bool:
     """Whether ``theirs`` lets a task start that ``ours`` does not, or has lost the mark of the hold."""
-    if _is_stopped(ours) and stopped(theirs) is not theirs:
-        return True
-    return is_restricted(ours) > is_restricted(theirs) or not _homes(theirs, nodes) <= _homes(ours, nodes)
+    was_started = _is_held_down(ours) and not is_stopped(theirs)
+    lost_its_mark = is_restricted(ours) and not is_restricted(theirs)
+    return was_started or lost_its_mark or not _homes(theirs, nodes) <= _homes(ours, nodes)
 
 
-def reimposed(ours: Spec, theirs: Spec) -> Spec:
-    """Returns ``theirs`` with the placement of ``ours``, and stopped if that is. Their other changes are kept."""
-    result = with_constraints(theirs, constraints_of(ours))
+def reimposed(ours: Spec, theirs: Spec, nodes: Collection[Node]) -> Spec:
+    """Returns ``theirs`` with the placement of ``ours``, and its replica count if it is held.
+
+    Their other changes are kept, and so are their constraints, unless those exclude a node of ``ours``.
+    """
+    result = with_constraints(theirs, dict.fromkeys((*constraints_of(ours), *constraints_of(theirs))))
+    if _homes(result, nodes) != _homes(ours, nodes):
+        result = with_constraints(theirs, constraints_of(ours))
     assign(result["TaskTemplate"]["Placement"], "MaxReplicas", nested(ours, "TaskTemplate", "Placement", "MaxReplicas"))
     for label in _LABELS:
         assign(ensure_dict(result, "Labels"), label, nested(ours, "Labels", label))
+    if not holder(ours) and nested(theirs, "UpdateConfig", "Order") == "start-first":
+        result["UpdateConfig"]["Order"] = "stop-first"  # a stray task would run until the node is back
     if holder(ours) and replicas(ours) is not None:
         result["Mode"] = copy.deepcopy(ours["Mode"])
     return result
 
 
 def harm(ours: Spec, tasks: Iterable[Task], snapshot: Snapshot) -> str:
-    """Says what the ``tasks`` of an overridden service may have written where. Empty if none should not have run."""
+    """Says what the ``tasks`` of an overridden service may have written where. Empty if all were allowed to run."""
     name, homes = ours["Name"], _homes(ours, snapshot.nodes.values())
     nodes = {task.node_id for task in tasks if task.node_id}
     cause = f"Someone updated {name} meanwhile, as docker stack deploy does"
@@ -75,7 +82,7 @@ def harm(ours: Spec, tasks: Iterable[Task], snapshot: Snapshot) -> str:
             f"{cause}, and Swarm sent it to {strays}, away from its data on {home}. Its placement was set back. "
             f"Anything that it wrote until then is only in {stores} on {strays}."
         )
-    if _is_stopped(ours):
+    if _is_held_down(ours):
         where = listing(sorted(map(snapshot.node_name, nodes)))
         wrote = f" Until then, it may have written to {stores} on {where}." if stores and where else ""
         return f"{cause}, which started it too early. It was stopped again.{wrote}"

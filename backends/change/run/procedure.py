@@ -52,6 +52,7 @@ _REPORT_INTERVAL = 0.25
 _WATCH_INTERVAL = 0.3
 #: How often a write is tried while someone else's writes get ahead of it.
 _ATTEMPTS = 3
+INTERFERED = "another change interfered."
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -256,8 +257,12 @@ class ProcedureRun(Generic[S]):
         self._warnings.append(text)
 
     async def guard(self, volumes: guarding.NodeVolumes, like: Spec | None = None) -> None:
-        """Keeps a prune from deleting volumes until the procedure has ended. ``like`` creates a missing one."""
-        self._warnings += await guarding.place(self.cluster, self.id, volumes, like)
+        """Keeps a prune from deleting volumes until the procedure has ended. ``like`` creates a missing one.
+
+        Only the nodes in ``state.guarded`` get guards, because only those are cleaned up.
+        """
+        planned = {id: names for id, names in volumes.items() if id in self.state.guarded}
+        self._warnings += await guarding.place(self.cluster, self.id, planned, like)
 
     async def _release_guards(self) -> None:
         for node_id in await guarding.release(self.cluster, self.id, self.state.guarded):
@@ -346,6 +351,8 @@ class ProcedureRun(Generic[S]):
             current = await self._read_held(id)
             if current and ((after := change(current["Spec"])) != current["Spec"] or always):
                 await self._write_service(current, after)
+            elif current and is_restricted(current["Spec"]):  # an interrupted run has written it
+                self._holds[id] = current["Spec"]
 
         async with self._service_lock:
             await _retried(attempt)
@@ -366,14 +373,18 @@ class ProcedureRun(Generic[S]):
         self._updated.add(f"service/{id}")
 
         async def write() -> None:
-            earlier = self._holds.pop(id, None)  # if the response is lost, it is unknown which spec is ours
+            earlier = self._holds.pop(id, None)
+            was_in_doubt, self._in_doubt = self._in_doubt, False
             try:
                 await self.send_recorded(recorder)
             except BackendError:
-                if earlier and not self._in_doubt:
+                if earlier and not self._in_doubt:  # after a lost response, it is unknown which spec is ours
                     self._holds[id] = earlier
                 raise
-            if is_restricted(spec) or (earlier and not is_restricted(earlier)):
+            finally:
+                self._in_doubt |= was_in_doubt
+            is_kept = earlier is not None and not is_restricted(earlier)  # by keep_placement
+            if is_restricted(spec) or is_kept:
                 self._holds[id] = spec
 
         await uninterrupted(write())
@@ -393,14 +404,16 @@ class ProcedureRun(Generic[S]):
             ).values()
 
         started = [task for task in await tasks() if task.is_active]  # a stop deletes them
-        await self._write_service(current, reimposed(ours, current["Spec"]))
-        started += [task for task in await tasks() if not task.is_over]
-        if text := harm(ours, started, self.cluster.snapshot):
-            self.progress(text)
-            self.failures += [text] * (text not in self.failures)
-            self.interfered.set()
-        else:
+        await self._write_service(current, reimposed(ours, current["Spec"], self.cluster.snapshot.nodes.values()))
+        with contextlib.suppress(BackendError):
+            started += [task for task in await tasks() if not task.is_over]
+        text = harm(ours, started, self.cluster.snapshot)
+        if not text:
             self.warn(f"Someone updated {ours['Name']} meanwhile. Its placement was set back before that did harm.")
+        elif text not in self.failures:
+            self.progress(text)
+            self.failures.append(text)
+            self.interfered.set()
 
     async def _watch_holds(self) -> None:
         while True:
@@ -533,7 +546,8 @@ class ProcedureRun(Generic[S]):
     async def _forward(self) -> str:
         work = asyncio.ensure_future(self.verb.forward(self))
         # One that suspends may be running the user's command, and ends by itself after that.
-        events = (self.operation.running.cancel, *[self.interfered] * (not self.verb.suspends))
+        cancel = self.operation.running.cancel
+        events = (cancel,) if self.verb.suspends else (cancel, self.interfered)
         stops = [asyncio.ensure_future(event.wait()) for event in events]
         try:
             await asyncio.wait((work, *stops), return_when=asyncio.FIRST_COMPLETED)
@@ -546,8 +560,7 @@ class ProcedureRun(Generic[S]):
         if work.cancelled():
             if self.verb.suspends and self.operation.running.signalled and not self.suspended:
                 self.suspended = f"It was interrupted while {self.state.phase}. To go on, run dnet-tui recover."
-            is_cancelled = self.operation.running.cancel.is_set()
-            raise BackendError("it was cancelled." if is_cancelled else "another change interfered.")
+            raise BackendError("it was cancelled." if cancel.is_set() else INTERFERED)
         return work.result()
 
 

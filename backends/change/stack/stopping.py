@@ -37,6 +37,11 @@ def stopped(spec: Spec) -> Spec:
     return result
 
 
+def is_stopped(spec: Spec) -> bool:
+    """Whether ``stopped`` has nothing left to do."""
+    return stopped(spec) is spec
+
+
 def log_facts(names: Sequence[str]) -> tuple[tuple[str, str], ...]:
     """Returns a plan's row on the named services, which are scaled to 0."""
     return (("logs", f"Swarm deletes the logs and task history of {listing(names, 8)}"),) if names else ()

@@ -78,7 +78,8 @@ async def remove(engine: Engine, id: str, volume: str, timeout: float = 0.0) -> 
     """Removes a guard, after waiting up to ``timeout`` seconds for the volume's next user."""
     deadline = time.monotonic() + timeout
     while time.monotonic() < deadline:
-        if any(GUARD_LABEL not in row["Labels"] for row in await _containers(engine, volume=volume)):
+        users = await _containers(engine, volume=volume)
+        if any(row["State"] == "running" and GUARD_LABEL not in row["Labels"] for row in users):
             break
         await asyncio.sleep(_POLL)
     with contextlib.suppress(NotFound, Conflict):  # someone else may be removing it

@@ -213,7 +213,7 @@ async def back(run: ProcedureRun[RestoreState]) -> str:
             problems.append(str(error))
     for user in run.state.users.services:
         if holder((service := await run.service(user.id)).get("Spec")) == _holder(run):
-            await run.update_service(user.id, partial(_previous_spec, service))
+            await hold(run, user, partial(_previous_spec, service))  # a deploy may have written that one
     await start_in_order(run, run.state.users, run.state.depends_on, "No data was replaced.")
     for collection, name in reversed(run.state.created):
         id = (await _ids(run, collection)).get(name)
