@@ -120,6 +120,10 @@ class _Overtaken(BackendError):
     """Someone else changed an object between its read and its write."""
 
 
+class _Unanswered(BackendError):
+    """A write got no response, and may still be applied."""
+
+
 class NodesNeeded(Unreachable):
     """Raised if a procedure cannot reach some nodes. The UI then offers ways to connect."""
 
@@ -333,7 +337,8 @@ class ProcedureRun(Generic[S]):
 
         outcome = await uninterrupted(to_the_end())
         if outcome.state is not OutcomeState.DONE:
-            raise (_Overtaken if outcome.state is OutcomeState.CONFLICT else BackendError)(outcome.message)
+            errors = {OutcomeState.CONFLICT: _Overtaken, OutcomeState.UNKNOWN: _Unanswered}
+            raise errors.get(outcome.state, BackendError)(outcome.message)
         return outcome
 
     async def service(self, id: str) -> Spec:
@@ -374,15 +379,12 @@ class ProcedureRun(Generic[S]):
 
         async def write() -> None:
             earlier = self._holds.pop(id, None)
-            was_in_doubt, self._in_doubt = self._in_doubt, False
             try:
                 await self.send_recorded(recorder)
-            except BackendError:
-                if earlier and not self._in_doubt:  # after a lost response, it is unknown which spec is ours
+            except BackendError as error:
+                if earlier and not isinstance(error, _Unanswered):  # otherwise it is unknown which spec is ours
                     self._holds[id] = earlier
                 raise
-            finally:
-                self._in_doubt |= was_in_doubt
             is_kept = earlier is not None and not is_restricted(earlier)  # by keep_placement
             if is_restricted(spec) or is_kept:
                 self._holds[id] = spec

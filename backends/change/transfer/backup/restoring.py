@@ -13,12 +13,13 @@ from functools import partial
 
 from backends.change.effects import Action, PredictedEffect
 from backends.change.run import guarding
+from backends.change.run.interference import reimposed
 from backends.change.run.outcome import id_of
 from backends.change.run.procedure import ProcedureRun, ProcedureState, Remaining
 from backends.change.stack import history
 from backends.change.stack.holding import held, holder
 from backends.change.stack.revisions import RevisionStatus, list_objects
-from backends.change.stack.stopping import stopped
+from backends.change.stack.stopping import is_stopped, stopped
 from backends.change.steps import ApiCall, segment
 from backends.change.transfer.archive.files import reading
 from backends.change.transfer.archive.manifest import Manifest
@@ -213,7 +214,7 @@ async def back(run: ProcedureRun[RestoreState]) -> str:
             problems.append(str(error))
     for user in run.state.users.services:
         if holder((service := await run.service(user.id)).get("Spec")) == _holder(run):
-            await hold(run, user, partial(_previous_spec, service))  # a deploy may have written that one
+            await run.update_service(user.id, partial(_previous_spec, run, service))
     await start_in_order(run, run.state.users, run.state.depends_on, "No data was replaced.")
     for collection, name in reversed(run.state.created):
         id = (await _ids(run, collection)).get(name)
@@ -224,8 +225,10 @@ async def back(run: ProcedureRun[RestoreState]) -> str:
     return "No data was replaced."
 
 
-def _previous_spec(service: Spec, _: Spec) -> Spec:
-    return as_object(service["PreviousSpec"])
+def _previous_spec(run: ProcedureRun[RestoreState], service: Spec, spec: Spec) -> Spec:
+    """A previous spec that runs was written by a deploy since, and must not start the service elsewhere."""
+    previous = as_object(service["PreviousSpec"])
+    return previous if is_stopped(previous) else reimposed(spec, previous, run.cluster.snapshot.nodes.values())
 
 
 def remaining(state: RestoreState, undo: bool) -> Remaining | str:

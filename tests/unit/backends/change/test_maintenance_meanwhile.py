@@ -104,3 +104,20 @@ async def test_a_recovery_holds_the_waiting_database_again(swarm):
         await swarm.recover(undo=False)
 
     assert await swarm.nodes("db") == {HOME: 1}
+
+
+async def test_a_deploy_during_the_drain_keeps_the_command_from_running(swarm):
+    file = await swarm.spec("db") | {"UpdateConfig": {"Order": "start-first"}}
+
+    async def interfere():
+        await deploy(swarm, file)
+        async with asyncio.timeout(60):
+            while not any("Someone updated db" in text for text in swarm.messages):
+                await asyncio.sleep(0.01)
+        assert (await swarm.spec("db"))["UpdateConfig"]["Order"] == "stop-first"
+
+    with after(interfere, (steps, "empty")):
+        result = await swarm.run(MAINTAIN)
+
+    assert "another change interfered" in result.message
+    assert not any("running the command" in text for text in swarm.messages)

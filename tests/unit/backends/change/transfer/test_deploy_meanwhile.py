@@ -134,3 +134,44 @@ async def test_the_new_task_of_a_pinned_service_has_its_constraints(swarm, tmp_p
     )
     assert task["Spec"]["Placement"] == spec_of(swarm)["TaskTemplate"]["Placement"]
     assert swarm.host(SOURCE).data["tables"] == DATA
+
+
+async def test_a_recovery_holds_what_the_killed_run_had_stopped(swarm):
+    file = on(TARGET, spec_of(swarm))
+    with killed_after(5):
+        await swarm.move()
+
+    with after(once(lambda: deploy(swarm, file)), (NodeData, "stage")):
+        result = await swarm.recover(undo=False)
+
+    assert f"sent it to {TARGET}" in result.message
+    await swarm.assert_on(SOURCE)
+
+
+async def test_a_constraint_that_the_deploy_adds_is_kept(swarm, tmp_path):
+    file = spec_of(swarm)
+    file["TaskTemplate"]["Placement"]["Constraints"].append("node.role==worker")
+
+    with after(once(lambda: deploy(swarm, file)), (ProcedureRun, "_send")):
+        await swarm.move(f"dnet-tui backup db {tmp_path}/db.tar")
+
+    assert spec_of(swarm)["TaskTemplate"]["Placement"] == file["TaskTemplate"]["Placement"]
+
+
+async def test_an_undone_restore_does_not_return_to_the_spec_of_a_deploy(swarm, tmp_path):
+    await run(swarm, f"backup db {tmp_path}/db.tar")
+    file, update = on(TARGET, spec_of(swarm)), ProcedureRun.update_service
+    interfere = once(lambda: deploy(swarm, file))
+
+    async def after_parking(self, id, change, **more):
+        await update(self, id, change, **more)
+        if self.id in spec_of(swarm)["Labels"].get("dnet-tui.held", "") and not self.interfered.is_set():
+            await interfere()
+            await asyncio.Event().wait()
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(ProcedureRun, "update_service", after_parking)
+        result = await swarm.move(f"dnet-tui restore {tmp_path}/db.tar")
+
+    assert "No data was replaced" in result.message
+    await swarm.assert_on(SOURCE)

@@ -12,6 +12,7 @@ from backends.change.run.procedure import ProcedureRun
 from backends.model.relay import GUARD_LABEL
 from backends.nodes.volumes import guard
 from backends.nodes.volumes.data import NodeData
+from backends.state.findings import held_services
 from backends.util.errors import BackendError, Conflict
 from tests.unit.backends.change.transfer import test_move
 from tests.unit.backends.change.transfer.test_backup import run
@@ -145,3 +146,27 @@ async def test_a_container_that_was_pruned_while_stopped_is_reported(swarm, tmp_
 
     assert not result.ok
     assert "The container cron was removed" in result.message
+
+
+async def test_the_removal_of_a_volume_leaves_the_guard_of_a_procedure(swarm, tmp_path):
+    await add_queue(swarm)
+    with killed_after(2):
+        await run(swarm, f"backup post {tmp_path}/post.tar")
+    await swarm.until(lambda: held_services(swarm.cluster.snapshot))
+    request = replace(parse_line("docker volume rm mail"), node=SOURCE)
+    changer = await swarm.changer.for_request(request)
+
+    result = await changer.apply(await changer.prepare(request, expected=()), lambda _: None, override=True)
+
+    assert not result.ok
+    assert guarded(swarm) == ["mail", "spool"]
+
+
+async def test_a_stop_that_is_refused_leaves_no_guard(swarm):
+    await add_queue(swarm)
+    stop = await swarm.prepare("dnet-tui stop post")
+    await swarm.scale("post_queue", 2)
+
+    assert not (await swarm.changer.apply(stop, lambda _: None)).ok
+
+    assert guarded(swarm) == []
