@@ -5,7 +5,6 @@ Swarm has no lock for a service, and a deploy replaces its whole spec. So the pr
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Collection, Iterable, Iterator
 
 from backends.change.service.check import checked_service
@@ -51,9 +50,9 @@ def is_overridden(ours: Spec, theirs: Spec, nodes: Collection[Node]) -> bool:
 
 
 def reimposed(ours: Spec, theirs: Spec, nodes: Collection[Node]) -> Spec:
-    """Returns ``theirs`` with the placement of ``ours``, and its replica count if it is held.
+    """Returns ``theirs`` with the placement of ``ours``, and stopped if ``ours`` is.
 
-    Their other changes are kept, and so are their constraints, unless those exclude a node of ``ours``.
+    Their other changes are kept: the replica count for the next start, and constraints that exclude none of our nodes.
     """
     result = with_constraints(theirs, dict.fromkeys((*constraints_of(ours), *constraints_of(theirs))))
     if _homes(result, nodes) != _homes(ours, nodes):
@@ -63,12 +62,13 @@ def reimposed(ours: Spec, theirs: Spec, nodes: Collection[Node]) -> Spec:
         assign(ensure_dict(result, "Labels"), label, nested(ours, "Labels", label))
     if not holder(ours) and nested(theirs, "UpdateConfig", "Order") == "start-first":
         result["UpdateConfig"]["Order"] = "stop-first"  # a stray task would run until the node is back
-    if holder(ours) and replicas(ours) is not None:
-        result["Mode"] = copy.deepcopy(ours["Mode"])
+    if _is_held_down(ours) and replicas(theirs) is not None:
+        result["Labels"][STOPPED_LABEL] = str(replicas(theirs))
+        result["Mode"]["Replicated"]["Replicas"] = 0
     return result
 
 
-def harm(ours: Spec, tasks: Iterable[Task], snapshot: Snapshot) -> str:
+def harm(ours: Spec, theirs: Spec, tasks: Iterable[Task], snapshot: Snapshot) -> str:
     """Says what the ``tasks`` of an overridden service may have written where. Empty if all were allowed to run."""
     name, homes = ours["Name"], _homes(ours, snapshot.nodes.values())
     nodes = {task.node_id for task in tasks if task.node_id}
@@ -82,7 +82,7 @@ def harm(ours: Spec, tasks: Iterable[Task], snapshot: Snapshot) -> str:
             f"{cause}, and Swarm sent it to {strays}, away from its data on {home}. Its placement was set back. "
             f"Anything that it wrote until then is only in {stores} on {strays}."
         )
-    if _is_held_down(ours):
+    if _is_held_down(ours) and not is_stopped(theirs):
         where = listing(sorted(map(snapshot.node_name, nodes)))
         wrote = f" Until then, it may have written to {stores} on {where}." if stores and where else ""
         return f"{cause}, which started it too early. It was stopped again.{wrote}"

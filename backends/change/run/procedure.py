@@ -409,7 +409,7 @@ class ProcedureRun(Generic[S]):
         await self._write_service(current, reimposed(ours, current["Spec"], self.cluster.snapshot.nodes.values()))
         with contextlib.suppress(BackendError):
             started += [task for task in await tasks() if not task.is_over]
-        text = harm(ours, started, self.cluster.snapshot)
+        text = harm(ours, current["Spec"], started, self.cluster.snapshot)
         if not text:
             self.warn(f"Someone updated {ours['Name']} meanwhile. Its placement was set back before that did harm.")
         elif text not in self.failures:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -13,11 +14,11 @@ from backends.change.run.procedure import ProcedureRun
 from backends.change.service.check import checked_service
 from backends.change.service.pinning import constraints_of, pinned
 from backends.change.stack.holding import held, holder, released, with_constraints
-from backends.change.stack.stopping import started, stopped
+from backends.change.stack.stopping import is_stopped, started, stopped
 from backends.change.stack_change import DependsOn
 from backends.change.steps import ApiCall, filters, inspect, query, segment
 from backends.change.transfer.users import DataUsers, ServiceUser, active_containers, is_reproducible, placed
-from backends.model import Container, Kind, Node, Task
+from backends.model import STOPPED_LABEL, Container, Kind, Node, Task
 from backends.model.spec import Spec, nested, replicas
 from backends.model.wire import rfc3339
 from backends.state.data.advice import can_leave_data
@@ -74,7 +75,13 @@ async def _guard(run: ProcedureRun[Any], users: DataUsers) -> None:
 async def hold(run: ProcedureRun[Any], user: ServiceUser, change: Callable[[Spec], Spec] = lambda spec: spec) -> None:
     """In one update, applies ``change`` to a service, stops it and confines it to its homes."""
     title, nodes = run.operation.record.title, await _nodes(run)
-    await run.update_service(user.id, lambda spec: stopped(held(change(released(spec)), title, user.homes, nodes)))
+
+    def holding(spec: Spec) -> Spec:
+        if holder(spec) and replicas(spec) and user.replicas:  # it may have got only some of its replicas back
+            spec = {**spec, "Mode": {"Replicated": {"Replicas": user.replicas}}}
+        return stopped(held(change(released(spec)), title, user.homes, nodes))
+
+    await run.update_service(user.id, holding)
 
 
 async def wait_for_exit(run: ProcedureRun[Any], users: DataUsers) -> None:
@@ -180,8 +187,8 @@ async def launch(run: ProcedureRun[Any], users: DataUsers) -> tuple[dict[str, st
             if user.replicas != 0 and holder(spec := (await run.service(user.id)).get("Spec", {})):
                 if run.resumed and await _is_stalled(run, user):
                     await hold(run, user)
-                    spec = stopped(spec)
-                await _scale_up(run, user, spec)
+                    spec = (await run.service(user.id)).get("Spec", spec)
+                await _scale_up(run, _with_count(user, spec), spec)
                 awaited += [user.id] * user.was_up
             elif run.resumed:
                 await _report_strays(run, user)
@@ -191,6 +198,12 @@ async def launch(run: ProcedureRun[Any], users: DataUsers) -> tuple[dict[str, st
             if not await inspect(await run.cluster.engine_at(each.node), "containers", each.id):
                 run.failures.append(f"The container {each.name} was removed while it was stopped, as a prune does.")
     return problems, await run.wait(awaited)
+
+
+def _with_count(user: ServiceUser, spec: Spec) -> ServiceUser:
+    """A deploy may have asked for another number of replicas meanwhile, such as 0 for a service that it retires."""
+    count = str(nested(spec, "Labels", STOPPED_LABEL))
+    return replace(user, replicas=int(count)) if count.isdecimal() and is_stopped(spec) else user
 
 
 async def _report_strays(run: ProcedureRun[Any], user: ServiceUser) -> None:
@@ -222,9 +235,9 @@ def _forced(spec: Spec) -> Spec:
 
 async def _scale_up(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> None:
     """Replicas on several nodes start one by one, each time with one more node allowed."""
-    if stopped(spec) is spec:
+    if is_stopped(spec):
         await _wait_for_old_tasks(run, user)
-    if user.replicas is None:
+    if not user.replicas:
         return await run.update_service(user.id, started)
     title, nodes = run.operation.record.title, await _nodes(run)
     by_slot = len(set(user.homes)) > 1 and len(user.homes) == user.replicas and is_reproducible(user.homes)

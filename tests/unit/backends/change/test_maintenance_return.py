@@ -7,6 +7,7 @@ import contextlib
 import itertools
 
 import pytest
+from msgspec import structs
 
 from backends.change.maintenance import rolling, steps
 from backends.change.maintenance.stalling import stalled_replicas
@@ -116,6 +117,7 @@ def task(slot, state, node="", created=1.0):
 )
 def test_only_forgotten_and_abandoned_replicas_are_stalled(tasks, update, count):
     service = Service(id="s", replicas=2, updated=5.0, update=update and UpdateStatus(state=update))
+    service = structs.replace(service, restart=structs.replace(service.restart, condition="on-failure"))
     assert stalled_replicas(service, tasks) == count
 
 

@@ -175,3 +175,16 @@ async def test_an_undone_restore_does_not_return_to_the_spec_of_a_deploy(swarm, 
 
     assert "No data was replaced" in result.message
     await swarm.assert_on(SOURCE)
+
+
+@pytest.mark.parametrize("count", [0, 2])
+async def test_the_replica_count_of_the_deploy_is_kept(swarm, tmp_path, count):
+    """With 0, the deploy may have started a successor on the same data."""
+    file = spec_of(swarm) | {"Mode": {"Replicated": {"Replicas": count}}}
+
+    with after(once(lambda: deploy(swarm, file)), (ProcedureRun, "_send")):
+        result = await swarm.move(f"dnet-tui backup db {tmp_path}/db.tar")
+
+    assert ("too early" in result.message) == bool(count)
+    assert swarm.nodes("db") == [SOURCE] * count
+    assert spec_of(swarm)["Labels"] == file["Labels"]
