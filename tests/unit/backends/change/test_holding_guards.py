@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import copy
 
 import pytest
@@ -12,8 +13,9 @@ from backends.change.stack.stopping import stopped
 from backends.change.stack.surging import confined
 from backends.model import Node
 from backends.model.relay import GUARD_LABEL
+from backends.nodes.volumes.data import NodeData
 from tests.unit.backends.change import small_swarm
-from tests.unit.backends.change.small_swarm import HOME, NEW, OLD, OTHER
+from tests.unit.backends.change.small_swarm import HOME, MANAGER, NEW, OLD, OTHER, cancel
 
 swarm = small_swarm.swarm
 MOVE, PATCH = f"move db {OTHER}", "maintain --local-data wait --run patch"
@@ -87,6 +89,53 @@ async def test_a_deploy_after_the_node_is_back_is_not_set_back(swarm, monkeypatc
     assert swarm.spec()["TaskTemplate"]["Placement"] == {}
 
 
+async def test_a_deploy_does_not_cut_a_maintenance_short_in_the_middle_of_a_node(swarm, monkeypatch):
+    monkeypatch.setattr("backends.change.run.procedure._WATCH_INTERVAL", 0.001)
+    await swarm.create_db()
+    swarm.when(lambda: swarm.availability() == "drain", lambda: deploy(swarm))
+    assert not (await swarm.run(f"{PATCH} {HOME}")).ok
+    assert "patch" in swarm.steps
+
+
+async def test_a_deploy_is_noticed_while_nothing_else_reads_the_service(swarm, monkeypatch):
+    async def verify(*_):
+        deploy(swarm)
+        await asyncio.Event().wait()
+
+    monkeypatch.setattr("backends.change.run.procedure._WATCH_INTERVAL", 0.001)
+    monkeypatch.setattr(NodeData, "verify", verify)
+    await swarm.create_db()
+    assert "another change interfered" in (await swarm.run(MOVE)).text
+    assert swarm.nodes() == [HOME]
+
+
+async def test_a_write_that_someone_overtakes_is_repeated(swarm, monkeypatch):
+    async def reply(request, reply=swarm.server._reply):
+        if "/services/" in request.path and request.method == "POST" and "theirs" not in swarm.spec()["Labels"]:
+            swarm.edit("db", lambda spec: spec["Labels"].update(theirs="1"))
+        return await reply(request)
+
+    await swarm.create_db()
+    monkeypatch.setattr(swarm.server, "_reply", reply)
+    await swarm.do(MOVE)
+
+
+async def test_a_cancel_during_the_stop_does_not_lose_the_hold(swarm, monkeypatch):
+    async def reply(request, reply=swarm.server._reply):
+        if "/services/" in request.path and request.method == "POST" and not is_cancelled:
+            is_cancelled.append(True)
+            cancel()
+            await asyncio.sleep(0.02)
+        return await reply(request)
+
+    await swarm.create_db()
+    is_cancelled = []
+    monkeypatch.setattr(swarm.server, "_reply", reply)
+    swarm.when("undoing", lambda: deploy(swarm))
+    await swarm.run(MOVE)
+    assert swarm.nodes() == [HOME]
+
+
 async def test_data_is_not_swapped_under_a_container_that_has_just_started(swarm, restore):
     swarm.when("putting", lambda: (swarm.container("late"), swarm.lose_patience()))
     assert "late did not stop" in (await swarm.run(restore)).text
@@ -138,3 +187,30 @@ async def test_the_guard_of_a_drain_outlasts_other_commands_on_its_node(swarm):
         assert guarded(swarm) == [(HOME, "tables")]
     await swarm.do(f"activate {HOME}")
     assert guarded(swarm) == []
+
+
+async def test_only_the_guard_of_what_is_started_or_removed_ends(swarm, monkeypatch):
+    async def docker(line):
+        await swarm.run(f"docker {line}")
+        return [name for _, name in guarded(swarm)]
+
+    # GIVEN two stopped services on the manager
+    monkeypatch.setattr("backends.change.run.guarding._START_TIMEOUT", 0.0)
+    swarm.set_node(MANAGER, Availability="active")
+    for name in ("mail", "spool"):
+        swarm.write(OLD, MANAGER, name)
+        await swarm.create(name, f"--mount src={name},dst=/data --constraint node.hostname=={MANAGER}")
+        await docker(f"service update -d --label-add dnet-tui.stopped=1 --replicas 0 {name}")
+    assert await docker("service update -d --label-add team=post mail") == ["mail", "spool"]
+    assert await docker("volume rm spool") == ["mail"]
+    await swarm.create("idle", "--replicas 0 --label dnet-tui.stopped=1 --mount src=other,dst=/data")
+    assert await docker("service rm idle") == ["mail"]
+    assert await docker("service rm mail") == []
+
+
+async def test_the_guard_of_a_drain_outlasts_a_new_label_of_its_node(swarm, monkeypatch):
+    monkeypatch.setattr("backends.change.run.guarding._START_TIMEOUT", 0.0)
+    await swarm.create_db()
+    await swarm.do(f"drain {HOME}")
+    await swarm.do(f"docker node update --label-add rack=2 {HOME}")
+    assert guarded(swarm) == [(HOME, "tables")]

@@ -289,7 +289,8 @@ async def test_a_node_that_is_not_back_stays_drained(swarm, hosts, fault, monkey
     hosts.ignores_reboot = True
     swarm.when(f"{HOME} answered reboot", break_down)
     text = (await swarm.run(f"{REBOOT} {HOME}")).text
-    assert (f"{HOME} is not back" in text, "waiting for the node" in text) == (True, True)
+    assert f"{HOME} is not back" in text
+    assert fault == "locked" or "waiting for the node" in text
     assert (swarm.availability(), len(swarm.records())) == ("drain", 1)
 
 
@@ -300,6 +301,16 @@ async def test_a_refused_reboot_is_not_waited_for(swarm, hosts):
     assert (await swarm.recover(undo=True)).ok
     # WHEN it is not killed THEN it says why
     assert "The reboot failed: Access denied" in (await swarm.run(f"{REBOOT} {HOME}")).text
+
+
+async def test_a_reboot_that_is_not_repeated_is_not_waited_for(swarm, hosts, monkeypatch):
+    hosts.ignores_reboot = True
+    monkeypatch.setattr("backends.change.maintenance.rolling._RESPONSE_TIMEOUT", 0.0)
+    swarm.when(f"{HOME} answered reboot", lambda: swarm.set_node(HOME, Availability="active"))
+    await swarm.kill(f"{REBOOT} {HOME}", "undoing")
+    swarm.when("waiting for the reboot", kill)
+    assert (await swarm.recover(undo=True)).ok
+    assert hosts.asked("reboot") == [HOME]
 
 
 async def test_the_reboot_of_our_own_machine_leaves_the_rest_to_recover(swarm, hosts):

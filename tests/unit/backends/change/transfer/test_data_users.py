@@ -72,9 +72,10 @@ async def test_a_running_job_is_not_cut_off_from_the_data(swarm, restore, monkey
     assert "is using the data" in await swarm.refusal(restore)
 
 
-async def test_a_finished_job_is_not_written_to_which_would_run_it_again(swarm, restore):
-    await swarm.create("report", f"{TABLES} --mode replicated-job")
-    swarm.settle()
+async def test_a_failed_job_is_not_written_to_which_would_run_it_again(swarm, restore):
+    await swarm.create("report", f"{TABLES} --mode replicated-job --restart-condition none")
+    swarm.crash("report")
+    swarm.world.failing.clear()
     before = copy.deepcopy(swarm.world.find("service", "report"))
     await swarm.kill(restore, lambda: swarm.saved.get("committed"))
     assert (await swarm.recover(undo=False)).ok

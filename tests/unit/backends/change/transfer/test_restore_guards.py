@@ -82,6 +82,13 @@ async def test_a_job_is_not_run_again(swarm):
     assert "/services/create" not in creations(await swarm.plan(line))
 
 
+async def test_a_service_that_had_finished_is_restored_stopped_unless_it_runs_now(swarm):
+    line = await restore_of(swarm, services=service(), finished=("db",))
+    assert creations(await swarm.plan(line))["/services/create"]["Mode"] == {"Replicated": {"Replicas": 0}}
+    await swarm.create_db()
+    assert [target.after["Mode"] for target in (await swarm.plan(line)).compiled.targets] == [ONE]
+
+
 async def test_another_service_of_the_same_name_is_not_overwritten(swarm):
     await swarm.create("db", "--label com.docker.stack.namespace=shop")
     assert "another mode or stack" in await swarm.refusal(await restore_of(swarm, services=service()))
