@@ -11,6 +11,7 @@ from backends.change.run.interference import is_overridden, reimposed
 from backends.change.stack.holding import held, with_constraints
 from backends.change.stack.stopping import stopped
 from backends.change.stack.surging import confined
+from backends.demo.make.task import set_state
 from backends.model import Node
 from backends.model.relay import GUARD_LABEL
 from backends.nodes.volumes.data import NodeData
@@ -55,12 +56,54 @@ async def restore(swarm):
 )
 def test_each_part_of_a_hold_is_set_back(theirs):
     assert is_overridden(HELD, theirs, NODES)
-    assert reimposed(HELD, theirs) == HELD
+    assert reimposed(HELD, theirs, NODES) == HELD
 
 
 def test_the_limit_that_keeps_a_waiting_replica_off_other_data_is_set_back():
     ours = confined(OWN, "ab", "abc", per_node=1)
-    assert reimposed(ours, OWN) == ours
+    assert reimposed(ours, OWN, NODES) == ours
+
+
+def test_a_stray_task_stops_before_the_waiting_one_starts():
+    theirs = OWN | {"UpdateConfig": {"Order": "start-first"}}
+    assert reimposed(confined(OWN, "a", "abc"), theirs, NODES)["UpdateConfig"] == {"Order": "stop-first"}
+
+
+def test_a_constraint_that_excludes_the_data_is_not_kept():
+    theirs = with_constraints(OWN, ["node.id==b"])
+    assert reimposed(HELD, theirs, NODES) == HELD
+
+
+async def test_a_write_that_may_have_been_applied_is_not_taken_for_a_deploy(swarm):
+    def lose_response():
+        swarm.server.faults.set(path, "error", 1, "rpc error: code = DeadlineExceeded desc = context deadline exceeded")
+        swarm.lose_patience()
+
+    await swarm.create_db()
+    path = f"/services/{swarm.world.find('service', 'db')['ID']}/update"
+    swarm.when("starting db", lose_response)
+    swarm.when("undoing", lambda: swarm.scale("db", 1))
+    assert "Someone updated" not in (await swarm.run(MOVE)).text
+
+
+async def test_the_undo_of_a_maintenance_holds_the_waiting_service_again(swarm):
+    await swarm.create_db()
+    await swarm.kill(f"{PATCH} {HOME}", "running the command")
+    swarm.when(lambda: swarm.availability() == "active", lambda: deploy(swarm))
+    result = await swarm.recover(undo=True)
+    assert "Someone updated db" in " ".join((result.text, *result.outcome.warnings))
+
+
+async def test_a_service_that_has_only_some_replicas_back_gets_all_after_a_kill(swarm):
+    swarm.write(OLD, HOME, "shard1")
+    swarm.write(OLD, OTHER, "shard2")
+    await swarm.create("db", "--mount src=shard{{.Task.Slot}},dst=/db --replicas 2")
+    await swarm.kill(f"backup db {swarm.folder}/db.tar", lambda: "starting db" in swarm.steps and swarm.replicas() == 1)
+    set_state(swarm.world, swarm.tasks()[0], "assigned")
+    swarm.when("starting db", swarm.lose_patience)
+    swarm.when(lambda: swarm.replicas() == 0, swarm.regain_patience)
+    assert (await swarm.recover(undo=False)).ok
+    assert swarm.nodes() == [HOME, OTHER]
 
 
 async def test_a_refused_write_does_not_end_the_hold(swarm):
@@ -92,9 +135,9 @@ async def test_a_deploy_after_the_node_is_back_is_not_set_back(swarm, monkeypatc
 async def test_a_deploy_does_not_cut_a_maintenance_short_in_the_middle_of_a_node(swarm, monkeypatch):
     monkeypatch.setattr("backends.change.run.procedure._WATCH_INTERVAL", 0.001)
     await swarm.create_db()
-    swarm.when(lambda: swarm.availability() == "drain", lambda: deploy(swarm))
-    assert not (await swarm.run(f"{PATCH} {HOME}")).ok
-    assert "patch" in swarm.steps
+    swarm.when("running the command", lambda: deploy(swarm))
+    assert not (await swarm.run(f"{PATCH} --reboot {HOME}")).ok
+    assert "rebooting" in swarm.steps
 
 
 async def test_a_deploy_is_noticed_while_nothing_else_reads_the_service(swarm, monkeypatch):
