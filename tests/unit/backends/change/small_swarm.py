@@ -146,6 +146,11 @@ class SmallSwarm:
     def records(self):
         return abandoned(folder_of(self.changer.journal))[0]
 
+    async def until_tasks_are_seen(self):
+        for id, version in [(id, task["Version"]["Index"]) for id, task in self.world.tasks.items()]:
+            while id in self.world.tasks and getattr(self.cluster.snapshot.tasks.get(id), "version", 0) < version:
+                await asyncio.sleep(0.005)
+
     # What others do
 
     def settle(self):
@@ -340,7 +345,12 @@ def _observe_steps(swarm, monkeypatch):
         swarm.saved = state
         swarm.stepped()
 
+    async def follow(run, goals, follow=ProcedureRun.follow):
+        await swarm.until_tasks_are_seen()  # the shortened monitor period would not outlast a stale snapshot
+        return await follow(run, goals)
+
     monkeypatch.setattr(Operation, "save", save)
+    monkeypatch.setattr(ProcedureRun, "follow", follow)
     monkeypatch.setattr(ProcedureRun, "_send", observed(ProcedureRun._send))
     for name in ("stage", "verify", "swap", "commit"):
         monkeypatch.setattr(NodeData, name, observed(getattr(NodeData, name), f"after {name}"))

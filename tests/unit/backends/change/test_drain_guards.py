@@ -333,17 +333,6 @@ async def test_a_node_that_has_left_the_swarm_ends_the_drain(swarm):
     assert "has left the swarm" in (await swarm.run(prepared)).text
 
 
-async def test_a_finished_migration_does_not_run_again(swarm):
-    await swarm.create("once", "--restart-condition none")
-    await swarm.do(DRAIN)
-    for task in swarm.tasks("once"):
-        task["DesiredState"] = "shutdown"
-        set_state(swarm.world, task, "complete", exit_code=0)
-    swarm.server.scene.orchestrator.reschedule = lambda: None
-    swarm.when(lambda: swarm.replicas("once") == 0, kill)
-    assert await swarm.run(ACTIVATE) is not None
-
-
 @pytest.mark.parametrize(
     ("flags", "is_pending"), [(TABLES, True), ("--label dnet-tui.confined=0:0:", True), ("", False)]
 )

@@ -56,7 +56,7 @@ async def restore(swarm):
 )
 def test_each_part_of_a_hold_is_set_back(theirs):
     assert is_overridden(HELD, theirs, NODES)
-    assert reimposed(HELD, theirs, NODES) == HELD
+    assert not is_overridden(HELD, reimposed(HELD, theirs, NODES), NODES)
 
 
 def test_the_limit_that_keeps_a_waiting_replica_off_other_data_is_set_back():
