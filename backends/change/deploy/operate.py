@@ -14,6 +14,7 @@ from backends.change.service.compile import platforms_of
 from backends.change.service.logins import has_login
 from backends.change.service.registry import failure_reason, look_up
 from backends.change.stack.history import plan_revision, without_revision
+from backends.change.stack.holding import refuse_if_held
 from backends.change.stack.order import COMPLETED, HEALTHY, STARTED, in_dependency_order, inverted
 from backends.change.stack.revisions import StackState, read_stack
 from backends.change.stack.stopping import is_job, started, stopped
@@ -78,7 +79,10 @@ def _order(recorder: Recorder, depends_on: DependsOn, awaited: Collection[str]) 
 async def with_finished(
     request: StackInterruption, snapshot: Snapshot, engine: Lookup, env: CommandEnvironment
 ) -> tuple[StackInterruption, Snapshot]:
-    members = (service for service in snapshot.services.values() if service.stack == request.name)
+    """Raises ``BadCommand`` if a backup, move or restore has stopped a service, and would start it again."""
+    members = [service for service in snapshot.services.values() if service.stack == request.name]
+    for service in members:
+        refuse_if_held(service)
     finished = frozenset(service.name for service in members if has_finished(service, snapshot))
     return replace(request, finished=finished), snapshot
 

@@ -5,5 +5,5 @@ be left with too few replicas for its requests gets a *surge*: extra replicas el
 service with local data is *confined* to its nodes instead, so that its next task waits for the drained one.
 
 ``extra_replicas`` says who may and who should get a surge, from what ``request_signs`` has read. ``handling`` chooses
-each service's method, ``planning`` predicts it, and ``steps`` does it.
+each service's method, ``planning`` predicts it, and ``steps`` does it. ``returning`` brings the node back.
 """

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect, changed_fields
-from backends.change.maintenance import planning, steps
+from backends.change.maintenance import planning, returning, steps
 from backends.change.maintenance.requests import NodeActivate, NodeDrain
 from backends.change.maintenance.stalling import stalled_replicas
 from backends.change.names import node_named
@@ -17,7 +17,7 @@ from backends.change.prediction import predicted
 from backends.change.run.procedure import ProcedureRun, ProcedureVerb, Remaining
 from backends.change.stack.surging import extra_of, own_spec
 from backends.change.steps import Compiled, Recorder, segment
-from backends.model import Kind, Snapshot
+from backends.model import Kind, Node, Service, Snapshot
 from backends.model.base import MAINTENANCE_LABEL, SURGE_LABEL
 from backends.nodes.cluster_api import Cluster
 from backends.state.balance import crowding_note
@@ -42,14 +42,14 @@ async def draft(request: NodeActivate, inspector: Inspector, cluster: Cluster, e
         recorder.update("node", current, {**current["Spec"], "Availability": "active", "Labels": labels}, node.name)
     calls = [*(await predicted(recorder.compiled(request), inspector)).steps]
     surges = [service for service in snapshot.services.values() if SURGE_LABEL in service.labels]
-    for service in {each.id: each for each in (*steps.waiting_for(node, snapshot), *surges)}.values():
+    for service in {each.id: each for each in (*returning.waiting_for(node, snapshot), *surges)}.values():
         spec = (await inspector.service(service.id))["Spec"]
         if fields := changed_fields(spec, own_spec(spec)):
             change = PredictedEffect(Action.CHANGE, "service", service.name, service.id, fields=fields)
             action = Action.STOP if extra_of(spec) > 0 else Action.START
             tasks = PredictedEffect(action, "task", owner=service.name, certain=False)
             calls.append(planning.service_step(service, own_spec(spec), change, tasks))
-    stalled = steps.stalled_for(node, snapshot)
+    stalled = _restarted(node, snapshot)
     for service in stalled:
         count = stalled_replicas(service, relations(snapshot).tasks_of(service.id))
         start = PredictedEffect(Action.START, "task", owner=service.name, count=count, certain=False)
@@ -57,6 +57,12 @@ async def draft(request: NodeActivate, inspector: Inspector, cluster: Cluster, e
     calls = await planning.with_lost_rollbacks(calls, stalled, inspector)
     inspector.snapshot = snapshot
     return Compiled(request, tuple(calls), procedure=ActivateState(node=node.id, name=node.name) if calls else None)
+
+
+def _restarted(node: Node, snapshot: Snapshot) -> list[Service]:
+    """Returns the services that are scaled down and up again, because Swarm would not start them."""
+    waiting = [service.id for service in returning.waiting_for(node, snapshot)]
+    return [*returning.stalled_for(node, snapshot), *returning.abandoned_with(waiting, snapshot, snapshot)]
 
 
 def summary(request: NodeActivate, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
@@ -67,11 +73,11 @@ def summary(request: NodeActivate, snapshot: Snapshot, compiled: Compiled | None
     if compiled is None:
         return replace(summary, main=(*summary.main, "Starts the services that wait for it."))
     node = snapshot.nodes[compiled.procedure.node]
-    waiting = [service.name for service in steps.waiting_for(node, snapshot)]
+    waiting = [service.name for service in returning.waiting_for(node, snapshot)]
     written = [effect.name for effect in compiled.effects if (effect.action, effect.kind) == (Action.CHANGE, "service")]
     main = [*summary.main, *[f"Waits until these run there: {listing(waiting, 8)}."] * bool(waiting)]
     main += [f"Removes what the drain added to the spec of {listing(written, 8)}."] * bool(written)
-    if stalled := sorted(service.name for service in steps.stalled_for(node, snapshot)):
+    if stalled := sorted(service.name for service in _restarted(node, snapshot)):
         main.append(f"Scales {listing(stalled, 8)} down and up again, because Swarm may not start the missing tasks.")
     mark = node.labels.get(MAINTENANCE_LABEL, "").rpartition(" ")[0]
     cautions = [f"{mark} has taken {node.name} out of service, and may still be working on it."] * bool(mark)
@@ -79,7 +85,7 @@ def summary(request: NodeActivate, snapshot: Snapshot, compiled: Compiled | None
 
 
 async def forward(run: ProcedureRun[ActivateState]) -> str:
-    started = await steps.bring_back(run, run.state.node, "active")
+    started = await returning.bring_back(run, run.state.node, "active")
     snapshot = await steps.read_swarm(run.cluster)
     node = steps.node_in(snapshot, run.state.node)
     text = f"{node.name} is active" + f", but {node.state}" * (node.state != "ready")

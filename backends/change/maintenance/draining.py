@@ -12,7 +12,7 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect
-from backends.change.maintenance import planning, steps
+from backends.change.maintenance import planning, returning, steps
 from backends.change.maintenance.handling import Method, handlings
 from backends.change.maintenance.request_signs import read_signs
 from backends.change.maintenance.requests import NodeActivate, NodeDrain
@@ -147,6 +147,8 @@ def summary(request: NodeDrain, snapshot: Snapshot, compiled: Compiled | None) -
 
 async def forward(run: ProcedureRun[DrainState]) -> str:
     state, done = run.state, []
+    if run.resumed:
+        await returning.hold_waiting(run, state.node)
     if run.state.part:
         done.append(await run.run_part(MOVE, msgspec.convert(run.state.part, MoveState)))
     for id, there in state.moves.items():  # a move that fails cannot return to a paused node
@@ -163,7 +165,7 @@ async def forward(run: ProcedureRun[DrainState]) -> str:
     text = f"{state.name} is drained"
     if down := [other.name for id, other in snapshot.nodes.items() if id in state.ready and other.state != "ready"]:
         text += f". Went down meanwhile: {listing(down, 8)}"
-    if waiting := [service.name for service in steps.waiting_for(snapshot.nodes[state.node], snapshot)]:
+    if waiting := [service.name for service in returning.waiting_for(snapshot.nodes[state.node], snapshot)]:
         text += f". Waiting for it: {listing(waiting, 8)}"
     if waiting or any(CONFINED_LABEL in service.labels for service in snapshot.services.values()):
         run.hint = f"To return {state.name}, run {command_line('dnet-tui activate', state.name)}"
@@ -174,7 +176,7 @@ async def back(run: ProcedureRun[DrainState]) -> str:
     state, texts = run.state, []
     if state.part:
         texts.append(await run.run_part(MOVE, msgspec.convert(state.part, MoveState), undo=True))
-    await steps.bring_back(run, state.node, state.availability)
+    await returning.bring_back(run, state.node, state.availability)
     stay = " Tasks that have left it stay where they are." * bool(state.expected or state.moves)
     return " ".join(
         (*texts, f"{state.name} is {'active' if state.availability == 'active' else 'paused'} again.{stay}")

@@ -213,8 +213,8 @@ def _dependency_warnings(plans: Collection[Handling], snapshot: Snapshot) -> Ite
                 users.add(service.name)
     if users:
         yield (
-            f"Whatever needs {listing(sorted(needed), 4)} is down meanwhile too, as {listing(sorted(users), 4)} "
-            "may be. The drain completes even so."
+            f"Services that need {listing(sorted(needed), 4)} will be down too, possibly {listing(sorted(users), 4)}. "
+            "The drain still completes."
         )
 
 

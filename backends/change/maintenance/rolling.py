@@ -11,7 +11,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, TypeVar
 
-from backends.change.maintenance import standalone, steps
+from backends.change.maintenance import returning, standalone, steps
 from backends.change.maintenance.overlays import check_overlays
 from backends.change.maintenance.planning import require_none_out
 from backends.change.maintenance.rolling_state import MaintainState, MaintenanceProgress, NodeStep, QueuedNode, Reboot
@@ -101,7 +101,7 @@ class _Maintenance:
         if self._run.resumed:
             await self._require_access()
             if self._state.left and self._state.step is not NodeStep.WAITING:
-                await steps.hold_waiting(self._run, self._node.id)
+                await returning.hold_waiting(self._run, self._node.id)
         while self._state.left:
             await actions[self._state.step]()
         results = "; ".join(f"{node.name}: {node.result}" for node in self._state.queue[:8])
@@ -373,7 +373,7 @@ class _Maintenance:
                     await self._until(partial(self._start_containers, awaits_restarts=False), _CONTAINER_TIMEOUT)
 
         node, once_active = self._node, start_containers if self._state.containers else None
-        await steps.bring_back(self._run, node.id, node.availability, is_out=is_out, once_active=once_active)
+        await returning.bring_back(self._run, node.id, node.availability, is_out=is_out, once_active=once_active)
 
     async def _start_containers(self, *, awaits_restarts: bool) -> list[standalone.Standalone]:
         """Makes one attempt. The first start after an activation often fails."""
@@ -449,7 +449,7 @@ class _Maintenance:
         if state.step is NodeStep.WAITING:
             return f"Not maintained: {listing(state.left, 8)}."
         run.operation.running.cancel.clear()
-        await steps.hold_waiting(run, state.node.id)
+        await returning.hold_waiting(run, state.node.id)
         done = await self._let_step_end()
         left = state.left[bool(done) :]
         text = " ".join(filter(None, (done, f"Not maintained: {listing(left, 8)}." * bool(left))))

@@ -1,4 +1,4 @@
-"""Empties a node, and returns it to service. Each step can be repeated after a kill."""
+"""Empties a node, with extra replicas where they help. Each step can be repeated after a kill."""
 
 from __future__ import annotations
 
@@ -15,9 +15,7 @@ from backends.change.maintenance.dependents import has_crashed, possible_depende
 from backends.change.maintenance.extra_replicas import RequestSigns, spec_obstacle
 from backends.change.maintenance.handling import Handling, handlings, slow_stop_warning
 from backends.change.maintenance.request_signs import read_signs
-from backends.change.maintenance.stalling import stalled_replicas
 from backends.change.predict.inspector import Inspector, engine_in_time
-from backends.change.predict.tasks import will_restart
 from backends.change.run import guarding
 from backends.change.run.moves import MoveWatch
 from backends.change.run.procedure import ProcedureRun, ProcedureState
@@ -28,14 +26,10 @@ from backends.model import Kind, Mode, Node, Service, Snapshot, Task
 from backends.model.base import CONFINED_LABEL, MAINTENANCE_LABEL, SURGE_LABEL
 from backends.model.spec import DEFAULT_GRACE, Spec, nested, replicas
 from backends.nodes.cluster_api import Cluster
-from backends.state.constraints import matching_nodes
-from backends.state.data.advice import can_leave_data
-from backends.state.data.problems import data_problems
-from backends.state.data.stores import local_data, nodes_to_classify
+from backends.state.data.stores import nodes_to_classify
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Listing
 from backends.state.fresh_tasks import fetch_tasks
-from backends.state.placement import matches, placement
 from backends.state.relations import relations
 from backends.util.errors import BackendError, NotFound
 from backends.util.wording import listing
@@ -122,14 +116,14 @@ async def set_availability(run: ProcedureRun[Any], node_id: str, availability: s
     await run.update_node(node_id, change)
 
 
-async def _tasks(run: ProcedureRun[Any], service_id: str) -> list[Task]:
+async def tasks_of(run: ProcedureRun[Any], service_id: str) -> list[Task]:
     with contextlib.suppress(NotFound):
         return [*(await fetch_tasks(run.cluster.engine, run.cluster.snapshot, {"service": [service_id]})).values()]
     return []
 
 
 async def _active_tasks(run: ProcedureRun[Any], service_id: str) -> list[Task]:
-    return [task for task in await _tasks(run, service_id) if task.is_active]
+    return [task for task in await tasks_of(run, service_id) if task.is_active]
 
 
 async def require_healthy(run: ProcedureRun[Any], service_ids: Iterable[str], snapshot: Snapshot) -> None:
@@ -176,7 +170,7 @@ async def _await_placed(run: ProcedureRun[Any], service_id: str) -> bool:
     return True
 
 
-async def _rewrite(run: ProcedureRun[Any], service_id: str, label: str, change: Callable[[Spec], Spec]) -> None:
+async def rewrite(run: ProcedureRun[Any], service_id: str, label: str, change: Callable[[Spec], Spec]) -> None:
     """Removes ``label`` from the previous spec too, so that a rollback cannot bring it back."""
     for _ in range(2):
         service = await run.service(service_id)
@@ -198,7 +192,7 @@ async def scale_back(run: ProcedureRun[Any], service_ids: Collection[str], at_on
             if up < (replicas(spec) or 0) - extra and id not in at_once:
                 await run.wait([id])
             await _withdraw_failing(run, id)
-        await _rewrite(run, id, SURGE_LABEL, own_spec if extra > 0 else unsurged)
+        await rewrite(run, id, SURGE_LABEL, own_spec if extra > 0 else unsurged)
 
 
 async def _withdraw_failing(run: ProcedureRun[Any], service_id: str) -> None:
@@ -271,7 +265,7 @@ async def empty(
         await _release_held_back(run, node_id, snapshot)
         await _await_replacements(run, node_id, snapshot)
         for id in run.state.held_back:
-            await _rewrite(run, id, CONFINED_LABEL, own_spec)
+            await rewrite(run, id, CONFINED_LABEL, own_spec)
 
 
 async def _await_surge(run: ProcedureRun[Any], extras: Mapping[str, int], before: Snapshot) -> None:
@@ -324,7 +318,7 @@ async def _lost_surges(run: ProcedureRun[Any], extras: Mapping[str, int], before
 async def _unless_blocked(
     run: ProcedureRun[Any], service_ids: Iterable[str], before: Snapshot, wait: Callable[[set[str]], Awaitable[None]]
 ) -> set[str]:
-    """Calls ``wait`` with the IDs of services, and anew without each that may fail for lack of one that stays down.
+    """Calls ``wait`` with the IDs of services, and again without the failing ones that may need a stopped service.
 
     Returns the IDs of those. Undoing the drain for them would only add to their outage.
     """
@@ -332,12 +326,12 @@ async def _unless_blocked(
     suspects = ids & possible_dependents(run.state.staying_down, before)
 
     async def is_blocked(id: str) -> bool:
-        tasks, now = await _tasks(run, id), run.clock.monotonic()
+        tasks, now = await tasks_of(run, id), run.clock.monotonic()
         new = [task for task in tasks if not (task.id in before.tasks and before.tasks[task.id].is_over)]
         starting = [started.setdefault(task.id, now) for task in new if task.state == "starting"]
         if not any(map(has_crashed, new)) and now - min(starting, default=now) <= _HEALTH_TIMEOUT:
             return False
-        running = [any(task.is_up for task in await _tasks(run, down)) for down in run.state.staying_down]
+        running = [any(task.is_up for task in await tasks_of(run, down)) for down in run.state.staying_down]
         return not all(running)
 
     while suspects - blocked:
@@ -365,7 +359,7 @@ async def _guard_volumes(run: ProcedureRun[Any], node_id: str, snapshot: Snapsho
 async def _release_held_back(run: ProcedureRun[Any], node_id: str, before: Snapshot) -> None:
     """Lets the replacement of each slowly stopping task start, as soon as that task has ended."""
     held = [before.services[id] for id in run.state.held_back if id in before.services]
-    async for service in _as_they_stop(run, held, node_id, is_drained=True):
+    async for service in as_they_stop(run, held, node_id, is_drained=True):
         await run.update_service(service.id, own_spec)
 
 
@@ -437,168 +431,7 @@ async def _await_replacements(run: ProcedureRun[Any], node_id: str, before: Snap
         run.warn(f"Did not become healthy without {listing(down, 4)}: {listing(names, 8)}.")
 
 
-def waiting_for(node: Node, snapshot: Snapshot) -> list[Service]:
-    """Returns the services that start on a node once it is active, or that are confined only on its account."""
-    after = _activated(node, snapshot)
-
-    def waits(service: Service) -> bool:
-        if CONFINED_LABEL in service.labels:
-            homes = matching_nodes(after.nodes.values(), service.constraints)
-            return node.id in {home.id for home in homes} and all(home.takes_tasks for home in homes)
-        pending = [task for task in relations(snapshot).tasks_of(service.id) if task.is_active and not task.node_id]
-        is_last = len(pending) == 1 or not any(t.is_up for t in relations(snapshot).tasks_of(service.id))
-        is_withdrawn = SURGE_LABEL in service.labels and not service.replicas
-        if not ((pending and is_last) or is_withdrawn):
-            return False
-        if any(each.id != node.id for each in placement(service, snapshot).fitting):
-            return False
-        return node.id in {each.id for each in placement(service, after).fitting}
-
-    services = (each for each in snapshot.services.values() if each.mode is Mode.REPLICATED)
-    return sorted(filter(waits, services), key=lambda service: service.name)
-
-
-def stalled_for(node: Node, snapshot: Snapshot) -> list[Service]:
-    """Returns the services with replicas that a node could run once it is active, but that Swarm would not start."""
-    after, waiting = _activated(node, snapshot), {service.id for service in waiting_for(node, snapshot)}
-
-    def is_stalled(service: Service) -> bool:
-        tasks = relations(snapshot).tasks_of(service.id)
-        if service.mode is not Mode.REPLICATED or not stalled_replicas(service, tasks):
-            return False
-        if service.id in waiting:
-            return True
-        if not any(task.is_active for task in tasks) or CONFINED_LABEL in service.labels:
-            return False
-        fitting = [each.id for each in placement(service, after).fitting]
-        return node.id in fitting and not (fitting[1:] and local_data(service, snapshot))
-
-    return list(filter(is_stalled, snapshot.services.values()))
-
-
-def _activated(node: Node, snapshot: Snapshot) -> Snapshot:
-    return replace(snapshot, nodes={**snapshot.nodes, node.id: changed(node, availability="active")})
-
-
-async def hold_waiting(run: ProcedureRun[Any], node_id: str) -> None:
-    """Resumes holding the services that wait for a node with their data."""
-    with contextlib.suppress(BackendError):  # the managers may still be electing a leader
-        snapshot = await read_swarm(run.cluster)
-        for service in waiting_for(node_in(snapshot, node_id), snapshot):
-            if local_data(service, snapshot):
-                await run.keep_placement(service.id)
-
-
-def has_leftovers(node: Node, snapshot: Snapshot) -> bool:
-    """Whether activating a node takes more than setting its availability."""
-    confined_here = (each for each in snapshot.services.values() if CONFINED_LABEL in each.labels)
-    is_marked = MAINTENANCE_LABEL in node.labels or any(matches(service, node) for service in confined_here)
-    return is_marked or bool(stalled_for(node, snapshot))
-
-
-async def bring_back(
-    run: ProcedureRun[Any],
-    node_id: str,
-    availability: str,
-    *,
-    is_out: bool = False,
-    once_active: Callable[[], Awaitable[object]] | None = None,
-) -> list[str]:
-    """Gives a node its ``availability``, and the services their own specs. Returns the names of those that waited.
-
-    One that does not become healthy stays confined, or Swarm would try it on nodes without its data.
-    """
-    snapshot = await read_swarm(run.cluster)
-    node, waiting, problems = snapshot.nodes.get(node_id), list[Service](), dict[str, str]()
-    if node is not None and availability != "drain":
-        waiting = [
-            s for s in waiting_for(node, snapshot) if s.id not in run.state.failing or CONFINED_LABEL in s.labels
-        ]
-        async for _ in _as_they_stop(run, waiting, node_id, is_drained=node.availability == "drain"):
-            pass
-        if waiting or once_active or availability == "active":
-            for service in stalled_for(node, snapshot):
-                if service in waiting or service.id not in run.state.failing:
-                    await _withdraw_stalled(run, service)
-            await set_availability(run, node_id, "active")
-    surges = (service.id for service in snapshot.services.values() if SURGE_LABEL in service.labels)
-    await scale_back(run, {*run.state.written, *surges})
-    if once_active is not None and availability != "drain":
-        await once_active()
-    if waiting:
-        run.progress(f"starting {listing([service.name for service in waiting])}")
-        ended = frozenset(task.id for task in snapshot.tasks.values() if task.is_over)
-        problems = await run.wait((service.id for service in waiting), ended)
-    released = {service.id for service in waiting} - problems.keys()
-    problems |= await _restart_abandoned(run, released, snapshot)
-    halfway = {id for id in run.state.written if CONFINED_LABEL not in getattr(snapshot.services.get(id), "labels", ())}
-    for id in released | halfway:
-        await _rewrite(run, id, CONFINED_LABEL, own_spec)
-    run.let_go()
-    if node is not None and availability != "drain":
-        _report_strays(run, node_id, await read_swarm(run.cluster))
-        await guarding.release(run.cluster, guarding.DRAIN, [node_id])
-    await set_availability(run, node_id, availability, is_out=is_out)
-    run.try_save(written=(), expected={}, staying_down=(), held_back=(), waiting={})
-    try:
-        await raise_with_causes(run, problems)
-    except BackendError as error:
-        run.failures.append(str(error))
-    return [service.name for service in waiting if service.id in released]
-
-
-async def _restart_abandoned(run: ProcedureRun[Any], returned: Collection[str], before: Snapshot) -> dict[str, str]:
-    """Starts the services that used up their restart attempts while others were down. Returns what ``wait`` does."""
-    stops = [max((t.since or 0.0 for t in relations(before).tasks_of(id) if t.is_over), default=0.0) for id in returned]
-    abandoned, ended = [], set[str]()
-    for service in (before.services[id] for id in possible_dependents(returned, before)):
-        if service.mode is not Mode.REPLICATED or not (service.restart.max_attempts and will_restart(service)):
-            continue
-        tasks = await _tasks(run, service.id)
-        has_failed_since = any(has_crashed(task) and (task.since or 0.0) >= min(stops) for task in tasks)
-        is_down = all(task.is_over for task in tasks) and stalled_replicas(service, tasks)
-        if has_failed_since and is_down and not can_leave_data(service, before) and service.id not in run.state.failing:
-            await _withdraw_stalled(run, service)
-            abandoned.append(service.id)
-            ended.update(task.id for task in tasks)
-    await scale_back(run, abandoned)
-    return await run.wait(abandoned, frozenset(ended)) if abandoned else {}
-
-
-def _report_strays(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) -> None:
-    """A deploy may have freed a waiting service while no process held it. By now, both copies may have new data."""
-    for id in run.state.waiting.keys() & snapshot.services.keys():
-        nodes = {task.node_id for task in relations(snapshot).tasks_of(id) if task.is_active and task.node_id}
-        if strays := listing(sorted(map(snapshot.node_name, nodes - {*run.state.waiting[id]}))):
-            name, home = snapshot.services[id].name, snapshot.node_name(node_id)
-            run.failures.append(f"Someone has started {name} on {strays} since, but its data is on {home}.")
-    known = {*run.state.waiting, *run.state.may_lose}
-    for problem in (problem for problem in data_problems(snapshot) if problem.service.id not in known):
-        if any(stray.home == node_id and stray.witnessed for stray in problem.strays):
-            run.warn(f"{problem.service.name} {problem.sentence(snapshot)}. See dnet-tui why.")
-
-
-async def _withdraw_stalled(run: ProcedureRun[Any], service: Service) -> None:
-    """Scales a service down by its stalled replicas. ``scale_back`` then starts them with new tasks."""
-    if not (count := stalled_replicas(service, await _tasks(run, service.id))):
-        return
-    run.try_save(written=(*run.state.written, service.id))
-    may_give_up = not will_restart(service) or service.restart.max_attempts > 0
-    extra = extra_of((await run.service(service.id)).get("Spec", {}))
-    withdraw, deadline = partial(surged, extra=extra - count), run.clock.monotonic() + _RECONCILE_TIMEOUT
-    await run.update_service(service.id, withdraw)
-    while run.clock.monotonic() < deadline:
-        tasks = await _tasks(run, service.id)
-        active = [task for task in tasks if task.is_active]
-        if not active and tasks and may_give_up:
-            # A task that is not restarted keeps its slot, and each write removes only the newest one.
-            await run.update_service(service.id, withdraw, always=True)
-        elif all(task.node_id for task in active):
-            return
-        await run.clock.sleep(POLL)
-
-
-async def _as_they_stop(
+async def as_they_stop(
     run: ProcedureRun[Any], services: Iterable[Service], node_id: str, *, is_drained: bool
 ) -> AsyncIterator[Service]:
     """Yields each service once no old task of it runs on a node, beside which Swarm could start a new one.
@@ -607,7 +440,7 @@ async def _as_they_stop(
     """
 
     async def is_stopping(service: Service) -> bool:
-        here = [task for task in await _tasks(run, service.id) if task.node_id == node_id and task.holds_resources]
+        here = [task for task in await tasks_of(run, service.id) if task.node_id == node_id and task.holds_resources]
         return any(is_drained or not task.is_active for task in here)
 
     left, started, shown = list(services), run.clock.monotonic(), ""

@@ -14,7 +14,7 @@ from typing import Any
 from backends.change.predict.inspector import Inspector, engine_in_time
 from backends.change.stack.stopping import is_stopped
 from backends.change.steps import Compiled
-from backends.model import STOPPED_LABEL, Service, Snapshot, Task
+from backends.model import STOPPED_LABEL, Kind, Node, Service, Snapshot, Task
 from backends.model.base import HELD_LABEL, STOPPED_CONSTRAINT
 from backends.model.relay import GUARD_LABEL
 from backends.model.spec import as_object, nested
@@ -89,6 +89,46 @@ async def place(cluster: Cluster, owner: str, volumes: NodeVolumes, like: Mappin
 async def release(cluster: Cluster, owner: str, node_ids: Iterable[str], only: str = "") -> list[str]:
     """Removes an owner's guards, or ``only`` that volume's. Returns the IDs of the nodes on which that failed."""
     return await _remove(cluster, node_ids, lambda own, volume: own == owner and only in ("", volume))
+
+
+async def hand_over(cluster: Cluster, owner: str, node_ids: Iterable[str], written: Collection[str]) -> list[str]:
+    """Ends a procedure's guards, like ``release``. A volume whose user stays stopped or waiting gets a lasting one.
+
+    ``written`` has the IDs of the services that it has updated. Those that it started or moved lose their guards too.
+    """
+    failed = []
+    for node_id in node_ids:
+        try:
+            engine = await engine_in_time(cluster, node_id)
+            heirs = await _heirs(cluster, node_id)
+            for id, own, volume in await guard.guards(engine):
+                if own == owner:
+                    for heir in (heir for heir, volumes in heirs.items() if heir == DRAIN or volume in volumes):
+                        await guard.place(engine, volume, heir)
+                if own == owner or (own in written and own not in heirs):
+                    await guard.remove(engine, id, volume)
+        except (BackendError, TimeoutError):
+            failed.append(node_id)
+    return failed
+
+
+async def _heirs(cluster: Cluster, node_id: str) -> dict[str, Collection[str]]:
+    """Returns the owners of lasting guards on a node, with their volumes. ``DRAIN`` takes all."""
+    if not cluster.snapshot.is_manager:
+        return {}
+    nodes, services = await asyncio.gather(cluster.engine.list(Kind.NODE), cluster.engine.list(Kind.SERVICE))
+    node = next((each for each in nodes if isinstance(each, Node) and each.id == node_id), None)
+    if node is None:
+        return {}
+    stopped = (each for each in services if isinstance(each, Service) and each.is_stopped and _may_run_on(each, node))
+    heirs: dict[str, Collection[str]] = {service.id: dict(named_mounts(service)) for service in stopped}
+    if node.availability == "drain":
+        heirs[DRAIN] = ()
+    return heirs
+
+
+def _may_run_on(service: Service, node: Node) -> bool:
+    return bool(matching_nodes([node], [text for text in service.constraints if text != STOPPED_CONSTRAINT]))
 
 
 def leftover_warning(owner: str, node: str) -> str:
@@ -172,8 +212,7 @@ async def _release_services(cluster: Cluster, services: list[Service], snapshot:
     """A stopped service has no task that tells its node, so every node that it could run on is asked."""
     ids, node_ids = {service.id for service in services}, set[str]()
     for service in services:
-        constraints = [text for text in service.constraints if text != STOPPED_CONSTRAINT]
-        node_ids.update(node.id for node in matching_nodes(snapshot.nodes.values(), constraints))
+        node_ids.update(node.id for node in snapshot.nodes.values() if _may_run_on(service, node))
     # The record of the procedure that held a service may have been discarded.
     held = {name for service in services if HELD_LABEL in service.labels for name, _ in named_mounts(service)}
     await _remove(cluster, node_ids, lambda owner, volume: owner in ids or (volume in held and owner != DRAIN), timeout)

@@ -269,7 +269,8 @@ class ProcedureRun(Generic[S]):
         self._warnings += await guarding.place(self.cluster, self.id, planned, like)
 
     async def _release_guards(self) -> None:
-        for node_id in await guarding.release(self.cluster, self.id, self.state.guarded):
+        written = [key.removeprefix("service/") for key in self._updated]
+        for node_id in await guarding.hand_over(self.cluster, self.id, {*self.state.guarded}, written):
             self.warn(guarding.leftover_warning(self.id, self.cluster.snapshot.node_name(node_id)))
 
     async def confirm_locks(self) -> None:

@@ -211,6 +211,9 @@ class Stack:
 
 def prune(node: LabNode) -> list[str]:
     """Removes the stopped containers, and then all unused volumes. Returns the names of those volumes."""
-    node.api("POST", "/containers/prune")
+    for _ in range(5):
+        with contextlib.suppress(EngineError):  # the engine fails if Swarm is removing one of them
+            node.api("POST", "/containers/prune")
+            break
     named_too = '?filters={"all":["true"]}' if node.current else ""
     return node.api("POST", f"/volumes/prune{named_too}")["VolumesDeleted"] or []

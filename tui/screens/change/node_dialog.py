@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Protocol
 
-from backends.change.maintenance.steps import has_leftovers
+from backends.change.maintenance.returning import has_leftovers
 from backends.change.predict.quorum import is_manager
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.swarm.requests import SwarmLeave

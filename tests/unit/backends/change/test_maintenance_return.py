@@ -226,7 +226,7 @@ async def test_a_drain_completes_although_an_app_needs_what_waits(swarm, monkeyp
     monkeypatch.setattr(steps, "_HEALTH_TIMEOUT", 0.0)
     await with_app(swarm, monkeypatch, failure)
     before = await swarm.spec("app")
-    assert "Whatever needs store is down meanwhile too, as app may be" in await warnings(swarm)
+    assert "Services that need store will be down too, possibly app." in await warnings(swarm)
     result = await swarm.run(DRAIN)
     assert result.ok, result.text
     assert "Did not become healthy without db and store: app." in result.outcome.warnings

@@ -9,13 +9,14 @@ import pytest
 
 from backends.change.line import parse_line
 from backends.change.run.procedure import ProcedureRun
+from backends.change.transfer.backup import saving
 from backends.model.relay import GUARD_LABEL
 from backends.nodes.volumes import guard
 from backends.nodes.volumes.data import NodeData
 from backends.state.findings import held_services
 from backends.util.errors import BackendError, Conflict
 from tests.unit.backends.change.transfer import test_move
-from tests.unit.backends.change.transfer.test_backup import run
+from tests.unit.backends.change.transfer.test_backup import refusal, run
 from tests.unit.backends.change.transfer.test_move import DATA, SOURCE, STEPS, TARGET, after, killed_after
 
 swarm = test_move.swarm
@@ -170,3 +171,43 @@ async def test_a_stop_that_is_refused_leaves_no_guard(swarm):
     assert not (await swarm.changer.apply(stop, lambda _: None)).ok
 
     assert guarded(swarm) == []
+
+
+async def test_the_guard_of_a_stopped_stack_follows_a_move(swarm):
+    await add_queue(swarm)
+    await run(swarm, "stop post")
+    await run(swarm, f"move post_queue {TARGET} --from {SOURCE}")
+
+    await prune_workers(swarm)
+
+    assert swarm.host(TARGET).data["mail"] == DATA
+    await run(swarm, "start post")
+    assert guarded(swarm) == []
+
+
+async def test_a_restore_that_starts_a_stopped_stack_removes_its_guards(swarm, tmp_path):
+    await add_queue(swarm)
+    await run(swarm, f"backup post {tmp_path}/post.tar")
+    await run(swarm, "stop post")
+
+    await run(swarm, f"restore {tmp_path}/post.tar")
+
+    assert guarded(swarm) == []
+
+
+async def test_a_guard_stays_if_someone_has_drained_the_node_meanwhile(swarm, tmp_path):
+    await add_queue(swarm)
+
+    with after(lambda: swarm.docker(f"node update --availability drain {SOURCE}"), (saving, "_check_copy")):
+        await swarm.move(f"dnet-tui backup --wait-timeout 1s post {tmp_path}/post.tar")
+    await prune_workers(swarm)
+
+    assert swarm.host(SOURCE).data["mail"] == DATA
+
+
+async def test_a_stack_that_a_backup_has_stopped_does_not_count_as_stopped(swarm, tmp_path):
+    await add_queue(swarm)
+    with killed_after(2):
+        await run(swarm, f"backup post {tmp_path}/post.tar")
+
+    assert "stopped for another operation" in await refusal(swarm, "stop post")

@@ -1,0 +1,229 @@
+"""Returns a node to service, and starts what waited for it. Each step can be repeated after a kill."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+from collections.abc import Awaitable, Callable, Collection
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from msgspec.structs import replace as changed
+
+from backends.change.maintenance.dependents import has_crashed, possible_dependents
+from backends.change.maintenance.stalling import stalled_replicas
+from backends.change.maintenance.steps import (
+    POLL,
+    as_they_stop,
+    node_in,
+    raise_with_causes,
+    read_swarm,
+    rewrite,
+    scale_back,
+    set_availability,
+    tasks_of,
+)
+from backends.change.predict.tasks import will_restart
+from backends.change.run import guarding
+from backends.change.run.procedure import ProcedureRun
+from backends.change.stack.surging import extra_of, own_spec, surged
+from backends.model import Mode, Node, Service, Snapshot
+from backends.model.base import CONFINED_LABEL, MAINTENANCE_LABEL, SURGE_LABEL
+from backends.state.constraints import matching_nodes
+from backends.state.data.advice import can_leave_data
+from backends.state.data.problems import data_problems
+from backends.state.data.stores import local_data
+from backends.state.placement import matches, placement
+from backends.state.relations import relations
+from backends.util.errors import BackendError
+from backends.util.wording import listing
+
+#: Seconds for Swarm to remove the tasks of a scale-down.
+_SCALE_TIMEOUT = 20.0
+
+
+def waiting_for(node: Node, snapshot: Snapshot) -> list[Service]:
+    """Returns the services that start on a node once it is active, or that are confined only on its account."""
+    after = _activated(node, snapshot)
+
+    def waits(service: Service) -> bool:
+        if CONFINED_LABEL in service.labels:
+            homes = matching_nodes(after.nodes.values(), service.constraints)
+            return node.id in {home.id for home in homes} and all(home.takes_tasks for home in homes)
+        pending = [task for task in relations(snapshot).tasks_of(service.id) if task.is_active and not task.node_id]
+        is_last = len(pending) == 1 or not any(t.is_up for t in relations(snapshot).tasks_of(service.id))
+        is_withdrawn = SURGE_LABEL in service.labels and not service.replicas
+        if not ((pending and is_last) or is_withdrawn):
+            return False
+        if any(each.id != node.id for each in placement(service, snapshot).fitting):
+            return False
+        return node.id in {each.id for each in placement(service, after).fitting}
+
+    services = (each for each in snapshot.services.values() if each.mode is Mode.REPLICATED)
+    return sorted(filter(waits, services), key=lambda service: service.name)
+
+
+def stalled_for(node: Node, snapshot: Snapshot) -> list[Service]:
+    """Returns the services with replicas that a node could run once it is active, but that Swarm would not start."""
+    after, waiting = _activated(node, snapshot), {service.id for service in waiting_for(node, snapshot)}
+
+    def is_stalled(service: Service) -> bool:
+        tasks = relations(snapshot).tasks_of(service.id)
+        if service.mode is not Mode.REPLICATED or not stalled_replicas(service, tasks):
+            return False
+        if service.id in waiting:
+            return True
+        if not any(task.is_active for task in tasks) or CONFINED_LABEL in service.labels:
+            return False
+        fitting = [each.id for each in placement(service, after).fitting]
+        return node.id in fitting and not (fitting[1:] and local_data(service, snapshot))
+
+    return list(filter(is_stalled, snapshot.services.values()))
+
+
+def _activated(node: Node, snapshot: Snapshot) -> Snapshot:
+    return replace(snapshot, nodes={**snapshot.nodes, node.id: changed(node, availability="active")})
+
+
+async def hold_waiting(run: ProcedureRun[Any], node_id: str) -> None:
+    """Resumes holding the services that wait for a node with their data."""
+    with contextlib.suppress(BackendError):  # the managers may still be electing a leader
+        snapshot = await read_swarm(run.cluster)
+        for service in waiting_for(node_in(snapshot, node_id), snapshot):
+            if local_data(service, snapshot):
+                await run.keep_placement(service.id)
+
+
+def has_leftovers(node: Node, snapshot: Snapshot) -> bool:
+    """Whether activating a node takes more than setting its availability."""
+    confined_here = (each for each in snapshot.services.values() if CONFINED_LABEL in each.labels)
+    is_marked = MAINTENANCE_LABEL in node.labels or any(matches(service, node) for service in confined_here)
+    return is_marked or bool(stalled_for(node, snapshot))
+
+
+async def bring_back(
+    run: ProcedureRun[Any],
+    node_id: str,
+    availability: str,
+    *,
+    is_out: bool = False,
+    once_active: Callable[[], Awaitable[object]] | None = None,
+) -> list[str]:
+    """Gives a node its ``availability``, and the services their own specs. Returns the names of those that waited.
+
+    One that does not become healthy stays confined, or Swarm would try it on nodes without its data.
+    """
+    snapshot = await read_swarm(run.cluster)
+    node, waiting, problems = snapshot.nodes.get(node_id), list[Service](), dict[str, str]()
+    if node is not None and availability != "drain":
+        waiting = [
+            s for s in waiting_for(node, snapshot) if s.id not in run.state.failing or CONFINED_LABEL in s.labels
+        ]
+        for service in waiting:
+            if local_data(service, snapshot):
+                await run.keep_placement(service.id)
+        async for _ in as_they_stop(run, waiting, node_id, is_drained=node.availability == "drain"):
+            pass
+        if waiting or once_active or availability == "active":
+            for service in stalled_for(node, snapshot):
+                if service in waiting or service.id not in run.state.failing:
+                    await _withdraw_stalled(run, service)
+            await set_availability(run, node_id, "active")
+    surges = (service.id for service in snapshot.services.values() if SURGE_LABEL in service.labels)
+    await scale_back(run, {*run.state.written, *surges})
+    if once_active is not None and availability != "drain":
+        await once_active()
+    if waiting:
+        run.progress(f"starting {listing([service.name for service in waiting])}")
+        ended = frozenset(task.id for task in snapshot.tasks.values() if task.is_over)
+        problems = await run.wait((service.id for service in waiting), ended)
+    released = {service.id for service in waiting} - problems.keys()
+    problems |= await _restart_abandoned(run, released, snapshot)
+    halfway = {id for id in run.state.written if CONFINED_LABEL not in getattr(snapshot.services.get(id), "labels", ())}
+    for id in released | halfway:
+        await rewrite(run, id, CONFINED_LABEL, own_spec)
+    run.let_go()
+    if node is not None and availability != "drain":
+        after = await read_swarm(run.cluster)
+        _report_strays(run, node_id, after)
+        await _release_guards(run, node_id, after, problems)
+    await set_availability(run, node_id, availability, is_out=is_out)
+    run.try_save(written=(), expected={}, staying_down=(), held_back=(), waiting={})
+    try:
+        await raise_with_causes(run, problems)
+    except BackendError as error:
+        run.failures.append(str(error))
+    return [service.name for service in waiting if service.id in released]
+
+
+def abandoned_with(waiting: Collection[str], before: Snapshot, now: Snapshot) -> list[Service]:
+    """Returns the services that have used up their restart attempts since the ``waiting`` ones stopped."""
+    ended = ([task.since for task in relations(before).tasks_of(id) if task.is_over and task.since] for id in waiting)
+    stopped_at = min((max(times) for times in ended if times), default=math.inf)
+
+    def is_abandoned(service: Service) -> bool:
+        if service.mode is not Mode.REPLICATED or not (service.restart.max_attempts and will_restart(service)):
+            return False
+        tasks = relations(now).tasks_of(service.id)
+        has_failed_since = any(has_crashed(task) and (task.since or 0.0) >= stopped_at for task in tasks)
+        is_down = all(task.is_over for task in tasks) and stalled_replicas(service, tasks) > 0
+        return has_failed_since and is_down and not can_leave_data(service, before)
+
+    dependents = (before.services[id] for id in possible_dependents(waiting, before))
+    return sorted(filter(is_abandoned, dependents), key=lambda service: service.name)
+
+
+async def _restart_abandoned(run: ProcedureRun[Any], returned: Collection[str], before: Snapshot) -> dict[str, str]:
+    """Starts the services that Swarm gave up on while others were down. Returns what ``wait`` does."""
+    if not returned:
+        return {}
+    now = await read_swarm(run.cluster)
+    abandoned = [each for each in abandoned_with(returned, before, now) if each.id not in run.state.failing]
+    for service in abandoned:
+        await _withdraw_stalled(run, service)
+    ids = [service.id for service in abandoned]
+    await scale_back(run, ids)
+    return await run.wait(ids, frozenset(task.id for task in now.tasks.values() if task.is_over)) if ids else {}
+
+
+async def _release_guards(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot, failed: Collection[str]) -> None:
+    """A service that stays confined keeps them until the next activation."""
+    if any(CONFINED_LABEL in service.labels for id, service in snapshot.services.items() if id in failed):
+        return
+    is_unreachable = bool(await guarding.release(run.cluster, guarding.DRAIN, [node_id]))
+    if is_unreachable and node_id in guarding.volumes_in_use(snapshot.tasks.values(), snapshot):
+        run.warn(guarding.leftover_warning(guarding.DRAIN, snapshot.node_name(node_id)))
+
+
+def _report_strays(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) -> None:
+    """A deploy may have freed a waiting service while no process held it. By now, both copies may have new data."""
+    for id in run.state.waiting.keys() & snapshot.services.keys():
+        nodes = {task.node_id for task in relations(snapshot).tasks_of(id) if task.is_active and task.node_id}
+        if strays := listing(sorted(map(snapshot.node_name, nodes - {*run.state.waiting[id]}))):
+            name, home = snapshot.services[id].name, snapshot.node_name(node_id)
+            run.failures.append(f"Someone has started {name} on {strays} since, but its data is on {home}.")
+    known = {*run.state.waiting, *run.state.may_lose}
+    for problem in (problem for problem in data_problems(snapshot) if problem.service.id not in known):
+        if any(stray.home == node_id and stray.witnessed for stray in problem.strays):
+            run.warn(f"{problem.service.name} {problem.sentence(snapshot)}. See dnet-tui why.")
+
+
+async def _withdraw_stalled(run: ProcedureRun[Any], service: Service) -> None:
+    """Scales a service down by its stalled replicas. ``scale_back`` then starts them with new tasks."""
+    if not (count := stalled_replicas(service, await tasks_of(run, service.id))):
+        return
+    run.try_save(written=(*run.state.written, service.id))
+    may_give_up = not will_restart(service) or service.restart.max_attempts > 0
+    extra = extra_of((await run.service(service.id)).get("Spec", {}))
+    withdraw, deadline = partial(surged, extra=extra - count), run.clock.monotonic() + _SCALE_TIMEOUT
+    await run.update_service(service.id, withdraw)
+    while run.clock.monotonic() < deadline:
+        tasks = await tasks_of(run, service.id)
+        active = [task for task in tasks if task.is_active]
+        if not active and tasks and may_give_up:
+            # A task that is not restarted keeps its slot, and each write removes only the newest one.
+            await run.update_service(service.id, withdraw, always=True)
+        elif all(task.node_id for task in active):
+            return
+        await run.clock.sleep(POLL)
