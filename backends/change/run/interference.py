@@ -5,6 +5,7 @@ Swarm has no lock for a service, and a deploy replaces its whole spec. So the pr
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 
 from backends.change.service.check import checked_service
@@ -68,7 +69,14 @@ def reimposed(ours: Spec, theirs: Spec, nodes: Collection[Node]) -> Spec:
     return result
 
 
-def harm(ours: Spec, theirs: Spec, tasks: Iterable[Task], snapshot: Snapshot) -> str:
+def crowded_nodes(ours: Spec, tasks: Iterable[Task]) -> dict[str, int]:
+    """Returns the number of replicas beyond the limit per node of ``ours``, by node ID."""
+    limit = nested(ours, "TaskTemplate", "Placement", "MaxReplicas")
+    counts = Counter(node_id for node_id, _ in {(t.node_id, t.slot) for t in tasks if t.node_id and t.is_active})
+    return {id: count - limit for id, count in counts.items() if limit and count > limit}
+
+
+def harm(ours: Spec, theirs: Spec, tasks: Collection[Task], snapshot: Snapshot) -> str:
     """Says what the ``tasks`` of an overridden service may have written where. Empty if all were allowed to run."""
     name, homes = ours["Name"], _homes(ours, snapshot.nodes.values())
     nodes = {task.node_id for task in tasks if task.node_id}
@@ -82,6 +90,9 @@ def harm(ours: Spec, theirs: Spec, tasks: Iterable[Task], snapshot: Snapshot) ->
             f"{cause}, and Swarm sent it to {strays}, away from its data on {home}. Its placement was set back. "
             f"Anything that it wrote until then is only in {stores} on {strays}."
         )
+    if crowded := listing(sorted(map(snapshot.node_name, crowded_nodes(ours, tasks)))):
+        wrote = f" Until then, both may have written to {stores} on {crowded}." if stores else ""
+        return f"{cause}, and Swarm sent a waiting replica to {crowded}, beside another. It was scaled back.{wrote}"
     if _is_held_down(ours) and not is_stopped(theirs):
         where = listing(sorted(map(snapshot.node_name, nodes)))
         wrote = f" Until then, it may have written to {stores} on {where}." if stores and where else ""

@@ -24,7 +24,7 @@ from backends.change.predict.inspector import Inspector
 from backends.change.request import Request
 from backends.change.run import guarding
 from backends.change.run.bound import Prepared
-from backends.change.run.interference import harm, is_overridden, is_restricted, reimposed
+from backends.change.run.interference import crowded_nodes, harm, is_overridden, is_restricted, reimposed
 from backends.change.run.journal import ChangeStatus, Journal, JournalEntry
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.progress import TransferProgress
@@ -34,11 +34,12 @@ from backends.change.run.unfinished import ChangeRecord, Operation, abandoned, f
 from backends.change.run.watch import Goal, progress_text, watch_all
 from backends.change.service.convergence import Convergence, ConvergenceState, Watch
 from backends.change.stack.lock import StackLock
+from backends.change.stack.surging import surged, unsurged
 from backends.change.steps import ApiCall, Compiled, Recorder, inspect
 from backends.change.verb import R, Verb
 from backends.model import KnownCause, Task
 from backends.model.api import Engine
-from backends.model.spec import Spec, ensure_dict
+from backends.model.spec import Spec, ensure_dict, replicas
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.unprompted import unprompted_engine
 from backends.state.feed.clock import Clock
@@ -50,6 +51,8 @@ from backends.util.wording import duration, listing
 _REPORT_INTERVAL = 0.25
 #: Seconds between two looks at the services that a procedure holds.
 _WATCH_INTERVAL = 0.3
+#: Seconds for Swarm to act on a lower replica count.
+_SCALE_TIMEOUT = 20.0
 #: How often a write is tried while someone else's writes get ahead of it.
 _ATTEMPTS = 3
 INTERFERED = "another change interfered."
@@ -120,7 +123,7 @@ class _Overtaken(BackendError):
     """Someone else changed an object between its read and its write."""
 
 
-class _Unanswered(BackendError):
+class _ResponseLost(BackendError):
     """A write got no response, and may still be applied."""
 
 
@@ -338,7 +341,7 @@ class ProcedureRun(Generic[S]):
 
         outcome = await uninterrupted(to_the_end())
         if outcome.state is not OutcomeState.DONE:
-            errors = {OutcomeState.CONFLICT: _Overtaken, OutcomeState.UNKNOWN: _Unanswered}
+            errors = {OutcomeState.CONFLICT: _Overtaken, OutcomeState.UNKNOWN: _ResponseLost}
             raise errors.get(outcome.state, BackendError)(outcome.message)
         return outcome
 
@@ -383,7 +386,7 @@ class ProcedureRun(Generic[S]):
             try:
                 await self.send_recorded(recorder)
             except BackendError as error:
-                if earlier and not isinstance(error, _Unanswered):  # otherwise it is unknown which spec is ours
+                if earlier and not isinstance(error, _ResponseLost):  # otherwise it is unknown which spec is ours
                     self._holds[id] = earlier
                 raise
             is_kept = earlier is not None and not is_restricted(earlier)  # by keep_placement
@@ -401,15 +404,12 @@ class ProcedureRun(Generic[S]):
         return await inspect(self.cluster.engine, "services", id) or {}
 
     async def _reimpose(self, ours: Spec, current: Spec) -> None:
-        async def tasks() -> Iterable[Task]:
-            return (
-                await fetch_tasks(self.cluster.engine, self.cluster.snapshot, {"service": [current["ID"]]})
-            ).values()
-
-        started = [task for task in await tasks() if task.is_active]  # a stop deletes them
+        started = [task for task in await self._tasks(current["ID"]) if task.is_active]  # a stop deletes them
         await self._write_service(current, reimposed(ours, current["Spec"], self.cluster.snapshot.nodes.values()))
         with contextlib.suppress(BackendError):
-            started += [task for task in await tasks() if not task.is_over]
+            started += [task for task in await self._tasks(current["ID"]) if not task.is_over]
+        if surplus := sum(crowded_nodes(ours, started).values()):
+            await self._withdraw(current["ID"], surplus)
         text = harm(ours, current["Spec"], started, self.cluster.snapshot)
         if not text:
             self.warn(f"Someone updated {ours['Name']} meanwhile. Its placement was set back before that did harm.")
@@ -417,6 +417,21 @@ class ProcedureRun(Generic[S]):
             self.progress(text)
             self.failures.append(text)
             self.interfered.set()
+
+    async def _withdraw(self, id: str, count: int) -> None:
+        """Makes replicas wait again. Swarm stops no task for a limit per node, but scales down on the fullest node."""
+        for change in (partial(surged, extra=-count), unsurged):
+            if not (current := await inspect(self.cluster.engine, "services", id)):
+                return
+            await self._write_service(current, spec := change(current["Spec"]))
+            deadline = self.clock.monotonic() + _SCALE_TIMEOUT
+            while len([task for task in await self._tasks(id) if task.is_active]) > (replicas(spec) or 0):
+                if self.clock.monotonic() > deadline:
+                    break
+                await self.clock.sleep(_WATCH_INTERVAL)
+
+    async def _tasks(self, service_id: str) -> Iterable[Task]:
+        return (await fetch_tasks(self.cluster.engine, self.cluster.snapshot, {"service": [service_id]})).values()
 
     async def _watch_holds(self) -> None:
         while True:

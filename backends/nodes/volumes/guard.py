@@ -11,13 +11,14 @@ import hashlib
 import json
 import time
 from collections.abc import Mapping
+from http import HTTPStatus
 from typing import Any
 
 from backends.engine.paths import segment
 from backends.model.api import Engine, Json
 from backends.model.relay import GUARD_LABEL
 from backends.nodes.probe import helper
-from backends.util.errors import Conflict, NotFound
+from backends.util.errors import ApiError, Conflict, NotFound
 
 _POLL = 0.3
 
@@ -35,7 +36,11 @@ async def place(engine: Engine, volume: str, owner: str, like: Mapping[str, Any]
     async with helper.imported_image(engine, {}) as image:
         with contextlib.suppress(Conflict):
             await engine.call("POST", "/containers/create", params={"name": name}, body={"Image": image, **spec})
-    await engine.call("POST", f"/containers/{name}/start")
+    try:
+        await engine.call("POST", f"/containers/{name}/start")
+    except ApiError as error:
+        if error.status != HTTPStatus.NOT_MODIFIED:  # it runs already
+            raise
 
 
 async def _definition(engine: Engine, volume: str) -> dict[str, Any] | None:

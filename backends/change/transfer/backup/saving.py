@@ -238,7 +238,9 @@ async def forward(run: ProcedureRun[BackupState]) -> str:
 async def back(run: ProcedureRun[BackupState]) -> str:
     remove_partial(run.state.file, run.id)
     await start_in_order(run, users := run.state.users, run.state.depends_on)
-    return f"No longer stopped: {listing(users.names)}." if users.names else "Nothing was stopped."
+    removed = {user.name for user in users.services if not await run.service(user.id)}
+    names = [name for name in users.names if name not in removed]
+    return f"No longer stopped: {listing(names)}." if names else "Nothing stays stopped."
 
 
 def remaining(state: BackupState, undo: bool) -> Remaining:
