@@ -29,6 +29,7 @@ from backends.state.data.problems import data_problem
 from backends.state.data.stores import DataStore, has_pin, store, stores_of
 from backends.state.placement import placement_after_update, reserved
 from backends.state.relations import relations
+from backends.state.slots import has_finished
 from backends.util.wording import listing
 
 
@@ -87,7 +88,8 @@ async def choose_pins(
             if each.name in left_to_others or _is_kept_on(node, each, compiled, snapshot):
                 continue
             extra_id = "" if each.name in written else each.id
-            if extra_id and (each.is_job or (each.update and each.update.state.endswith("paused"))):
+            is_paused = each.update is not None and each.update.state.endswith("paused")
+            if extra_id and (each.is_job or is_paused or has_finished(each, snapshot)):
                 choice.doubts.append(f"{each.name} is not pinned, because any update would start new tasks.")
             else:
                 choice.pins.append(
@@ -176,9 +178,10 @@ def _home(group: Sequence[Service], stores: Sequence[DataStore], snapshot: Snaps
     node = snapshot.nodes[homes.pop()] if homes else None
     for each in group:
         limit = per_node_limit(each)
-        if limit and not each.is_job and (each.replicas or 0) > limit:
-            raise _NoPin(f"the {each.replicas} replicas of {each.name} cannot share a node")
-        if (each.replicas or 0) > 1 and any(".Task.Slot" in mount.source for mount in each.mounts):
+        count = each.replicas or snapshot.services.get(each.id, each).replicas or 0  # a stop is not for good
+        if limit and not each.is_job and count > limit:
+            raise _NoPin(f"the {count} replicas of {each.name} cannot share a node")
+        if count > 1 and any(".Task.Slot" in mount.source for mount in each.mounts):
             raise _NoPin(f"each replica of {each.name} has its own data, and Swarm cannot pin a single replica")
         if node and (unmet := [text for text in each.constraints if not matching_nodes([node], [text])]):
             raise _NoPin(f"the data is on {node.name}, but {each.name} requires {listing(unmet)}")

@@ -68,7 +68,7 @@ def guard_facts(volumes: NodeVolumes, until: str = "") -> tuple[tuple[str, str],
     """Returns the row for a plan, if there are volumes. ``until`` is the command that ends a lasting guard."""
     names = listing(sorted({name for own in volumes.values() for name in own}), 8)
     when = f"until {until}, on nodes that can be reached" if until else "meanwhile"
-    return (("prune", f"an idle container keeps {names} in use {when}"),) if names else ()
+    return (("guards", f"{names} against a prune, with an idle container, {when}"),) if names else ()
 
 
 async def place(cluster: Cluster, owner: str, volumes: NodeVolumes, like: Mapping[str, Any] | None = None) -> list[str]:

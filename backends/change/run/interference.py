@@ -96,7 +96,7 @@ def harm(ours: Spec, theirs: Spec, tasks: Collection[Task], snapshot: Snapshot) 
     if _is_held_down(ours) and not is_stopped(theirs):
         where = listing(sorted(map(snapshot.node_name, nodes)))
         wrote = f" Until then, it may have written to {stores} on {where}." if stores and where else ""
-        return f"{cause}, which started it too early. It was stopped again.{wrote}"
+        return f"{cause}, which started it too early. It was stopped until this command had finished.{wrote}"
     return ""
 
 

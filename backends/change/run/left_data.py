@@ -84,11 +84,11 @@ def _with_history(snapshot: Snapshot, before: Snapshot, ids: set[str]) -> Snapsh
 def _is_loss(problem: DataProblem) -> bool:
     """A volume counts as local unless it is known to be shared.
 
-    Without history, as after a stop, it is a loss if the only replica has just got a new volume.
+    Without history, as after a stop, it is a loss if a volume's only replica has just got a new one.
     """
+    has_own = problem.service.replicas == 1 or any(".Task.Slot" in mount.source for mount in problem.service.mounts)
     return any(
-        stray.witnessed
-        or (problem.service.replicas == 1 and (copy := data.copy_on(stray.use.node_id)) and copy.first >= stray.since)
+        stray.witnessed or (has_own and (copy := data.copy_on(stray.use.node_id)) and copy.first >= stray.since)
         for data in problem.stores
         for stray in data.strays
         if (data.sharing == "local" or data.kind == "volume") and stray in problem.strays

@@ -214,6 +214,8 @@ class ProcedureRun(Generic[S]):
     parent: ProcedureRun[Any] | None = None
     interfered: asyncio.Event = field(default_factory=asyncio.Event)
     """Set once someone else has started a held service. ``failures`` then says what happened."""
+    superseded: dict[str, Spec] = field(default_factory=dict)
+    """By service ID, the held spec that someone else's update has replaced."""
     _holds: dict[str, Spec] = field(default_factory=dict)
     """The specs whose placement must last, by service ID."""
     _service_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
@@ -406,6 +408,7 @@ class ProcedureRun(Generic[S]):
     async def _reimpose(self, ours: Spec, current: Spec) -> None:
         started = [task for task in await self._tasks(current["ID"]) if task.is_active]  # a stop deletes them
         await self._write_service(current, reimposed(ours, current["Spec"], self.cluster.snapshot.nodes.values()))
+        self.superseded.setdefault(current["ID"], ours)
         with contextlib.suppress(BackendError):
             started += [task for task in await self._tasks(current["ID"]) if not task.is_over]
         if surplus := sum(crowded_nodes(ours, started).values()):

@@ -129,6 +129,12 @@ async def _start(run: ProcedureRun[Any], users: DataUsers) -> None:
     """
     problems, unhealthy = await launch(run, users)
     for user in users.services:
+        if user.id in unhealthy and await _roll_back(run, user):
+            del unhealthy[user.id]
+            not_started, still_unhealthy = await launch(run, DataUsers((user,)))
+            problems |= not_started
+            unhealthy |= still_unhealthy
+    for user in users.services:
         if user.id in unhealthy and await _is_stalled(run, user):
             problems[user.id] = unhealthy.pop(user.id)
         if user.id not in problems:
@@ -136,6 +142,18 @@ async def _start(run: ProcedureRun[Any], users: DataUsers) -> None:
     run.failures += unhealthy.values()
     if problems:
         raise BackendError(" ".join(problems.values()))
+
+
+async def _roll_back(run: ProcedureRun[Any], user: ServiceUser) -> bool:
+    """Stops a failing service on the spec that a deploy has replaced meanwhile, if Swarm would have rolled back."""
+    earlier, spec = run.superseded.pop(user.id, None), (await run.service(user.id)).get("Spec")
+    if earlier is None or nested(spec, "UpdateConfig", "FailureAction") != "rollback":
+        return False
+    if nested(earlier, "TaskTemplate", "ContainerSpec") == nested(spec, "TaskTemplate", "ContainerSpec"):
+        return False
+    await hold(run, user, lambda _: released(earlier))
+    run.failures.append(f"That update of {user.name} failed, and was rolled back, as its failure_action asks.")
+    return True
 
 
 async def _is_stalled(run: ProcedureRun[Any], user: ServiceUser) -> bool:

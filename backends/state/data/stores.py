@@ -14,6 +14,7 @@ from backends.state.data.marks import marked_at, marked_nodes
 from backends.state.data.mounts import named_mounts, store_name
 from backends.state.data.uses import SERVICES, VOLUMES, DataUse, uses_of
 from backends.state.relations import relations
+from backends.state.slots import has_finished
 from backends.util.versions import is_older
 
 Sharing = Literal["local", "shared", "unknown"]
@@ -143,6 +144,7 @@ def store(snapshot: Snapshot, name: str, planned: Service | None = None) -> Data
     services |= {planned.name: planned} if planned else {}
     mounts = [(service, mount) for service in services.values() for mount in _mounts_of(service, name, snapshot)]
     users = tuple({service.name: service for service, _ in mounts}.values())
+    uses = _telling_uses(uses, [service for service, mount in mounts if not mount.read_only], snapshot)
     copies = tuple(_copies(snapshot, name, uses, users))
     labels = {label for service, mount in mounts for label in mount_labels(service, mount, name)}
     settings = volumes = [_as_mount(copy.volume) for copy in copies if copy.volume]
@@ -165,6 +167,15 @@ def store(snapshot: Snapshot, name: str, planned: Service | None = None) -> Data
         has_history=_has_history(snapshot, users, copies),
         strays=() if disposable or sharing == "shared" else tuple(_strays(snapshot, users, copies, uses)),
     )
+
+
+def _telling_uses(uses: list[DataUse], writers: Sequence[Service], snapshot: Snapshot) -> list[DataUse]:
+    """Once a stop has erased a server's history, the past runs of a migration must not pass for it."""
+    erased = (each for each in writers if each.is_stopped or not relations(snapshot).tasks_of(each.id))
+    if all(service.is_job for service in erased):
+        return uses
+    one_shots = {service.id for service in writers if service.is_job or has_finished(service, snapshot)}
+    return [use for use in uses if use.running or use.service_id not in one_shots]
 
 
 def stores_of(service: Service, snapshot: Snapshot) -> list[tuple[MountSpec, DataStore]]:

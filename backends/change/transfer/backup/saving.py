@@ -240,7 +240,7 @@ async def back(run: ProcedureRun[BackupState]) -> str:
     await start_in_order(run, users := run.state.users, run.state.depends_on)
     removed = {user.name for user in users.services if not await run.service(user.id)}
     names = [name for name in users.names if name not in removed]
-    return f"No longer stopped: {listing(names)}." if names else "Nothing stays stopped."
+    return f"Started again: {listing(names)}." if names else "Nothing stays stopped."
 
 
 def remaining(state: BackupState, undo: bool) -> Remaining:

@@ -38,7 +38,7 @@ async def until_on(swarm, node):
 async def test_a_prune_leaves_the_volume_until_the_node_is_active(swarm, activate):
     engine = await home(swarm)
     await engine.call("POST", "/volumes/create", body={"Name": "tables"})
-    assert "tables" in dict((await swarm.plan(DRAIN)).plan.facts)["prune"]
+    assert "tables" in dict((await swarm.plan(DRAIN)).plan.facts)["guards"]
     assert (await swarm.run(DRAIN)).ok
 
     await prune(engine)
@@ -121,3 +121,23 @@ async def test_a_deploy_during_the_drain_keeps_the_command_from_running(swarm):
 
     assert "another change interfered" in result.message
     assert not any("running the command" in text for text in swarm.messages)
+
+
+async def test_a_replica_that_a_deploy_starts_beside_another_waits_again(swarm):
+    await swarm.docker("service update -d --replicas 2 db")
+    async with asyncio.timeout(60):
+        while await swarm.nodes("db") != {HOME: 1, OTHER: 1}:
+            await asyncio.sleep(0.01)
+    file = await swarm.spec("db")
+
+    async def interfere():
+        await deploy(swarm, file)
+        async with asyncio.timeout(60):
+            while not any("Someone updated db" in text for text in swarm.messages):
+                await asyncio.sleep(0.01)
+
+    with after(interfere, (rolling._Maintenance, "_command")):
+        result = await swarm.run(MAINTAIN)
+
+    assert f"sent a waiting replica to {OTHER}, beside another" in result.message
+    assert await swarm.nodes("db") == {HOME: 1, OTHER: 1}

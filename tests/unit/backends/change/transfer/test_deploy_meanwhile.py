@@ -8,6 +8,7 @@ import copy
 import pytest
 
 from backends.change.run.procedure import ProcedureRun
+from backends.demo.swarm.orchestrator import Orchestrator
 from backends.nodes.volumes.data import NodeData
 from tests.unit.backends.change.transfer import test_move
 from tests.unit.backends.change.transfer.test_backup import run
@@ -188,3 +189,23 @@ async def test_the_replica_count_of_the_deploy_is_kept(swarm, tmp_path, count):
     assert ("too early" in result.message) == bool(count)
     assert swarm.nodes("db") == [SOURCE] * count
     assert spec_of(swarm)["Labels"] == file["Labels"]
+
+
+async def test_a_failing_deploy_is_rolled_back_as_swarm_would_have(swarm, tmp_path, monkeypatch):
+    def start(self, task, container, run=Orchestrator._run):
+        if task["Spec"]["ContainerSpec"].get("Env") == ["RELEASE=2"]:
+            self._fail_at_start(task, container, 1, "it failed")
+        else:
+            run(self, task, container)
+
+    monkeypatch.setattr(Orchestrator, "_run", start)
+    before, file = spec_of(swarm), spec_of(swarm)
+    file["TaskTemplate"]["ContainerSpec"]["Env"] = ["RELEASE=2"]
+    file["UpdateConfig"]["FailureAction"] = "rollback"
+
+    with after(once(lambda: deploy(swarm, file)), (ProcedureRun, "_send")):
+        result = await swarm.move(f"dnet-tui backup db {tmp_path}/db.tar")
+
+    assert "was rolled back" in result.message
+    assert spec_of(swarm)["TaskTemplate"] == before["TaskTemplate"]
+    await swarm.assert_on(SOURCE)

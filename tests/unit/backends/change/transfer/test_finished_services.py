@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import pytest
+from msgspec import structs
 
 from backends.demo import container_ops
+from backends.model import MountSpec, Node, Service, Snapshot, Task, Volume
+from backends.state.data.stores import store
 from tests.unit.backends.change.transfer import test_move
 from tests.unit.backends.change.transfer.test_backup import refusal, run
 from tests.unit.backends.change.transfer.test_move import SOURCE, TARGET
@@ -60,3 +63,32 @@ async def test_a_restore_recreates_it_without_running_it(swarm, finished, tmp_pa
 
     assert swarm.spec("seed")["Mode"] == {"Replicated": {"Replicas": 0}}
     assert seed_tasks(swarm) == {}
+
+
+async def test_a_pin_leaves_it_alone(swarm, finished):
+    await swarm.docker(f"service update -d --constraint-rm node.hostname=={SOURCE} db")
+    swarm.server.world.find("service", "seed")["Spec"]["TaskTemplate"]["Placement"]["Constraints"] = []
+
+    prepared = await swarm.prepare("dnet-tui stop --pin-data post")
+
+    assert [pin.service for pin in prepared.compiled.pins] == ["db"]
+
+
+def test_its_last_run_does_not_tell_where_a_stopped_server_has_its_data():
+    mounts = (MountSpec(source="rows", target="/db"),)
+    db = Service(id="db", name="db", replicas=0, mounts=mounts)
+    seed = Service(id="seed", name="seed", replicas=1, mounts=mounts, command=("up",))
+    seed = structs.replace(seed, restart=structs.replace(seed.restart, condition="none"))
+    ended = {"state": "complete", "desired_state": "shutdown", "container_id": "c", "created": 1.0, "since": 900.0}
+    task = Task(id="t", service_id="seed", slot=1, node_id="b", mounts=mounts, **ended)
+    volumes = [Volume(name="rows", node_id=node, created=1.0) for node in "ab"]
+    snapshot = Snapshot(
+        nodes={id: Node(id=id, hostname=id) for id in "ab"},
+        services={"db": db, "seed": seed},
+        tasks={"t": task},
+        volumes={volume.id: volume for volume in volumes},
+    )
+
+    data = store(snapshot, "rows")
+
+    assert (data.current, data.has_history) == (("a", "b"), False)

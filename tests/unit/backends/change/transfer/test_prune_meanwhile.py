@@ -57,7 +57,7 @@ async def test_a_backup_keeps_every_volume_of_a_stopped_service(swarm, tmp_path)
     await add_queue(swarm)
     line = f"backup mail {tmp_path}/mail.tar"
     facts = dict((await swarm.prepare(f"dnet-tui {line}")).plan.facts)
-    assert "mail and spool" in facts["prune"]
+    assert "mail and spool" in facts["guards"]
     assert "logs and task history of post_queue" in facts["logs"]
 
     with after(lambda: prune_workers(swarm), (NodeData, "_start"), *STEPS):
@@ -107,7 +107,7 @@ async def test_the_guards_outlast_a_kill_until_the_recovery(swarm):
 @pytest.mark.parametrize("end", ["dnet-tui start post", "docker stack rm post", "docker volume rm mail spool"])
 async def test_a_stopped_stack_keeps_its_volumes_until_it_is_started_or_removed(swarm, end):
     await add_queue(swarm)
-    assert "until dnet-tui start" in dict((await swarm.prepare("dnet-tui stop post")).plan.facts)["prune"]
+    assert "until dnet-tui start" in dict((await swarm.prepare("dnet-tui stop post")).plan.facts)["guards"]
     await run(swarm, "stop post")
 
     await prune_workers(swarm)
