@@ -264,6 +264,15 @@ async def test_a_replacement_that_fails_undoes_the_drain(swarm):
     assert swarm.availability() == "active"
 
 
+async def test_a_failure_is_not_blamed_on_a_waiting_service_that_still_runs(swarm):
+    await swarm.create_db("-p 5432")
+    await swarm.create("web", SERVES)
+    fail_new_tasks(swarm)
+    swarm.when(lambda: swarm.availability() == "drain", kill)
+    assert not (await swarm.run(DRAIN)).ok
+    assert swarm.nodes("web") == [HOME]
+
+
 async def test_a_drain_does_not_end_while_a_task_still_runs_on_the_node(swarm):
     await swarm.create("agent", "--mode global")
     swarm.keep_running("agent")
@@ -368,6 +377,14 @@ async def test_an_app_that_gave_up_is_restarted_only_if_that_is_safe_and_our_doi
 async def test_replicas_that_belong_where_they_are_are_not_rebalanced(swarm, flags):
     await spread(swarm, "web", flags, HOME, HOME)
     assert not (await swarm.plan("rebalance")).changes
+
+
+async def test_a_rebalancing_adds_no_further_replica_while_one_has_no_node(swarm):
+    await spread(swarm, "web", "", HOME, HOME, HOME, HOME)
+    swarm.when("adding replicas", lambda: [swarm.set_node(name, Availability="pause") for name in (HOME, OTHER)])
+    swarm.when("adding replicas", swarm.lose_patience)
+    swarm.when(lambda: swarm.replicas("web") == 6, kill)
+    assert not (await swarm.run("rebalance")).ok
 
 
 async def test_a_rebalancing_keeps_to_its_plan(swarm):

@@ -16,7 +16,7 @@ from backends.model import Node
 from backends.model.relay import GUARD_LABEL
 from backends.nodes.volumes.data import NodeData
 from tests.unit.backends.change import small_swarm
-from tests.unit.backends.change.small_swarm import HOME, MANAGER, NEW, OLD, OTHER, cancel
+from tests.unit.backends.change.small_swarm import HOME, MANAGER, NEW, OLD, OTHER, TABLES, cancel, kill
 
 swarm = small_swarm.swarm
 MOVE, PATCH = f"move db {OTHER}", "maintain --local-data wait --run patch"
@@ -256,4 +256,49 @@ async def test_the_guard_of_a_drain_outlasts_a_new_label_of_its_node(swarm, monk
     await swarm.create_db()
     await swarm.do(f"drain {HOME}")
     await swarm.do(f"docker node update --label-add rack=2 {HOME}")
+    assert guarded(swarm) == [(HOME, "tables")]
+
+
+async def test_a_service_that_fails_after_its_activation_keeps_its_guard(swarm):
+    await swarm.create_db()
+    await swarm.do(f"drain {HOME}")
+    swarm.world.failing.append(("nginx", 1, "broken"))
+    assert not (await swarm.run(f"activate {HOME}")).ok
+    assert guarded(swarm) == [(HOME, "tables")]
+
+
+async def test_an_activation_holds_the_waiting_service_until_it_runs(swarm):
+    await swarm.create_db()
+    await swarm.do(f"drain {HOME}")
+    swarm.when(lambda: swarm.availability() == "active", lambda: deploy(swarm))
+    result = await swarm.run(f"activate {HOME}")
+    assert "Someone updated db" in " ".join((result.text, *result.outcome.warnings))
+
+
+async def test_an_undo_keeps_the_present_data_guarded_until_its_service_runs(swarm):
+    # GIVEN a restore that has created one of two volumes
+    swarm.write(OLD, name="log")
+    await swarm.create_db("--mount src=log,dst=/log")
+    await swarm.do(f"backup --live db {swarm.folder}/db.tar")
+    del swarm.world.hosts[HOME].volumes["log"], swarm.world.hosts[HOME].data["log"]
+    await swarm.kill(f"restore {swarm.folder}/db.tar", lambda: swarm.replicas() == 0)
+    swarm.when("starting db", kill)
+    assert await swarm.recover(undo=True) is None
+    assert (HOME, "tables") in guarded(swarm)
+
+
+async def test_no_guard_is_left_on_a_node_that_the_plan_did_not_know(swarm):
+    await swarm.create_db()
+    prepared = await swarm.plan(f"backup db {swarm.folder}/db.tar")
+    swarm.write({}, OTHER)
+    swarm.scale("db", 2)
+    assert not (await swarm.run(prepared)).ok
+    assert guarded(swarm) == []
+
+
+async def test_the_removal_of_a_held_service_leaves_the_guard_of_a_drain(swarm):
+    await swarm.create_db()
+    await swarm.do(f"drain {HOME}")
+    await swarm.create("idle", f"{TABLES} --replicas 0 --label dnet-tui.stopped=1 --label dnet-tui.held=Backup")
+    await swarm.run("docker service rm idle")
     assert guarded(swarm) == [(HOME, "tables")]

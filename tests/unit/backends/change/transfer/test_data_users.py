@@ -72,10 +72,13 @@ async def test_a_running_job_is_not_cut_off_from_the_data(swarm, restore, monkey
     assert "is using the data" in await swarm.refusal(restore)
 
 
-async def test_a_failed_job_is_not_written_to_which_would_run_it_again(swarm, restore):
-    await swarm.create("report", f"{TABLES} --mode replicated-job --restart-condition none")
-    swarm.crash("report")
-    swarm.world.failing.clear()
+@pytest.mark.parametrize(("flags", "state"), [("--mode replicated-job", "ready"), ("", "complete")])
+async def test_a_job_or_a_finished_service_is_not_written_to(swarm, restore, flags, state, monkeypatch):
+    monkeypatch.setattr(swarm.server.scene.orchestrator, "_complete", lambda *_: None)
+    await swarm.create("report", f"{TABLES} {flags} --restart-condition on-failure")
+    container_ops.stop(swarm.world, *swarm.world.container_of(task := swarm.tasks("report")[0]))
+    task["DesiredState"] = "shutdown" if state == "complete" else "running"
+    set_state(swarm.world, task, state, exit_code=0)
     before = copy.deepcopy(swarm.world.find("service", "report"))
     await swarm.kill(restore, lambda: swarm.saved.get("committed"))
     assert (await swarm.recover(undo=False)).ok
@@ -159,7 +162,7 @@ async def test_a_stopped_service_that_someone_starts_after_a_kill_starts_on_its_
 async def test_a_service_that_is_not_as_planned_is_not_stopped(swarm, restore, change):
     prepared = await swarm.plan(restore)
     if change == "spec":
-        swarm.scale("db", 2)
+        swarm.edit("db", lambda spec: spec["Labels"].update(release="2"))
     else:
         swarm.set_node(HOME, Availability="drain")
         swarm.settle()

@@ -13,6 +13,7 @@ from backends.change.transfer.archive.files import writing
 from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
 from backends.demo.make.network import add_network
 from backends.demo.make.storage import add_config
+from backends.demo.make.task import set_state
 from backends.nodes.volumes.data import NodeData
 from backends.util.errors import BackendError
 from tests.unit.backends.change import small_swarm
@@ -87,6 +88,14 @@ async def test_a_service_that_had_finished_is_restored_stopped_unless_it_runs_no
     assert creations(await swarm.plan(line))["/services/create"]["Mode"] == {"Replicated": {"Replicas": 0}}
     await swarm.create_db()
     assert [target.after["Mode"] for target in (await swarm.plan(line)).compiled.targets] == [ONE]
+
+
+async def test_a_service_that_has_finished_since_its_backup_is_not_run_again(swarm):
+    await swarm.create_db("--restart-condition on-failure")
+    (task,) = swarm.tasks()
+    task["DesiredState"] = "shutdown"
+    set_state(swarm.world, task, "complete", exit_code=0)
+    assert not (await swarm.plan(await restore_of(swarm, services=service()))).compiled.targets
 
 
 async def test_another_service_of_the_same_name_is_not_overwritten(swarm):
