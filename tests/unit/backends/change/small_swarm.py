@@ -185,6 +185,13 @@ class SmallSwarm:
         self.server.scene.orchestrator.remove(self.world.find("service", name))
         self.settle()
 
+    def finish(self, name, code=0):
+        """Lets the programs of a service exit."""
+        for task in self.tasks(name):
+            host, container = self.world.container_of(task)
+            container_ops.die(self.world, host, container, code)
+            self.server.scene.orchestrator.on_container_exit(container)
+
     def container(self, name, source="tables", *, node=HOME, writes=True, **options):
         """Starts a standalone container."""
         kind = {"Type": "bind"} if source.startswith("/") else {"Type": "volume", "Name": source}
@@ -246,10 +253,7 @@ class SmallSwarm:
     def crash(self, name):
         """Ends the service's tasks. From now on every new task fails too."""
         self.world.failing.append(("nginx", 1, "broken"))
-        for task in self.tasks(name):
-            host, container = self.world.container_of(task)
-            container_ops.die(self.world, host, container, 1)
-            self.server.scene.orchestrator.on_container_exit(container)
+        self.finish(name, 1)
 
     def lose_lock(self, name):
         """Removes a lock, at a time when its renewal is due."""

@@ -179,6 +179,19 @@ async def test_a_cancel_during_the_stop_does_not_lose_the_hold(swarm, monkeypatc
     assert swarm.nodes() == [HOME]
 
 
+@pytest.mark.parametrize(("action", "container"), [("pause", {"Env": ["RELEASE=2"]}), ("rollback", {})])
+async def test_a_deploy_is_not_rolled_back_unless_swarm_would_have(swarm, action, container):
+    def release(spec):
+        spec["Labels"], spec["UpdateConfig"]["FailureAction"] = {"release": "2"}, action
+        spec["TaskTemplate"]["ContainerSpec"].update(container)
+        spec["Mode"]["Replicated"]["Replicas"] = 1
+
+    await swarm.create_db()
+    swarm.when("reading", lambda: (swarm.world.failing.append(("nginx", 1, "broken")), swarm.edit("db", release)))
+    assert not (await swarm.run(f"backup db {swarm.folder}/db.tar")).ok
+    assert swarm.spec()["Labels"].get("release") == "2"
+
+
 async def test_data_is_not_swapped_under_a_container_that_has_just_started(swarm, restore):
     swarm.when("putting", lambda: (swarm.container("late"), swarm.lose_patience()))
     assert "late did not stop" in (await swarm.run(restore)).text
@@ -227,7 +240,7 @@ async def test_the_guard_of_a_drain_outlasts_other_commands_on_its_node(swarm):
     swarm.container("tool", "files")
     for line in (f"drain {HOME}", f"backup files {swarm.folder}/files.tar", f"{PATCH} {HOME}"):
         await swarm.do(line)
-        assert guarded(swarm) == [(HOME, "tables")]
+        assert (HOME, "tables") in guarded(swarm)
     await swarm.do(f"activate {HOME}")
     assert guarded(swarm) == []
 

@@ -75,10 +75,13 @@ async def test_a_running_job_is_not_cut_off_from_the_data(swarm, restore, monkey
 @pytest.mark.parametrize(("flags", "state"), [("--mode replicated-job", "ready"), ("", "complete")])
 async def test_a_job_or_a_finished_service_is_not_written_to(swarm, restore, flags, state, monkeypatch):
     monkeypatch.setattr(swarm.server.scene.orchestrator, "_complete", lambda *_: None)
-    await swarm.create("report", f"{TABLES} {flags} --restart-condition on-failure")
-    container_ops.stop(swarm.world, *swarm.world.container_of(task := swarm.tasks("report")[0]))
-    task["DesiredState"] = "shutdown" if state == "complete" else "running"
-    set_state(swarm.world, task, state, exit_code=0)
+    await swarm.create("report", f"{TABLES} {flags} --restart-condition on-failure --entrypoint up")
+    swarm.finish("report")
+    (task,) = swarm.tasks("report")
+    if state != "complete":
+        task["DesiredState"] = "running"
+        set_state(swarm.world, task, state)
+    await swarm.until_tasks_are_seen()
     before = copy.deepcopy(swarm.world.find("service", "report"))
     await swarm.kill(restore, lambda: swarm.saved.get("committed"))
     assert (await swarm.recover(undo=False)).ok

@@ -13,7 +13,6 @@ from backends.change.transfer.archive.files import writing
 from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
 from backends.demo.make.network import add_network
 from backends.demo.make.storage import add_config
-from backends.demo.make.task import set_state
 from backends.nodes.volumes.data import NodeData
 from backends.util.errors import BackendError
 from tests.unit.backends.change import small_swarm
@@ -91,10 +90,9 @@ async def test_a_service_that_had_finished_is_restored_stopped_unless_it_runs_no
 
 
 async def test_a_service_that_has_finished_since_its_backup_is_not_run_again(swarm):
-    await swarm.create_db("--restart-condition on-failure")
-    (task,) = swarm.tasks()
-    task["DesiredState"] = "shutdown"
-    set_state(swarm.world, task, "complete", exit_code=0)
+    await swarm.create_db("--restart-condition on-failure --entrypoint up")
+    swarm.finish("db")
+    await swarm.until_tasks_are_seen()
     assert not (await swarm.plan(await restore_of(swarm, services=service()))).compiled.targets
 
 
