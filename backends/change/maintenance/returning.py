@@ -92,7 +92,7 @@ async def hold_waiting(run: ProcedureRun[Any], node_id: str) -> None:
         snapshot = await read_swarm(run.cluster)
         for service in waiting_for(node_in(snapshot, node_id), snapshot):
             if local_data(service, snapshot):
-                await run.keep_placement(service.id)
+                await run.holds.keep_placement(service.id)
 
 
 def has_leftovers(node: Node, snapshot: Snapshot) -> bool:
@@ -122,7 +122,7 @@ async def bring_back(
         ]
         for service in waiting:
             if local_data(service, snapshot):
-                await run.keep_placement(service.id)
+                await run.holds.keep_placement(service.id)
         async for _ in as_they_stop(run, waiting, node_id, is_drained=node.availability == "drain"):
             pass
         if waiting or once_active or availability == "active":
@@ -143,7 +143,7 @@ async def bring_back(
     halfway = {id for id in run.state.written if CONFINED_LABEL not in getattr(snapshot.services.get(id), "labels", ())}
     for id in released | halfway:
         await rewrite(run, id, CONFINED_LABEL, own_spec)
-    run.let_go()
+    run.holds.let_go()
     if node is not None and availability != "drain":
         after = await read_swarm(run.cluster)
         _report_strays(run, node_id, after)

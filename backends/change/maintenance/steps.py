@@ -245,7 +245,7 @@ async def empty(
                     await run.update_service(plan.service.id, confine, always=True)
             waiting = {plan.service.id: plan.homes for plan in plans if plan.waits_with_data}
             for id in waiting:
-                await run.keep_placement(id)
+                await run.holds.keep_placement(id)
             run.state = replace(run.state, staying_down=tuple(plan.service.id for plan in plans if plan.stays_down))
             extras = {plan.service.id: plan.extra for plan in plans if plan.extra}
             await _await_surge(run, extras, snapshot)

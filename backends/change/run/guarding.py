@@ -103,7 +103,7 @@ async def hand_over(cluster: Cluster, owner: str, node_ids: Iterable[str], writt
             heirs = await _heirs(cluster, node_id)
             for id, own, volume in await guard.guards(engine):
                 if own == owner:
-                    for heir in (heir for heir, volumes in heirs.items() if heir == DRAIN or volume in volumes):
+                    for heir in (heir for heir, volumes in heirs.items() if volume in volumes):
                         await guard.place(engine, volume, heir)
                 if own == owner or (own in written and own not in heirs):
                     await guard.remove(engine, id, volume)
@@ -112,18 +112,18 @@ async def hand_over(cluster: Cluster, owner: str, node_ids: Iterable[str], writt
     return failed
 
 
-async def _heirs(cluster: Cluster, node_id: str) -> dict[str, Collection[str]]:
-    """Returns the owners of lasting guards on a node, with their volumes. ``DRAIN`` takes all."""
+async def _heirs(cluster: Cluster, node_id: str) -> dict[str, set[str]]:
+    """Returns the owners of lasting guards on a node, with their volumes."""
     if not cluster.snapshot.is_manager:
         return {}
     nodes, services = await asyncio.gather(cluster.engine.list(Kind.NODE), cluster.engine.list(Kind.SERVICE))
     node = next((each for each in nodes if isinstance(each, Node) and each.id == node_id), None)
     if node is None:
         return {}
-    stopped = (each for each in services if isinstance(each, Service) and each.is_stopped and _may_run_on(each, node))
-    heirs: dict[str, Collection[str]] = {service.id: dict(named_mounts(service)) for service in stopped}
+    users = [each for each in services if isinstance(each, Service) and _may_run_on(each, node)]
+    heirs = {service.id: {*dict(named_mounts(service))} for service in users if service.is_stopped}
     if node.availability == "drain":
-        heirs[DRAIN] = ()
+        heirs[DRAIN] = {name for service in users for name, _ in named_mounts(service)}
     return heirs
 
 

@@ -87,7 +87,7 @@ def harm(ours: Spec, theirs: Spec, tasks: Collection[Task], snapshot: Snapshot) 
         if not stores:
             return f"{cause}, and Swarm sent it to {strays} too early. Its placement was set back."
         return (
-            f"{cause}, and Swarm sent it to {strays}, away from its data on {home}. Its placement was set back. "
+            f"{cause}, and Swarm sent it to {strays} instead of {home}. Its placement was set back. "
             f"Anything that it wrote until then is only in {stores} on {strays}."
         )
     if crowded := listing(sorted(map(snapshot.node_name, crowded_nodes(ours, tasks)))):

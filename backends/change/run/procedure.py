@@ -10,7 +10,6 @@ import asyncio
 import contextlib
 from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Awaitable, Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
-from functools import partial
 from typing import Any, Generic, TypeVar
 
 import msgspec
@@ -24,37 +23,30 @@ from backends.change.predict.inspector import Inspector
 from backends.change.request import Request
 from backends.change.run import guarding
 from backends.change.run.bound import Prepared
-from backends.change.run.interference import crowded_nodes, harm, is_overridden, is_restricted, reimposed
+from backends.change.run.holds import Holds, Overtaken, ResponseLost
 from backends.change.run.journal import ChangeStatus, Journal, JournalEntry
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.progress import TransferProgress
 from backends.change.run.report import ChangeResult
 from backends.change.run.send import send, with_outcome
+from backends.change.run.shutdown import uninterrupted
 from backends.change.run.unfinished import ChangeRecord, Operation, abandoned, folder_of
 from backends.change.run.watch import Goal, progress_text, watch_all
 from backends.change.service.convergence import Convergence, ConvergenceState, Watch
 from backends.change.stack.lock import StackLock
-from backends.change.stack.surging import surged, unsurged
 from backends.change.steps import ApiCall, Compiled, Recorder, inspect
 from backends.change.verb import R, Verb
-from backends.model import KnownCause, Task
+from backends.model import KnownCause
 from backends.model.api import Engine
-from backends.model.spec import Spec, ensure_dict, replicas
+from backends.model.spec import Spec
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.unprompted import unprompted_engine
 from backends.state.feed.clock import Clock
-from backends.state.fresh_tasks import fetch_tasks
 from backends.util.errors import BackendError, Unreachable
 from backends.util.wording import duration, listing
 
 #: Seconds between two reports of a transfer's progress.
 _REPORT_INTERVAL = 0.25
-#: Seconds between two looks at the services that a procedure holds.
-_WATCH_INTERVAL = 0.3
-#: Seconds for Swarm to act on a lower replica count.
-_SCALE_TIMEOUT = 20.0
-#: How often a write is tried while someone else's writes get ahead of it.
-_ATTEMPTS = 3
 INTERFERED = "another change interfered."
 
 
@@ -81,7 +73,6 @@ class ProcedureState:
 
 
 S = TypeVar("S", bound=ProcedureState)
-_T = TypeVar("_T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,14 +108,6 @@ class ProcedureVerb(Verb[R], Generic[R, S]):
 
 class Halted(BackendError):
     """Ends a procedure without undoing it. Its record is kept."""
-
-
-class _Overtaken(BackendError):
-    """Someone else changed an object between its read and its write."""
-
-
-class _ResponseLost(BackendError):
-    """A write got no response, and may still be applied."""
 
 
 class NodesNeeded(Unreachable):
@@ -169,20 +152,6 @@ async def reach(cluster: Cluster, node_ids: Iterable[str], spare_image: str = ""
     return {id: each for id, each in by_node.items() if not isinstance(each, BaseException)}
 
 
-async def uninterrupted(work: Awaitable[_T], on_cancel: Callable[[], object] = lambda: None) -> _T:
-    """Awaits ``work``, and delays a cancellation until it has ended."""
-    task, cancelled = asyncio.ensure_future(work), False
-    while not task.done():
-        try:
-            await asyncio.wait([task])
-        except asyncio.CancelledError:
-            cancelled = True
-            on_cancel()
-    if cancelled:
-        raise asyncio.CancelledError from task.exception()
-    return task.result()
-
-
 def blocking_records(journal: Journal, cluster: Cluster, locks: Iterable[str]) -> list[ChangeRecord]:
     """Returns the interrupted procedures that held one of ``locks``."""
     wanted, (records, _) = set(locks), abandoned(folder_of(journal))
@@ -202,7 +171,7 @@ class ProcedureRun(Generic[S]):
     progress: Callable[[str], None]
     on_waiting: Callable[[Outcome, tuple[Goal, ...]], None]
     observed: dict[str, str] = field(default_factory=dict)
-    """Digests of objects by ID, with which steps detect other people's changes."""
+    """Digests of objects, or the times of nodes, by ID, with which steps detect other people's changes."""
     failures: list[str] = field(default_factory=list)
     """Sentences on services that stay unhealthy. They fail the procedure, but leave nothing to recover."""
     causes: dict[str, KnownCause] = field(default_factory=dict)
@@ -214,11 +183,6 @@ class ProcedureRun(Generic[S]):
     parent: ProcedureRun[Any] | None = None
     interfered: asyncio.Event = field(default_factory=asyncio.Event)
     """Set once someone else has started a held service. ``failures`` then says what happened."""
-    superseded: dict[str, Spec] = field(default_factory=dict)
-    """By service ID, the held spec that someone else's update has replaced."""
-    _holds: dict[str, Spec] = field(default_factory=dict)
-    """The specs whose placement must last, by service ID."""
-    _service_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
     _warnings: list[str] = field(default_factory=list)
     _updated: set[str] = field(default_factory=set)
     _locks: list[StackLock] = field(default_factory=list)
@@ -229,6 +193,8 @@ class ProcedureRun(Generic[S]):
         self.request: Request = self.compiled.request
         self.state: S = self.compiled.procedure
         self._was_saved = self.parent is not None and bool(self.parent.state.part)
+        own = Holds(self.cluster, self.clock, self.send_recorded, self._on_override)
+        self.holds: Holds = own if self.parent is None else self.parent.holds
 
     @property
     def id(self) -> str:
@@ -274,8 +240,7 @@ class ProcedureRun(Generic[S]):
         self._warnings += await guarding.place(self.cluster, self.id, planned, like)
 
     async def _release_guards(self) -> None:
-        written = [key.removeprefix("service/") for key in self._updated]
-        for node_id in await guarding.hand_over(self.cluster, self.id, {*self.state.guarded}, written):
+        for node_id in await guarding.hand_over(self.cluster, self.id, {*self.state.guarded}, self.holds.written):
             self.warn(guarding.leftover_warning(self.id, self.cluster.snapshot.node_name(node_id)))
 
     async def confirm_locks(self) -> None:
@@ -343,105 +308,25 @@ class ProcedureRun(Generic[S]):
 
         outcome = await uninterrupted(to_the_end())
         if outcome.state is not OutcomeState.DONE:
-            errors = {OutcomeState.CONFLICT: _Overtaken, OutcomeState.UNKNOWN: _ResponseLost}
+            errors = {OutcomeState.CONFLICT: Overtaken, OutcomeState.UNKNOWN: ResponseLost}
             raise errors.get(outcome.state, BackendError)(outcome.message)
         return outcome
 
     async def service(self, id: str) -> Spec:
         """Inspects a service, after restoring its hold if someone has overridden that. Empty if it has been removed."""
-        async with self._service_lock:
-            return await _retried(partial(self._read_held, id))
+        return await self.holds.read(id)
 
     async def update_service(self, id: str, change: Callable[[Spec], Spec], *, always: bool = False) -> None:
-        """Applies ``change`` to the current spec. Skips a removed service and, unless ``always``, an equal spec.
+        """Applies ``change`` to the current spec. Skips a removed service and, unless ``always``, an equal spec."""
+        await self.holds.update(id, change, always=always)
 
-        A spec that stops or confines the service is held until another one is written.
-        """
-
-        async def attempt() -> None:
-            current = await self._read_held(id)
-            if current and ((after := change(current["Spec"])) != current["Spec"] or always):
-                await self._write_service(current, after)
-            elif current and is_restricted(current["Spec"]):  # an interrupted run has written it
-                self._holds[id] = current["Spec"]
-
-        async with self._service_lock:
-            await _retried(attempt)
-
-    async def keep_placement(self, id: str) -> None:
-        """Holds a service's present spec, until ``let_go``."""
-        if current := await self.service(id):
-            self._holds[id] = current["Spec"]
-
-    def let_go(self) -> None:
-        self._holds.clear()
-
-    async def _write_service(self, current: Spec, spec: Spec) -> None:
-        id, recorder = current["ID"], Recorder(self.cluster.engine)
-        spec = {**spec, "TaskTemplate": {**spec["TaskTemplate"]}}
-        ensure_dict(spec["TaskTemplate"], "Placement")  # see service/missing_placement.py
-        recorder.update("service", current, spec, spec["Name"])
-        self._updated.add(f"service/{id}")
-
-        async def write() -> None:
-            earlier = self._holds.pop(id, None)
-            try:
-                await self.send_recorded(recorder)
-            except BackendError as error:
-                if earlier and not isinstance(error, _ResponseLost):  # otherwise it is unknown which spec is ours
-                    self._holds[id] = earlier
-                raise
-            is_kept = earlier is not None and not is_restricted(earlier)  # by keep_placement
-            if is_restricted(spec) or is_kept:
-                self._holds[id] = spec
-
-        await uninterrupted(write())
-
-    async def _read_held(self, id: str) -> Spec:
-        current = await inspect(self.cluster.engine, "services", id) or {}
-        ours = self._holds.get(id)
-        if not (current and ours and is_overridden(ours, current["Spec"], self.cluster.snapshot.nodes.values())):
-            return current
-        await uninterrupted(self._reimpose(ours, current))
-        return await inspect(self.cluster.engine, "services", id) or {}
-
-    async def _reimpose(self, ours: Spec, current: Spec) -> None:
-        started = [task for task in await self._tasks(current["ID"]) if task.is_active]  # a stop deletes them
-        await self._write_service(current, reimposed(ours, current["Spec"], self.cluster.snapshot.nodes.values()))
-        self.superseded.setdefault(current["ID"], ours)
-        with contextlib.suppress(BackendError):
-            started += [task for task in await self._tasks(current["ID"]) if not task.is_over]
-        if surplus := sum(crowded_nodes(ours, started).values()):
-            await self._withdraw(current["ID"], surplus)
-        text = harm(ours, current["Spec"], started, self.cluster.snapshot)
-        if not text:
-            self.warn(f"Someone updated {ours['Name']} meanwhile. Its placement was set back before that did harm.")
-        elif text not in self.failures:
-            self.progress(text)
-            self.failures.append(text)
+    def _on_override(self, name: str, harm: str) -> None:
+        if not harm:
+            self.warn(f"Someone updated {name} meanwhile. Its placement was set back.")
+        elif harm not in self.failures:
+            self.progress(harm)
+            self.failures.append(harm)
             self.interfered.set()
-
-    async def _withdraw(self, id: str, count: int) -> None:
-        """Makes replicas wait again. Swarm stops no task for a limit per node, but scales down on the fullest node."""
-        for change in (partial(surged, extra=-count), unsurged):
-            if not (current := await inspect(self.cluster.engine, "services", id)):
-                return
-            await self._write_service(current, spec := change(current["Spec"]))
-            deadline = self.clock.monotonic() + _SCALE_TIMEOUT
-            while len([task for task in await self._tasks(id) if task.is_active]) > (replicas(spec) or 0):
-                if self.clock.monotonic() > deadline:
-                    break
-                await self.clock.sleep(_WATCH_INTERVAL)
-
-    async def _tasks(self, service_id: str) -> Iterable[Task]:
-        return (await fetch_tasks(self.cluster.engine, self.cluster.snapshot, {"service": [service_id]})).values()
-
-    async def _watch_holds(self) -> None:
-        while True:
-            await asyncio.sleep(_WATCH_INTERVAL)
-            for id in tuple(self._holds):
-                with contextlib.suppress(BackendError):
-                    await self.service(id)
 
     async def update_node(self, id: str, change: Callable[[Spec], Spec]) -> None:
         """Like ``update_service``."""
@@ -509,7 +394,7 @@ class ProcedureRun(Generic[S]):
 
     async def _journaled(self, undo: bool) -> ChangeResult:
         started = self.clock.monotonic()
-        watching = asyncio.ensure_future(self._watch_holds())
+        watching = asyncio.ensure_future(self.holds.watch())
         try:
             with offering(self.cluster, self.state.spare_image, self.state.nodes):
                 status, message = await self._locked(undo)
@@ -523,7 +408,8 @@ class ProcedureRun(Generic[S]):
         state = OutcomeState.DONE if status in (ChangeStatus.DONE, ChangeStatus.FAILING) else OutcomeState(status.value)
         outcome = Outcome(self.request, state, message, warnings=tuple(dict.fromkeys(self._warnings)))
         seconds = self.clock.monotonic() - started
-        entry = replace(self._entry, objects=tuple(sorted(self._updated)))
+        updated = {*self._updated, *(f"service/{id}" for id in self.holds.written)}
+        entry = replace(self._entry, objects=tuple(sorted(updated)))
         with contextlib.suppress(OSError):
             self.journal.append(with_outcome(entry, outcome).ended(status, message, seconds))
         return ChangeResult(status, message, outcome, seconds, self.hint, causes=self.causes)
@@ -583,13 +469,6 @@ class ProcedureRun(Generic[S]):
                 self.suspended = f"It was interrupted while {self.state.phase}. To go on, run dnet-tui recover."
             raise BackendError("it was cancelled." if cancel.is_set() else INTERFERED)
         return work.result()
-
-
-async def _retried(attempt: Callable[[], Awaitable[_T]]) -> _T:
-    for _ in range(_ATTEMPTS - 1):
-        with contextlib.suppress(_Overtaken):
-            return await attempt()
-    return await attempt()
 
 
 def _sentence(error: Exception) -> str:

@@ -6,10 +6,13 @@ On SIGHUP or SIGTERM, dnet-tui can then wait for them before it exits. This modu
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import TypeVar
 
+_T = TypeVar("_T")
 #: Directory for the records of unfinished changes, next to the journal.
 FOLDER = "unfinished"
 #: Seconds after a termination signal until changes stop waiting for rollouts, and until the process exits regardless.
@@ -75,3 +78,17 @@ async def finish_changes() -> None:
         except TimeoutError:
             for change in changes:
                 change.skip_waiting.set()
+
+
+async def uninterrupted(work: Awaitable[_T], on_cancel: Callable[[], object] = lambda: None) -> _T:
+    """Awaits ``work``, and delays a cancellation until it has ended."""
+    task, cancelled = asyncio.ensure_future(work), False
+    while not task.done():
+        try:
+            await asyncio.wait([task])
+        except asyncio.CancelledError:
+            cancelled = True
+            on_cancel()
+    if cancelled:
+        raise asyncio.CancelledError from task.exception()
+    return task.result()

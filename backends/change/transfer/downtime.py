@@ -17,10 +17,10 @@ from backends.change.stack.holding import held, holder, released, with_constrain
 from backends.change.stack.stopping import is_stopped, started, stopped
 from backends.change.stack_change import DependsOn
 from backends.change.steps import ApiCall, filters, inspect, query, segment
+from backends.change.transfer.passing_writers import node_time, writers_since
 from backends.change.transfer.users import DataUsers, ServiceUser, active_containers, is_reproducible, placed
 from backends.model import STOPPED_LABEL, Container, Kind, Node, Task
 from backends.model.spec import Spec, nested, replicas
-from backends.model.wire import rfc3339
 from backends.state.data.advice import can_leave_data
 from backends.state.exits import lacked_space
 from backends.state.fresh_tasks import fetch_tasks
@@ -55,6 +55,8 @@ async def stop(run: ProcedureRun[Any], users: DataUsers) -> None:
         await run.send(call, node=each.node)
     run.observed |= await _digests(run, users)
     await wait_for_exit(run, users)
+    for node_id in {place.node for place in users.places}:
+        run.observed[node_id] = await node_time(await run.cluster.engine_at(node_id))
     for node_id, container in running:
         with contextlib.suppress(BackendError):
             if await _exit_code(run, node_id, container) == _KILLED:
@@ -104,10 +106,14 @@ async def wait_for_exit(run: ProcedureRun[Any], users: DataUsers) -> None:
 async def check_stopped(run: ProcedureRun[Any], users: DataUsers) -> None:
     """Raises ``BackendError`` if someone has started or changed a user since ``stop``, or taken a lock."""
     await run.confirm_locks()
-    names = {user.id: user.name for user in users.services} | {user.id: user.name for user in users.containers}
-    changed = [names[id] for id, value in (await _digests(run, users)).items() if value != run.observed.get(id)]
+    by_id = {user.id: user.name for user in users.services} | {user.id: user.name for user in users.containers}
+    changed = [by_id[id] for id, value in (await _digests(run, users)).items() if value != run.observed.get(id)]
     if changed := changed or [container.name for _, container in await _active(run, users)]:
         raise BackendError(f"Someone started or changed {listing(changed)} during the copy.")
+    for node_id in sorted({place.node for place in users.places}):
+        places = [place for place in users.places if place.node == node_id]
+        if names := await writers_since(await run.cluster.engine_at(node_id), run.observed[node_id], places):
+            raise BackendError(f"The container {listing(names)} may have written to the data during the copy.")
 
 
 async def start_in_order(run: ProcedureRun[Any], users: DataUsers, depends_on: DependsOn, so_far: str = "") -> None:
@@ -146,7 +152,7 @@ async def _start(run: ProcedureRun[Any], users: DataUsers) -> None:
 
 async def _roll_back(run: ProcedureRun[Any], user: ServiceUser) -> bool:
     """Stops a failing service on the spec that a deploy has replaced meanwhile, if Swarm would have rolled back."""
-    earlier, spec = run.superseded.pop(user.id, None), (await run.service(user.id)).get("Spec")
+    earlier, spec = run.holds.superseded.pop(user.id, None), (await run.service(user.id)).get("Spec")
     if earlier is None or nested(spec, "UpdateConfig", "FailureAction") != "rollback":
         return False
     if nested(earlier, "TaskTemplate", "ContainerSpec") == nested(spec, "TaskTemplate", "ContainerSpec"):
@@ -329,6 +335,5 @@ async def _exit_code(run: ProcedureRun[Any], node_id: str, container: Container)
     if details := await inspect(engine, "containers", container.id):
         return str(nested(details, "State", "ExitCode"))
     # Swarm removes the containers of a service that is scaled down.
-    now = rfc3339.parse(nested(await engine.call("GET", "/info"), "SystemTime")) or 1
-    wanted = query(since="1", until=f"{now:.9f}", filters=filters(container=[container.id], event=["die"]))
+    wanted = query(since="1", until=await node_time(engine), filters=filters(container=[container.id], event=["die"]))
     return str(nested(await engine.call("GET", f"/events{wanted}"), "Actor", "Attributes", "exitCode"))

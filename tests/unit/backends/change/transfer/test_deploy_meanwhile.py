@@ -8,6 +8,7 @@ import copy
 import pytest
 
 from backends.change.run.procedure import ProcedureRun
+from backends.change.transfer.backup import saving
 from backends.demo.swarm.orchestrator import Orchestrator
 from backends.nodes.volumes.data import NodeData
 from tests.unit.backends.change.transfer import test_move
@@ -55,7 +56,7 @@ async def test_a_service_that_starts_elsewhere_is_returned_at_once(swarm, tmp_pa
     # THEN the command fails and says what is where, and the service has its data and the new variable
     assert not result.ok
     assert "another change interfered" in result.message
-    assert f"sent it to {TARGET}, away from its data on {SOURCE}" in result.message
+    assert f"sent it to {TARGET} instead of {SOURCE}" in result.message
     assert f"only in tables on {TARGET}" in result.message
     await swarm.assert_on(SOURCE)
     assert spec_of(swarm)["TaskTemplate"]["ContainerSpec"]["Env"] == ["RELEASE=2"]
@@ -80,7 +81,7 @@ async def test_a_deploy_that_does_no_harm_is_a_warning(swarm, tmp_path):
         result = await swarm.move(f"dnet-tui backup db {tmp_path}/db.tar")
 
     assert result.ok, result.text
-    assert "before that did harm" in result.outcome.warnings[0]
+    assert "placement was set back" in result.outcome.warnings[0]
     await swarm.assert_on(SOURCE)
 
 
@@ -209,3 +210,21 @@ async def test_a_failing_deploy_is_rolled_back_as_swarm_would_have(swarm, tmp_pa
     assert "was rolled back" in result.message
     assert spec_of(swarm)["TaskTemplate"] == before["TaskTemplate"]
     await swarm.assert_on(SOURCE)
+
+
+@pytest.mark.parametrize(("mount", "is_torn"), [("tables:/db", True), ("tables:/db:ro", False), ("other:/db", False)])
+async def test_a_container_that_came_and_went_during_the_copy_fails_it(swarm, tmp_path, mount, is_torn):
+    source = await swarm.cluster.engine_at(swarm.server.world.find("node", SOURCE)["ID"])
+    image = next(tag for each in swarm.host(SOURCE).images.values() for tag in each["RepoTags"])
+
+    async def migrate():
+        body = {"Image": image, "HostConfig": {"Binds": [mount]}}
+        await source.call("POST", "/containers/create?name=migrate", body=body)
+        for action in ("start", "stop"):
+            await source.call("POST", f"/containers/migrate/{action}")
+
+    with after(migrate, (saving, "stop")):
+        result = await swarm.move(f"dnet-tui backup db {tmp_path}/db.tar")
+
+    assert ("migrate may have written" in result.message) == is_torn
+    assert (tmp_path / "db.tar").exists() != is_torn

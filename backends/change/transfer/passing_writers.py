@@ -1,0 +1,45 @@
+"""Finds the containers that mounted some data for writing during a copy, and have ended since."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from backends.change.steps import inspect, query
+from backends.change.transfer.users import Place
+from backends.model.api import Engine
+from backends.model.relay import HELPER
+from backends.model.spec import nested
+from backends.model.wire import rfc3339
+
+
+async def node_time(engine: Engine) -> str:
+    """Returns the engine's time, as its event log takes it."""
+    now = rfc3339.parse(nested(await engine.call("GET", "/info"), "SystemTime")) or 1
+    return f"{now:.9f}"
+
+
+async def writers_since(engine: Engine, since: str, places: Sequence[Place]) -> list[str]:
+    """Returns their names. The engine keeps only its latest events, and no bind mount of a removed container."""
+    wanted = query(since=since, until=await node_time(engine))
+    response: Any = await engine.call("GET", f"/events{wanted}")
+    events = response if isinstance(response, list) else [response] if response else []
+    volumes = {place.name for place in places if place.kind == "volume"}
+    started, mounted = {}, set()
+    for event in events:
+        id, attributes = nested(event, "Actor", "ID"), nested(event, "Actor", "Attributes") or {}
+        if event["Type"] == "container" and event["Action"] == "start" and HELPER not in attributes:
+            started[id] = attributes.get("name", id)
+        elif event["Action"] == "mount" and id in volumes and attributes.get("read/write") == "true":
+            mounted.add(attributes.get("container"))
+    return sorted([name for id, name in started.items() if id in mounted or await _writes(engine, id, places)])
+
+
+async def _writes(engine: Engine, container_id: str, places: Sequence[Place]) -> bool:
+    mounts = nested(await inspect(engine, "containers", container_id), "Mounts") or ()
+    return any(
+        place.overlaps(mount["Type"], mount.get("Name") or mount["Source"], writable=True)
+        for mount in mounts
+        if mount.get("RW")
+        for place in places
+    )
