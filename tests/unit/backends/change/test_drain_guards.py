@@ -373,6 +373,21 @@ async def test_an_app_that_gave_up_is_restarted_only_if_that_is_safe_and_our_doi
     assert len(swarm.nodes("app")) == nodes
 
 
+async def test_an_app_that_was_failing_before_a_maintenance_is_not_restarted(swarm):
+    def give_up():
+        swarm.server.scene.orchestrator.reschedule = partial(place_pending, swarm, "db")
+        task["DesiredState"] = "shutdown"
+        set_state(swarm.world, task, "failed", exit_code=1)
+
+    await swarm.create_db("-p 5432")
+    await swarm.create("app", "--restart-max-attempts 1", on=OTHER)
+    set_state(swarm.world, task := swarm.tasks("app")[0], "starting")
+    await swarm.until_tasks_are_seen()
+    swarm.when("running the command", give_up)
+    await swarm.do(f"maintain --local-data wait --run patch {HOME}")
+    assert swarm.nodes("app") == []
+
+
 @pytest.mark.parametrize("flags", [TABLES, "--hostname n{{.Task.Slot}}", "--placement-pref spread=node.labels.zone"])
 async def test_replicas_that_belong_where_they_are_are_not_rebalanced(swarm, flags):
     await spread(swarm, "web", flags, HOME, HOME)

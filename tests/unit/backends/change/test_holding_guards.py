@@ -88,8 +88,8 @@ async def test_a_write_that_may_have_been_applied_is_not_taken_for_a_deploy(swar
 
 async def test_the_undo_of_a_maintenance_holds_the_waiting_service_again(swarm):
     await swarm.create_db()
-    await swarm.kill(f"{PATCH} {HOME}", "running the command")
-    swarm.when(lambda: swarm.availability() == "active", lambda: deploy(swarm))
+    await swarm.kill(f"{PATCH} --reboot {HOME}", "rebooting")
+    swarm.when("waiting for the reboot", lambda: (deploy(swarm), cancel()))
     result = await swarm.recover(undo=True)
     assert "Someone updated db" in " ".join((result.text, *result.outcome.warnings))
 
@@ -315,3 +315,24 @@ async def test_the_removal_of_a_held_service_leaves_the_guard_of_a_drain(swarm):
     await swarm.create("idle", f"{TABLES} --replicas 0 --label dnet-tui.stopped=1 --label dnet-tui.held=Backup")
     await swarm.run("docker service rm idle")
     assert guarded(swarm) == [(HOME, "tables")]
+
+
+async def test_only_a_written_service_loses_the_guard_of_its_stop(swarm):
+    # GIVEN a stopped service whose guard remains, although its constraints now name another node
+    await swarm.create("idle", "--mount src=files,dst=/files")
+    swarm.write(OLD, name="files")
+    await swarm.run("docker service update -d --label-add dnet-tui.stopped=1 --replicas 0 idle")
+    swarm.edit("idle", lambda spec: spec["TaskTemplate"].update(Placement={"Constraints": ["node.hostname==gone"]}))
+    await swarm.create_db()
+    await swarm.do(f"backup db {swarm.folder}/db.tar")
+    assert guarded(swarm) == [(HOME, "files")]
+
+
+async def test_an_undo_keeps_the_guard_of_a_drain(swarm):
+    swarm.write(NEW, OTHER)
+    await swarm.create("twin", f"{TABLES} --constraint node.hostname=={OTHER}")
+    await swarm.do(f"drain {OTHER}")
+    await swarm.create_db(f"--constraint node.hostname=={HOME}")
+    await swarm.kill(f"{MOVE} --from {HOME} --replace --skip-checks", "after stage")
+    assert (await swarm.recover(undo=True)).ok
+    assert (OTHER, "tables") in guarded(swarm)

@@ -88,15 +88,17 @@ async def test_a_write_that_may_still_be_applied_keeps_the_record(swarm, line):
     assert (result.status, len(swarm.records())) == (ChangeStatus.UNKNOWN, 1), result.text
 
 
-async def test_a_write_in_flight_arrives_before_its_undo(swarm, monkeypatch):
+@pytest.mark.parametrize("objects", ["/services/", "/nodes/"])
+async def test_a_write_in_flight_arrives_before_its_undo(swarm, monkeypatch, objects):
     async def reply(request, reply=swarm.server._reply):
-        if request.path.endswith(updates_of_db(swarm)) and not answered:
+        if objects in request.path and request.method == "POST" and not is_cancelled:
+            is_cancelled.append(True)
             cancel()
             await asyncio.sleep(0.1)
             answered.append("undoing the completed steps" in swarm.steps)
         return await reply(request)
 
-    answered = []
+    answered, is_cancelled = [], []
     monkeypatch.setattr(swarm.server, "_reply", reply)
     assert "cancelled" in (await swarm.run(MOVE)).text
     assert (answered, swarm.nodes()) == ([False], [HOME])
