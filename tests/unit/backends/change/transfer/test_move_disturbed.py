@@ -61,6 +61,18 @@ async def test_a_container_that_ran_briefly_during_the_copy_is_noticed(swarm):
     assert (swarm.nodes(), tool["State"]["Running"]) == ([HOME], True)
 
 
+async def test_a_container_that_wrote_and_was_removed_during_the_copy_is_noticed(swarm):
+    def run_and_remove():
+        host, tool = swarm.world.hosts[HOME], swarm.container("tool", state="created")
+        swarm.world.emit(host, "volume", "mount", "tables", **{"container": tool["Id"], "read/write": "true"})
+        container_ops.start(swarm.world, host, tool)
+        container_ops.remove(swarm.world, host, tool, force=True)
+
+    swarm.when("after stage", run_and_remove)
+    assert "tool may have written" in (await swarm.run(MOVE)).text
+    assert swarm.nodes() == [HOME]
+
+
 async def test_a_lost_lock_ends_the_move(swarm):
     swarm.when("after stage", lambda: swarm.lose_lock("volume tables"))
     assert "removed the lock" in (await swarm.run(MOVE)).text

@@ -152,6 +152,7 @@ async def test_data_that_appears_after_the_plan_is_not_replaced(swarm):
 async def test_an_undo_keeps_an_empty_volume_that_was_there_before(swarm):
     swarm.write({})
     await swarm.kill(await restore_of(swarm, parts=(PART,)), "after stage")
+    swarm.world.hosts[HOME].containers.clear()  # its guard would keep it too
     assert "No data has been replaced yet" in await swarm.recovery(undo=False)
     assert (await swarm.recover(undo=True)).ok
     assert "tables" in swarm.world.hosts[HOME].volumes
