@@ -1,7 +1,7 @@
 """A simulated swarm of three nodes on which a procedure takes a fraction of a second, and can be disturbed at any step.
 
 It runs in the test's event loop, so a test changes its state directly. No wait of a procedure times out, however busy
-the machine is, unless the test calls ``lose_patience``.
+the machine is, unless the test calls ``expire_waits``.
 """
 
 from __future__ import annotations
@@ -231,11 +231,11 @@ class SmallSwarm:
                 self._triggers.remove(trigger)
                 trigger[1]()
 
-    def lose_patience(self):
+    def expire_waits(self):
         """Lets each wait time out at once, until the undo begins or the command ends."""
         self.clock.leap = 30.0
 
-    def regain_patience(self):
+    def restore_waits(self):
         self.clock.leap = 0.0
 
     def keep_running(self, name="db"):
@@ -316,13 +316,13 @@ class SmallSwarm:
         except Killed:
             return None
         finally:
-            self.regain_patience()
+            self.restore_waits()
             self.settle()
 
     def _progress(self, text):
         text = getattr(text, "text", text)
         if text.startswith("undoing"):
-            self.regain_patience()
+            self.restore_waits()
         self.stepped(text)
 
     def _watch(self, _, goals):

@@ -152,7 +152,7 @@ async def test_a_node_is_not_activated_while_an_old_task_still_writes(swarm):
     await swarm.create_db()
     swarm.keep_running()
     await swarm.kill(DRAIN, lambda: swarm.availability() == "drain")
-    swarm.lose_patience()
+    swarm.expire_waits()
     assert "its old task has not stopped" in (await swarm.recover(undo=True)).text
     assert (swarm.availability(), swarm.nodes()) == ("drain", [HOME])
 
@@ -167,7 +167,7 @@ async def test_a_loss_that_the_plan_did_not_show_stops_the_drain(swarm):
 async def test_a_running_job_is_waited_for(swarm, monkeypatch):
     monkeypatch.setattr(swarm.server.scene.orchestrator, "_complete", lambda *_: None)
     await swarm.create("report", "--mode replicated-job")
-    swarm.when("waiting for the job", swarm.lose_patience)
+    swarm.when("waiting for the job", swarm.expire_waits)
     assert "The job report still runs" in (await swarm.run(DRAIN)).text
     assert swarm.nodes("report") == [HOME]
 
@@ -276,7 +276,7 @@ async def test_a_failure_is_not_blamed_on_a_waiting_service_that_still_runs(swar
 async def test_a_drain_does_not_end_while_a_task_still_runs_on_the_node(swarm):
     await swarm.create("agent", "--mode global")
     swarm.keep_running("agent")
-    swarm.when(lambda: swarm.availability() == "drain", swarm.lose_patience)
+    swarm.when(lambda: swarm.availability() == "drain", swarm.expire_waits)
     assert f"{HOME} is not empty" in (await swarm.run(DRAIN)).text
 
 
@@ -397,7 +397,7 @@ async def test_replicas_that_belong_where_they_are_are_not_rebalanced(swarm, fla
 async def test_a_rebalancing_adds_no_further_replica_while_one_has_no_node(swarm):
     await spread(swarm, "web", "", HOME, HOME, HOME, HOME)
     swarm.when("adding replicas", lambda: [swarm.set_node(name, Availability="pause") for name in (HOME, OTHER)])
-    swarm.when("adding replicas", swarm.lose_patience)
+    swarm.when("adding replicas", swarm.expire_waits)
     swarm.when(lambda: swarm.replicas("web") == 6, kill)
     assert not (await swarm.run("rebalance")).ok
 

@@ -77,7 +77,7 @@ def test_a_constraint_that_excludes_the_data_is_not_kept():
 async def test_a_write_that_may_have_been_applied_is_not_taken_for_a_deploy(swarm):
     def lose_response():
         swarm.server.faults.set(path, "error", 1, "rpc error: code = DeadlineExceeded desc = context deadline exceeded")
-        swarm.lose_patience()
+        swarm.expire_waits()
 
     await swarm.create_db()
     path = f"/services/{swarm.world.find('service', 'db')['ID']}/update"
@@ -100,8 +100,8 @@ async def test_a_service_that_has_only_some_replicas_back_gets_all_after_a_kill(
     await swarm.create("db", "--mount src=shard{{.Task.Slot}},dst=/db --replicas 2")
     await swarm.kill(f"backup db {swarm.folder}/db.tar", lambda: "starting db" in swarm.steps and swarm.replicas() == 1)
     set_state(swarm.world, swarm.tasks()[0], "assigned")
-    swarm.when("starting db", swarm.lose_patience)
-    swarm.when(lambda: swarm.replicas() == 0, swarm.regain_patience)
+    swarm.when("starting db", swarm.expire_waits)
+    swarm.when(lambda: swarm.replicas() == 0, swarm.restore_waits)
     assert (await swarm.recover(undo=False)).ok
     assert swarm.nodes() == [HOME, OTHER]
 
@@ -193,7 +193,7 @@ async def test_a_deploy_is_not_rolled_back_unless_swarm_would_have(swarm, action
 
 
 async def test_data_is_not_swapped_under_a_container_that_has_just_started(swarm, restore):
-    swarm.when("putting", lambda: (swarm.container("late"), swarm.lose_patience()))
+    swarm.when("putting", lambda: (swarm.container("late"), swarm.expire_waits()))
     assert "late did not stop" in (await swarm.run(restore)).text
     assert swarm.data() == NEW
 

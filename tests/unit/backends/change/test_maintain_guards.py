@@ -108,7 +108,7 @@ async def test_a_node_without_root_is_not_drained(swarm, hosts, monkeypatch):
         await swarm.plan(line)
     hosts.deny_root(monkeypatch)
     assert "cannot be maintained" in await swarm.refusal(line)
-    swarm.lose_patience()
+    swarm.expire_waits()
     assert "sudo needs a password" in (await swarm.run(prepared)).text
     assert "draining" not in swarm.steps
 
@@ -139,7 +139,7 @@ async def test_the_next_node_waits_while_the_user_pauses(swarm, hosts, monkeypat
 @pytest.mark.parametrize("problem", ["node down", "node out", "lock lost", "service failing"])
 async def test_a_new_problem_keeps_the_next_node_in_service(swarm, hosts, problem):
     def disturb():
-        swarm.lose_patience()
+        swarm.expire_waits()
         if problem == "node down":
             swarm.set_node("third", "down")
         elif problem == "node out":
@@ -181,14 +181,14 @@ async def test_an_undo_leaves_a_node_alone_whose_turn_has_not_come(swarm, hosts)
 @pytest.mark.parametrize("when", ["waiting", "rebooting"])
 async def test_a_manager_is_not_rebooted_without_a_spare_one(swarm, hosts, when):
     add_managers(swarm, 3)
-    swarm.when(at(swarm, when), lambda: (cut_off(swarm, "mgr3"), swarm.lose_patience()))
+    swarm.when(at(swarm, when), lambda: (cut_off(swarm, "mgr3"), swarm.expire_waits()))
     assert "could lose its quorum" in (await swarm.run(f"{REBOOT} mgr2")).text
     assert hosts.asked("reboot") == []
 
 
 async def test_the_consent_to_lose_the_quorum_does_not_cover_another_failure(swarm, hosts):
     prepared = await swarm.plan(f"{REBOOT} {MANAGER}")
-    swarm.when(at(swarm, "rebooting"), lambda: (cut_off(swarm, MANAGER), swarm.lose_patience()))
+    swarm.when(at(swarm, "rebooting"), lambda: (cut_off(swarm, MANAGER), swarm.expire_waits()))
     assert "could lose its quorum" in (await swarm.run(prepared)).text
     assert hosts.asked("reboot") == []
 
@@ -278,7 +278,7 @@ async def test_a_node_stays_drained_until_it_has_rebooted(swarm, hosts):
 async def test_a_node_that_is_not_back_stays_drained(swarm, hosts, fault, monkeypatch):
     def break_down():
         swarm.world.hosts[HOME].booted = 1.0
-        swarm.lose_patience()
+        swarm.expire_waits()
         if fault == "down":
             swarm.set_node(HOME, "down")
         elif fault == "no manager":
@@ -348,7 +348,7 @@ async def test_a_node_that_loses_its_root_access_returns_to_service(swarm, hosts
 
 
 async def test_a_node_that_is_down_after_its_command_is_not_called_maintained(swarm, hosts):
-    swarm.when(at(swarm, "activating"), lambda: (swarm.set_node(HOME, "down"), swarm.lose_patience()))
+    swarm.when(at(swarm, "activating"), lambda: (swarm.set_node(HOME, "down"), swarm.expire_waits()))
     assert f"{HOME} is down" in (await swarm.run(f"{PATCH} {HOME}")).text
     assert "checking" not in swarm.steps
 
@@ -384,7 +384,7 @@ async def test_a_container_that_keeps_restarting_is_reported_without_its_secret(
     proxy = swarm.container("proxy", restart="always")
     await swarm.kill(f"{PATCH} {HOME}", at(swarm, "activating"))
     proxy["State"].update(Status="restarting", Error="cannot mount o=password=hunter2hunter2")
-    swarm.lose_patience()
+    swarm.expire_waits()
     text = (await swarm.recover(undo=undo)).text
     assert (text.count("proxy has not started again"), "hunter2" in text) == (1, False)
 
@@ -400,7 +400,7 @@ async def test_a_node_whose_overlay_does_not_pass_takes_no_tasks(swarm, hosts, f
         return None
 
     def break_overlay():
-        swarm.lose_patience()
+        swarm.expire_waits()
         if fault == "no answer":
             monkeypatch.setattr(overlays, "ping_from_balancer", no_pings)
         else:

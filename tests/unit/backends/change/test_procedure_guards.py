@@ -83,7 +83,7 @@ async def test_a_write_that_may_still_be_applied_keeps_the_record(swarm, line):
     swarm.server.faults.set(
         updates_of_db(swarm), "error", message="rpc error: code = DeadlineExceeded desc = context deadline exceeded"
     )
-    swarm.when("stopping", swarm.lose_patience)
+    swarm.when("stopping", swarm.expire_waits)
     result = await swarm.run(line)
     assert (result.status, len(swarm.records())) == (ChangeStatus.UNKNOWN, 1), result.text
 

@@ -112,7 +112,7 @@ async def test_an_earlier_backup_that_cannot_be_read_is_kept(file):
         await read_earlier(str(file), MANIFEST)
 
 
-async def test_an_earlier_backup_that_lacks_a_part_is_judged_by_its_manifest(file):
+async def test_an_earlier_backup_that_lacks_a_part_is_compared_by_its_manifest(file):
     async with writing(str(file), "id") as archive:
         await archive.begin(MANIFEST)
     assert (await read_earlier(str(file), MANIFEST)).archived == {}

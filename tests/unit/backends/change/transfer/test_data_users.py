@@ -178,7 +178,7 @@ async def test_a_service_that_is_not_as_planned_is_not_stopped(swarm, restore, c
 async def test_a_task_that_does_not_stop_gets_no_second_one_beside_it(swarm, restore):
     swarm.keep_running()
     for step in ("stopping", "starting"):
-        swarm.when(step, swarm.lose_patience)
+        swarm.when(step, swarm.expire_waits)
     result = await swarm.run(restore)
     assert "did not stop within" in result.text
     assert "its old task has not stopped" in result.text
@@ -191,7 +191,7 @@ async def test_a_task_that_is_about_to_start_counts_as_running(swarm, restore):
     container_ops.stop(swarm.world, *swarm.world.container_of(task := swarm.tasks()[0]))
     set_state(swarm.world, task, "starting")
     for step in ("stopping", "starting"):
-        swarm.when(step, swarm.lose_patience)
+        swarm.when(step, swarm.expire_waits)
     assert "did not stop within" in (await swarm.run(restore)).text
     assert swarm.data() == NEW
 
@@ -200,7 +200,7 @@ async def test_a_container_that_came_after_the_plan_is_waited_for(swarm, restore
     prepared = await swarm.plan(restore)
     swarm.container("late")
     swarm.when(
-        "stopping", lambda: swarm.when(lambda: swarm.replicas() == 0, lambda: (swarm.settle(), swarm.lose_patience()))
+        "stopping", lambda: swarm.when(lambda: swarm.replicas() == 0, lambda: (swarm.settle(), swarm.expire_waits()))
     )
     assert "late did not stop" in (await swarm.run(prepared)).text
     assert (swarm.nodes(), swarm.data()) == ([HOME], NEW)
@@ -236,15 +236,15 @@ async def test_recover_replaces_a_task_that_a_node_with_a_full_disk_has_lost(swa
     await swarm.kill(restore, lambda: "after swap" in swarm.steps and swarm.replicas() == 1)
     (task,) = swarm.tasks()
     set_state(swarm.world, task, "assigned")
-    swarm.when("starting db", swarm.lose_patience)
-    swarm.when(lambda: swarm.replicas() == 0, swarm.regain_patience)
+    swarm.when("starting db", swarm.expire_waits)
+    swarm.when(lambda: swarm.replicas() == 0, swarm.restore_waits)
     assert (await swarm.recover(undo=False)).ok
     assert swarm.nodes() == [HOME]
 
 
 async def test_a_task_that_stays_pending_is_newer_than_its_spec(swarm, restore):
     """Swarm forgets a pending task once its service has been written."""
-    swarm.when("after swap", lambda: (swarm.set_node(HOME, Availability="pause"), swarm.lose_patience()))
+    swarm.when("after swap", lambda: (swarm.set_node(HOME, Availability="pause"), swarm.expire_waits()))
     assert not (await swarm.run(restore)).ok
     assert swarm.spec()["TaskTemplate"].get("ForceUpdate")
     assert swarm.nodes() == []

@@ -201,7 +201,7 @@ async def test_a_service_that_was_started_after_a_kill_is_stopped_before_its_dat
     swarm.scale("db", 1)
     # WHEN it stops THEN the restore goes on; WHEN it does not THEN the data stays
     swarm.keep_running()
-    swarm.lose_patience()
+    swarm.expire_waits()
     assert "did not stop" in (await swarm.recover(undo=False)).text
     assert (swarm.replicas(), swarm.data()) == (0, NEW)
 
