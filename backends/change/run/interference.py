@@ -64,7 +64,9 @@ def reimposed(ours: Spec, theirs: Spec, nodes: Collection[Node]) -> Spec:
     if not holder(ours) and nested(theirs, "UpdateConfig", "Order") == "start-first":
         result["UpdateConfig"]["Order"] = "stop-first"  # a stray task would run until the node is back
     if _is_held_down(ours) and replicas(theirs) is not None:
-        result["Labels"][STOPPED_LABEL] = str(replicas(theirs))
+        is_our_stop = is_stopped(theirs) and nested(theirs, "Labels", STOPPED_LABEL) is not None
+        if not is_our_stop:
+            result["Labels"][STOPPED_LABEL] = str(replicas(theirs))
         result["Mode"]["Replicated"]["Replicas"] = 0
     return result
 

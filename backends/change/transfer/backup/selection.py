@@ -25,6 +25,7 @@ from backends.state.data.current import copies_to_read, is_spread
 from backends.state.data.mounts import store_name
 from backends.state.data.stores import Stray, store, stores_of
 from backends.state.data.uses import uses_of
+from backends.state.exits import keeps_running
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Listing
 from backends.state.fresh_tasks import with_fresh_tasks
@@ -42,7 +43,9 @@ async def read_nodes(inspector: Inspector, cluster: Cluster, node_ids: Iterable[
 
 
 async def read_tasks(inspector: Inspector, cluster: Cluster) -> None:
-    if ids := [service.id for service in inspector.snapshot.services.values() if service.mounts]:
+    """Fetches the tasks of the services that have data, or may have finished."""
+    services = inspector.snapshot.services.values()
+    if ids := [service.id for service in services if service.mounts or not keeps_running(service)]:
         inspector.snapshot = await with_fresh_tasks(cluster.engine, inspector.snapshot, ids)
 
 

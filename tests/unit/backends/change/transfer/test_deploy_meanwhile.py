@@ -228,3 +228,15 @@ async def test_a_container_that_came_and_went_during_the_copy_fails_it(swarm, tm
 
     assert ("migrate may have written" in result.message) == is_torn
     assert (tmp_path / "db.tar").exists() != is_torn
+
+
+async def test_an_update_that_only_removes_the_mark_keeps_the_replica_count(swarm, tmp_path):
+    async def unmark():
+        spec = spec_of(swarm)
+        del spec["Labels"]["dnet-tui.held"]
+        await deploy(swarm, spec)
+
+    with after(once(unmark), (saving, "stop")):
+        await swarm.move(f"dnet-tui backup db {tmp_path}/db.tar")
+
+    await swarm.assert_on(SOURCE)

@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 from msgspec import structs
 
+from backends.change.maintenance.steps import read_swarm
+from backends.change.transfer.backup.selection import read_tasks
 from backends.demo import container_ops
 from backends.model import MountSpec, Node, Service, Snapshot, Task, Volume
 from backends.state.data.stores import store
+from backends.state.slots import has_finished
 from tests.unit.backends.change.transfer import test_move
 from tests.unit.backends.change.transfer.test_backup import refusal, run
 from tests.unit.backends.change.transfer.test_move import SOURCE, TARGET
@@ -92,3 +97,15 @@ def test_its_last_run_does_not_tell_where_a_stopped_server_has_its_data():
     data = store(snapshot, "rows")
 
     assert (data.current, data.has_history) == (("a", "b"), False)
+
+
+async def test_its_tasks_are_read_although_it_has_no_mount(swarm, finished):
+    swarm.server.world.find("service", "seed")["Spec"]["TaskTemplate"]["ContainerSpec"]["Mounts"] = []
+    snapshot = await read_swarm(swarm.cluster)
+    (seed,) = (service for service in snapshot.services.values() if service.name == "seed")
+    inspector = swarm.changer.inspector(replace(snapshot, tasks={}))
+
+    await read_tasks(inspector, swarm.cluster)
+
+    assert not seed.mounts
+    assert has_finished(seed, inspector.snapshot)
