@@ -6,6 +6,7 @@ import re
 from collections import Counter
 from typing import NamedTuple
 
+from backends.model.relay import GUARD_LABEL
 from tests.differential.inventory import TASK_LABEL, Inventory, is_active, is_rejected
 
 _ENDS_TASK = ("stop", "replace", "move", "evict", "renew")
@@ -37,6 +38,17 @@ def mismatches(effects, before: Inventory, after: Inventory, *, complete=True):
         ]
     problems += [*_data_left_behind(effects, before, after), *_outages(effects, before, after)]
     return problems + list(_new_tasks(effects, before, after, complete)) + list(_risk(effects, observed, before))
+
+
+def unannounced_guards(facts, before: Inventory, after: Inventory):
+    """A plan names the volumes that get a guard container in its row ``guards``, not as effects."""
+
+    def guarded(inventory):
+        guards = (each for each in inventory.containers.values() if GUARD_LABEL in each["Labels"])
+        return {name for guard in guards for name in guard["Mounts"]}
+
+    row = dict(facts).get("guards", "")
+    return [f"not announced: a guard of {name}" for name in guarded(after) - guarded(before) if name not in row]
 
 
 def not_sent(effect):
@@ -164,7 +176,7 @@ def _of_containers(before, after):
         was, now = (each["State"] if each else "" for each in (old, new))
         if {was, now} == {"running", "paused"} and old.get("StartedAt") == new.get("StartedAt"):
             yield Fact("pause" if now == "paused" else "unpause", "container", name, node)
-        if TASK_LABEL in container["Labels"]:
+        if TASK_LABEL in container["Labels"] or GUARD_LABEL in container["Labels"]:  # see unannounced_guards
             continue
         ran, runs = was in ("running", "paused"), now in ("running", "paused")
         if not old or not new:

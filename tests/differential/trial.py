@@ -12,6 +12,7 @@ from functools import partial
 from backends.change.line import parse_line
 from backends.change.plan import ConfirmationLevel
 from backends.change.request import OWN_PROGRAM, Request
+from backends.change.run import guarding
 from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal
@@ -21,7 +22,7 @@ from backends.change.run.watch import interest_for
 from backends.change.verbs import verb_of
 from tests.differential import inventory
 from tests.differential.commands import add_database_image
-from tests.differential.compare import mismatches, not_sent, rejection_loops, warned_of_rejections
+from tests.differential.compare import mismatches, not_sent, rejection_loops, unannounced_guards, warned_of_rejections
 from tests.differential.markers import Markers, volume_folder
 from tests.lab import lab as labs
 from tests.lab.engine_api import EngineError, wait_for
@@ -77,6 +78,8 @@ class Trial:
         self._warned |= warned_of_rejections(effects)
         if prepared.compiled.procedure is None:
             outcome = await changer.submit(prepared, override=True, on_waiting=self._watch)
+            if outcome.state is OutcomeState.DONE:  # as Changer.follow does
+                await guarding.after_change(prepared.compiled, prepared.snapshot, self.cluster)
         else:
             outcome = (await changer.apply(prepared, lambda _: None, on_accepted=self._watch)).outcome
         self.cluster.watch(CONTAINERS)
@@ -98,7 +101,9 @@ class Trial:
             await asyncio.to_thread(self._wait_for_exit, node, line.split()[3])
         quiet = not node or any(effect["kind"] == "task" or effect["action"] == "signal" for effect in effects)
         last = None if line.startswith(("swarm", "node rm")) else self.state
+        before = self.state
         problems = await self.settle(effects, done, QUIET if quiet else 0.0, last)
+        problems += unannounced_guards(prepared.plan.facts, before, self.state)
         if problems:
             self.findings.append("\n  ".join((f"{node or 'swarm'}: {command}", *problems)))
         return prepared.plan

@@ -184,8 +184,15 @@ async def before_change(compiled: Compiled, snapshot: Snapshot, cluster: Cluster
         users = {name: store(cluster.snapshot, name).services for name in compiled.request.subjects}
         free = {name for name, services in users.items() if not any(HELD_LABEL in each.labels for each in services)}
         await _remove(cluster, [snapshot.node_id], lambda _, volume: volume in free)
+    elif unused := _deleted(compiled, "volumes"):  # a prune spares the volumes that a service mounts
+        await _remove(cluster, [snapshot.node_id], lambda owner, volume: owner == DRAIN and volume in unused)
     placing = (place(cluster, id, volumes) for id, volumes in _being_stopped(compiled, snapshot).items())
     return [text for warnings in await asyncio.gather(*placing) for text in warnings]
+
+
+def _deleted(compiled: Compiled, collection: str) -> set[str]:
+    paths = (step.parsed for step in compiled.writes if step.method == "DELETE")
+    return {path.name for path in paths if path.collection == collection}
 
 
 async def after_refusal(compiled: Compiled, snapshot: Snapshot, cluster: Cluster) -> None:
@@ -197,7 +204,7 @@ async def after_refusal(compiled: Compiled, snapshot: Snapshot, cluster: Cluster
 async def after_change(compiled: Compiled, before: Snapshot, cluster: Cluster) -> None:
     """Removes the guards of the services that a change has started or removed, and of a node that it has activated."""
     updated = {each.id: as_object(each.after) for each in compiled.targets}
-    deleted = {step.parsed.name for step in compiled.writes if step.method == "DELETE"}
+    deleted = _deleted(compiled, "services")
     with_guards = [each for each in before.services.values() if STOPPED_LABEL in each.labels and each.mounts]
     started = [each for each in with_guards if each.id in updated and not is_stopped(updated[each.id])]
     removed = [each for each in with_guards if not deleted.isdisjoint((each.id, each.name))]

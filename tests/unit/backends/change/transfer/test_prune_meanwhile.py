@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 
 from backends.change.line import parse_line
+from backends.change.run import guarding
 from backends.change.run.procedure import ProcedureRun
 from backends.change.transfer.backup import saving
 from backends.model.relay import GUARD_LABEL
@@ -211,3 +212,16 @@ async def test_a_stack_that_a_backup_has_stopped_does_not_count_as_stopped(swarm
         await run(swarm, f"backup post {tmp_path}/post.tar")
 
     assert "stopped for another operation" in await refusal(swarm, "stop post")
+
+
+async def test_its_own_prune_removes_a_volume_that_only_the_guard_of_a_drain_keeps(swarm):
+    source = await swarm.cluster.engine_at(swarm.server.world.find("node", SOURCE)["ID"])
+    await source.call("POST", "/volumes/create", body={"Name": "unused"})
+    await guard.place(source, "unused", guarding.DRAIN)
+    request = replace(parse_line("docker volume prune -a"), node=SOURCE)
+    changer = await swarm.changer.for_request(request)
+
+    result = await changer.apply(await changer.prepare(request, expected=()), lambda _: None)
+
+    assert result.ok, result.text
+    assert "unused" not in swarm.host(SOURCE).volumes
