@@ -219,6 +219,8 @@ async def with_app(swarm, monkeypatch, failure, flags="--network back"):
     await swarm.create("store", "--update-monitor 50ms --network back --mount src=rows,dst=/db")
     await swarm.create("app", f"--update-monitor 50ms -p 8098:80 {flags}")
     monkeypatch.setattr(Orchestrator, "_run", run)
+    # The simulated clock may stand still, and a replacement is recognized by being newer.
+    swarm.world(lambda world: setattr(world, "now", lambda now=world.now: now() + 1))
 
 
 @pytest.mark.parametrize("failure", [1, None], ids=["crashes", "never healthy"])
