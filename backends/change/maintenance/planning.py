@@ -208,14 +208,14 @@ def _dependency_warnings(plans: Collection[Handling], snapshot: Snapshot) -> Ite
     needed, users = set[str](), set[str]()
     for service in (each for id, each in snapshot.services.items() if id not in down and each.running):
         for other in down.values():
-            if other.ports or shares_network(service, other) or likely_needs(service, other, snapshot):
+            is_near = shares_network(service, other) or likely_needs(service, other, snapshot)
+            if is_near or other.ports:
                 needed.add(other.name)
+            if is_near:
                 users.add(service.name)
-    if users:
-        yield (
-            f"Services that need {listing(sorted(needed), 4)} will be down too, possibly {listing(sorted(users), 4)}. "
-            "The drain still completes."
-        )
+    if needed:
+        suspects = f", possibly {listing(sorted(users), 4)}" if users else ""
+        yield f"Services that need {listing(sorted(needed), 4)} will be down too{suspects}. The drain still completes."
 
 
 def _restart_warnings(plans: Collection[Handling], snapshot: Snapshot) -> Iterator[str]:
