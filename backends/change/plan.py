@@ -21,6 +21,7 @@ from backends.change.kept_volumes import with_kept_volumes
 from backends.change.pins.choice import choose_pins, written_services
 from backends.change.pins.writes import after_extra_pins, keeping_pins, pin_notes, pin_text, with_pins
 from backends.change.plan_summary import PlanSummary, Undo
+from backends.change.port_changes import with_effective_ports
 from backends.change.predict import summary
 from backends.change.predict.inspector import EngineOf, Inspector, OtherTasks
 from backends.change.prediction import predicted
@@ -29,7 +30,6 @@ from backends.change.service.aliases import unregistered_aliases
 from backends.change.service.check import checked_service
 from backends.change.service.logins import with_matching_logins
 from backends.change.service.missing_placement import with_placements
-from backends.change.service.port_changes import with_effective_ports
 from backends.change.service.requests import ServiceUpdate
 from backends.change.stack.holding import refuse_if_held
 from backends.change.stack.requests import StackDeploy

@@ -9,10 +9,10 @@ from collections import Counter
 from dataclasses import replace
 from functools import partial
 
+from backends.change import guarding
 from backends.change.line import parse_line
 from backends.change.plan import ConfirmationLevel
 from backends.change.request import OWN_PROGRAM, Request
-from backends.change.run import guarding
 from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
 from backends.change.run.journal import Journal

@@ -22,10 +22,10 @@ from backends.change.deploy.requests import (
     StackStop,
 )
 from backends.change.diagnostic import Diagnostic, error
+from backends.change.guarding import guard_facts, stopped_volumes, with_guard_warnings
 from backends.change.names import check_name
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.request import SingleTargetRequest
-from backends.change.run.guarding import guard_facts, stopped_volumes, with_guard_warnings
 from backends.change.service.changes import REPLICA_COUNTS
 from backends.change.service.images import with_restart_warnings
 from backends.change.stack import plan

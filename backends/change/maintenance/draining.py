@@ -12,6 +12,7 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect
+from backends.change.guarding import guard_facts, volumes_in_use
 from backends.change.maintenance import planning, returning, steps
 from backends.change.maintenance.handling import Method, handlings
 from backends.change.maintenance.request_signs import read_signs
@@ -21,7 +22,6 @@ from backends.change.plan_summary import PlanSummary, ServiceRow, Undo
 from backends.change.predict.capacity import with_new_tasks
 from backends.change.predict.drain import drain, emptied
 from backends.change.predict.inspector import Inspector, engine_in_time
-from backends.change.run.guarding import guard_facts, volumes_in_use
 from backends.change.run.procedure import ProcedureRun, ProcedureVerb, Remaining
 from backends.change.service.pinning import names_node
 from backends.change.steps import ApiCall, Compiled

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.effects import Action, PredictedEffect
+from backends.change.guarding import unreachable_warnings, volumes_in_use
 from backends.change.maintenance.dependents import likely_needs, shares_network
 from backends.change.maintenance.extra_replicas import is_singleton, uses_slot
 from backends.change.maintenance.handling import LOCAL_DATA, Handling, Method, row_of, slow_stop_warning
@@ -19,7 +20,6 @@ from backends.change.predict.inspector import Inspector
 from backends.change.predict.tasks import deleted, login_may_differ
 from backends.change.prediction import predicted
 from backends.change.request import Request
-from backends.change.run.guarding import unreachable_warnings, volumes_in_use
 from backends.change.run.interference import deploy_warnings
 from backends.change.stack.surging import own_spec, surged
 from backends.change.steps import ApiCall, Recorder, segment

@@ -11,6 +11,7 @@ from typing import Any
 
 from msgspec.structs import replace as changed
 
+from backends.change import guarding
 from backends.change.maintenance.dependents import has_crashed, possible_dependents
 from backends.change.maintenance.stalling import stalled_replicas
 from backends.change.maintenance.steps import (
@@ -25,7 +26,6 @@ from backends.change.maintenance.steps import (
     tasks_of,
 )
 from backends.change.predict.tasks import will_restart
-from backends.change.run import guarding
 from backends.change.run.procedure import ProcedureRun
 from backends.change.stack.surging import extra_of, own_spec, surged
 from backends.model import Mode, Node, Service, Snapshot

@@ -11,6 +11,7 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect, RiskLevel
+from backends.change.guarding import guard_facts, volumes_in_use
 from backends.change.maintenance import planning, rolling, standalone
 from backends.change.maintenance.handling import Handling, Method, handlings, with_surge_reason
 from backends.change.maintenance.overlays import check_overlays
@@ -21,7 +22,6 @@ from backends.change.names import node_named
 from backends.change.plan_summary import PlanRefusal, PlanSummary, ServiceRow
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.quorum import is_manager, votes
-from backends.change.run.guarding import guard_facts, volumes_in_use
 from backends.change.run.procedure import ProcedureVerb, Remaining, RootNeeded, reach
 from backends.change.steps import ApiCall, Compiled, segment
 from backends.model import Kind, Node, Snapshot

@@ -11,12 +11,12 @@ from typing import Any, Self
 
 from msgspec.structs import replace as changed
 
+from backends.change import guarding
 from backends.change.maintenance.dependents import has_crashed, possible_dependents
 from backends.change.maintenance.extra_replicas import RequestSigns, spec_obstacle
 from backends.change.maintenance.handling import Handling, handlings, slow_stop_warning
 from backends.change.maintenance.request_signs import read_signs
 from backends.change.predict.inspector import Inspector, engine_in_time
-from backends.change.run import guarding
 from backends.change.run.moves import MoveWatch
 from backends.change.run.procedure import ProcedureRun, ProcedureState
 from backends.change.run.watch import NodeWatch

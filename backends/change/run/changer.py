@@ -17,6 +17,7 @@ from typing import Any
 
 from msgspec.structs import replace as changed
 
+from backends.change import guarding
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.cli.flag_error import did_you_mean as suggested
@@ -31,7 +32,6 @@ from backends.change.plan import ConfirmationLevel, Plan, plan, plan_of, preview
 from backends.change.predict.inspector import Inspector, engine_in_time
 from backends.change.predict.other_tasks import affected_services
 from backends.change.request import Request, redacted_line
-from backends.change.run import guarding
 from backends.change.run.bound import (
     BoundEngine,
     Prepared,

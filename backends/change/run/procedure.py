@@ -14,6 +14,7 @@ from typing import Any, Generic, TypeVar
 
 import msgspec
 
+from backends.change import guarding
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand
 from backends.change.deploy.requests import WAIT_TIMEOUT
@@ -21,7 +22,6 @@ from backends.change.diagnostic import format_diagnostic
 from backends.change.effects import PredictedEffect
 from backends.change.predict.inspector import Inspector
 from backends.change.request import Request
-from backends.change.run import guarding
 from backends.change.run.bound import Prepared
 from backends.change.run.holds import Holds, Overtaken, ResponseLost
 from backends.change.run.journal import ChangeStatus, Journal, JournalEntry

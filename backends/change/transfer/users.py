@@ -9,11 +9,11 @@ from pathlib import PurePosixPath
 
 from backends.change.cli.flag_error import refuse
 from backends.change.effects import Action, PredictedEffect, changed_fields
+from backends.change.guarding import guard_facts, volumes_in_use
 from backends.change.predict import volumes
 from backends.change.predict.inspector import Inspector
 from backends.change.prediction import predicted
 from backends.change.request import Request
-from backends.change.run.guarding import guard_facts, volumes_in_use
 from backends.change.run.identity import digest
 from backends.change.run.interference import deploy_warnings
 from backends.change.run.procedure import reach

@@ -11,8 +11,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from functools import partial
 
+from backends.change import guarding
 from backends.change.effects import Action, PredictedEffect
-from backends.change.run import guarding
 from backends.change.run.interference import reimposed
 from backends.change.run.outcome import id_of
 from backends.change.run.procedure import ProcedureRun, ProcedureState, Remaining

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import contextlib
 
+from backends.change import guarding
 from backends.change.effects import Action, PredictedEffect
-from backends.change.run import guarding
 from backends.change.run.procedure import ProcedureRun, Remaining, reach
 from backends.change.service.pinning import compose_line, pin_of
 from backends.change.stack.holding import holder, released

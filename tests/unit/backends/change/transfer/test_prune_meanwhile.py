@@ -7,8 +7,8 @@ from dataclasses import replace
 
 import pytest
 
+from backends.change import guarding
 from backends.change.line import parse_line
-from backends.change.run import guarding
 from backends.change.run.procedure import ProcedureRun
 from backends.change.transfer.backup import saving
 from backends.model.relay import GUARD_LABEL
