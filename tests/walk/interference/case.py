@@ -93,8 +93,11 @@ class Case:
         evidence.plan = plan.stdout
         for command in commands:
             evidence.runs.append(self._run(*command, *_FLAGS, is_exposed=True))
-            if evidence.runs[-1].code:
+            if has_failed := evidence.runs[-1].code != 0:
                 self._recover()
+        if self.draw.event == "restart" and commands[1:] and has_failed:
+            # A start or activation that found no engine has left nothing to recover, and is simply repeated.
+            evidence.runs.append(self._run(*commands[-1], *_FLAGS))
         self._collect()
         return evidence
 
