@@ -212,7 +212,7 @@ async def launch(run: ProcedureRun[Any], users: DataUsers) -> tuple[dict[str, st
                 if run.resumed and await _is_stalled(run, user):
                     await hold(run, user)
                     spec = (await run.service(user.id)).get("Spec", spec)
-                await _scale_up(run, _with_count(user, spec), spec)
+                await _scale_up(run, _with_count(run, user, spec), spec)
                 awaited += [user.id] * user.was_up
             elif run.resumed:
                 await _report_strays(run, user)
@@ -224,10 +224,17 @@ async def launch(run: ProcedureRun[Any], users: DataUsers) -> tuple[dict[str, st
     return problems, await run.wait(awaited)
 
 
-def _with_count(user: ServiceUser, spec: Spec) -> ServiceUser:
-    """A deploy may have asked for another number of replicas meanwhile, such as 0 for a service that it retires."""
+def _with_count(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> ServiceUser:
+    """A deploy may have asked for fewer replicas meanwhile, such as 0 for a service that it retires.
+
+    More are not started: the hold would put them on the same data as the others.
+    """
     count = str(nested(spec, "Labels", STOPPED_LABEL))
-    return replace(user, replicas=int(count)) if count.isdecimal() and is_stopped(spec) else user
+    if not (count.isdecimal() and is_stopped(spec) and user.replicas):
+        return user
+    if int(count) > user.replicas:
+        run.warn(f"{user.name} was scaled to {count} meanwhile, but starts with {user.replicas}. Scale it again.")
+    return replace(user, replicas=min(int(count), user.replicas))
 
 
 async def _report_strays(run: ProcedureRun[Any], user: ServiceUser) -> None:

@@ -180,7 +180,7 @@ async def test_an_undone_restore_does_not_return_to_the_spec_of_a_deploy(swarm, 
 
 
 @pytest.mark.parametrize("count", [0, 2])
-async def test_the_replica_count_of_the_deploy_is_kept(swarm, tmp_path, count):
+async def test_a_deploy_can_lower_the_replica_count_but_adds_no_writer(swarm, tmp_path, count):
     """With 0, the deploy may have started a successor on the same data."""
     file = spec_of(swarm) | {"Mode": {"Replicated": {"Replicas": count}}}
 
@@ -188,7 +188,8 @@ async def test_the_replica_count_of_the_deploy_is_kept(swarm, tmp_path, count):
         result = await swarm.move(f"dnet-tui backup db {tmp_path}/db.tar")
 
     assert ("too early" in result.message) == bool(count)
-    assert swarm.nodes("db") == [SOURCE] * count
+    assert swarm.nodes("db") == [SOURCE] * min(count, 1)
+    assert any("Scale it again" in text for text in result.outcome.warnings) == (count > 1)
     assert spec_of(swarm)["Labels"] == file["Labels"]
 
 
