@@ -15,12 +15,12 @@ from backends.change.predict.inspector import Inspector, engine_in_time
 from backends.change.stack.stopping import is_stopped
 from backends.change.steps import Compiled
 from backends.model import STOPPED_LABEL, Kind, Node, Service, Snapshot, Task
-from backends.model.base import HELD_LABEL, STOPPED_CONSTRAINT
+from backends.model.base import HELD_LABEL
 from backends.model.relay import GUARD_LABEL
 from backends.model.spec import as_object, nested
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.volumes import guard
-from backends.state.constraints import matching_nodes
+from backends.state.constraints import matching_nodes, without_stop
 from backends.state.data.mounts import named_mounts, store_name
 from backends.state.data.stores import store
 from backends.state.relations import relations
@@ -128,7 +128,7 @@ async def _heirs(cluster: Cluster, node_id: str) -> dict[str, set[str]]:
 
 
 def _may_run_on(service: Service, node: Node) -> bool:
-    return bool(matching_nodes([node], [text for text in service.constraints if text != STOPPED_CONSTRAINT]))
+    return bool(matching_nodes([node], without_stop(service.constraints)))
 
 
 def leftover_warning(owner: str, node: str) -> str:

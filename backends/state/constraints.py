@@ -13,6 +13,7 @@ from ipaddress import ip_address, ip_network
 from msgspec import Struct
 
 from backends.model import Node
+from backends.model.base import STOPPED_CONSTRAINT
 
 #: Constraint key → (the ``Node`` field that it tests, its name in messages).
 _NODE_FIELDS = {
@@ -80,6 +81,11 @@ def matching_nodes(nodes: Iterable[Node], constraints: Iterable[str]) -> list[No
     """Returns the nodes that satisfy every constraint. Malformed constraints are ignored."""
     parsed = list(filter(None, map(parse_constraint, constraints)))
     return [node for node in nodes if all(satisfies(node, constraint) for constraint in parsed)]
+
+
+def without_stop(constraints: Iterable[str]) -> list[str]:
+    """Leaves out the constraint that stops a global service. The others say where it runs once it is started."""
+    return [text for text in constraints if text != STOPPED_CONSTRAINT]
 
 
 def _matches_address(address: str, expected: str) -> bool:

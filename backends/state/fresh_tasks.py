@@ -25,6 +25,14 @@ async def fetch_tasks(engine: Engine, snapshot: Snapshot, filters: Filters | Non
     }
 
 
+async def fetch_service_tasks(engine: Engine, snapshot: Snapshot, service_id: str) -> list[Task]:
+    """Like ``fetch_tasks``. A service that has been removed has none."""
+    try:
+        return [*(await fetch_tasks(engine, snapshot, {"service": [service_id]})).values()]
+    except NotFound:
+        return []
+
+
 async def with_fresh_tasks(engine: Engine, snapshot: Snapshot, service_ids: Collection[str]) -> Snapshot:
     """Returns ``snapshot`` with the tasks of some services fetched again. Raises ``BackendError``."""
     wanted = set(service_ids)

@@ -17,12 +17,12 @@ from backends.change.stack.history import plan_revision, without_revision
 from backends.change.stack.holding import refuse_if_held
 from backends.change.stack.order import COMPLETED, HEALTHY, STARTED, in_dependency_order, inverted
 from backends.change.stack.revisions import StackState, read_stack
-from backends.change.stack.stopping import is_job, started, stopped
+from backends.change.stack.stopping import is_job, is_stopped, started, stopped
 from backends.change.stack_change import DependsOn
 from backends.change.steps import Lookup, Recorder
 from backends.model import Snapshot
 from backends.model.service import is_pinned
-from backends.model.spec import Spec, as_object, ensure_dict, forced, image_of, nested, replicas
+from backends.model.spec import Spec, as_object, ensure_dict, forced, image_of, nested
 from backends.state.slots import has_finished
 from backends.util.errors import BackendError
 from backends.util.wording import listing
@@ -105,7 +105,7 @@ async def restart(request: StackRestart, recorder: Recorder, env: CommandEnviron
 
 
 def _forced(spec: Spec) -> Spec:
-    return spec if replicas(spec) == 0 or stopped(spec) is spec else forced(spec)
+    return spec if is_stopped(spec) else forced(spec)
 
 
 async def with_full_names(

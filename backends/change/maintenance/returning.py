@@ -23,7 +23,6 @@ from backends.change.maintenance.steps import (
     rewrite,
     scale_back,
     set_availability,
-    tasks_of,
 )
 from backends.change.predict.tasks import will_restart
 from backends.change.run.procedure import ProcedureRun
@@ -192,7 +191,7 @@ async def _await_start(run: ProcedureRun[Any], ids: Collection[str], ended: froz
     """Like ``run.wait``. The feed may still show only the deleted tasks of a service that was scaled down and up."""
 
     async def is_on_its_way(id: str) -> bool:
-        tasks = await tasks_of(run, id)
+        tasks = await run.tasks(id)
         return bool(tasks) and all(task.is_active and task.node_id for task in tasks)
 
     deadline = run.clock.monotonic() + _SCALE_TIMEOUT
@@ -230,7 +229,7 @@ def _report_strays(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) -> 
 
 async def _withdraw_stalled(run: ProcedureRun[Any], service: Service) -> None:
     """Scales a service down by its stalled replicas. ``scale_back`` then starts them with new tasks."""
-    if not (count := stalled_replicas(service, await tasks_of(run, service.id))):
+    if not (count := stalled_replicas(service, await run.tasks(service.id))):
         return
     run.try_save(written=(*run.state.written, service.id))
     may_give_up = not will_restart(service) or service.restart.max_attempts > 0
@@ -238,7 +237,7 @@ async def _withdraw_stalled(run: ProcedureRun[Any], service: Service) -> None:
     withdraw, deadline = partial(surged, extra=extra - count), run.clock.monotonic() + _SCALE_TIMEOUT
     await run.update_service(service.id, withdraw)
     while run.clock.monotonic() < deadline:
-        tasks = await tasks_of(run, service.id)
+        tasks = await run.tasks(service.id)
         active = [task for task in tasks if task.is_active]
         if not active and tasks and may_give_up:
             # A task that is not restarted keeps its slot, and each write removes only the newest one.

@@ -31,7 +31,7 @@ from backends.state.fold.fold import fold
 from backends.state.fold.inputs import Listing
 from backends.state.fresh_tasks import fetch_tasks
 from backends.state.relations import relations
-from backends.util.errors import BackendError, NotFound
+from backends.util.errors import BackendError
 from backends.util.wording import listing
 
 #: Held by each of these commands, so that only one of them runs in a swarm.
@@ -116,14 +116,8 @@ async def set_availability(run: ProcedureRun[Any], node_id: str, availability: s
     await run.update_node(node_id, change)
 
 
-async def tasks_of(run: ProcedureRun[Any], service_id: str) -> list[Task]:
-    with contextlib.suppress(NotFound):
-        return [*(await fetch_tasks(run.cluster.engine, run.cluster.snapshot, {"service": [service_id]})).values()]
-    return []
-
-
 async def _active_tasks(run: ProcedureRun[Any], service_id: str) -> list[Task]:
-    return [task for task in await tasks_of(run, service_id) if task.is_active]
+    return [task for task in await run.tasks(service_id) if task.is_active]
 
 
 async def require_healthy(run: ProcedureRun[Any], service_ids: Iterable[str], snapshot: Snapshot) -> None:
@@ -326,12 +320,12 @@ async def _unless_blocked(
     suspects = ids & possible_dependents(run.state.staying_down, before)
 
     async def is_blocked(id: str) -> bool:
-        tasks, now = await tasks_of(run, id), run.clock.monotonic()
+        tasks, now = await run.tasks(id), run.clock.monotonic()
         new = [task for task in tasks if not (task.id in before.tasks and before.tasks[task.id].is_over)]
         starting = [started.setdefault(task.id, now) for task in new if task.state == "starting"]
         if not any(map(has_crashed, new)) and now - min(starting, default=now) <= _HEALTH_TIMEOUT:
             return False
-        running = [any(task.is_up for task in await tasks_of(run, down)) for down in run.state.staying_down]
+        running = [any(task.is_up for task in await run.tasks(down)) for down in run.state.staying_down]
         return not all(running)
 
     while suspects - blocked:
@@ -440,7 +434,7 @@ async def as_they_stop(
     """
 
     async def is_stopping(service: Service) -> bool:
-        here = [task for task in await tasks_of(run, service.id) if task.node_id == node_id and task.holds_resources]
+        here = [task for task in await run.tasks(service.id) if task.node_id == node_id and task.holds_resources]
         return any(is_drained or not task.is_active for task in here)
 
     left, started, shown = list(services), run.clock.monotonic(), ""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import TypeVar
 
@@ -16,7 +16,7 @@ from backends.model import Task
 from backends.model.spec import Spec, ensure_dict, replicas
 from backends.nodes.cluster_api import Cluster
 from backends.state.feed.clock import Clock
-from backends.state.fresh_tasks import fetch_tasks
+from backends.state.fresh_tasks import fetch_service_tasks
 from backends.util.errors import BackendError
 
 _T = TypeVar("_T")
@@ -89,8 +89,8 @@ class Holds:
     async def _inspect(self, id: str) -> Spec:
         return await inspect(self._cluster.engine, "services", id) or {}
 
-    async def _tasks(self, id: str) -> Iterable[Task]:
-        return (await fetch_tasks(self._cluster.engine, self._cluster.snapshot, {"service": [id]})).values()
+    async def _tasks(self, id: str) -> list[Task]:
+        return await fetch_service_tasks(self._cluster.engine, self._cluster.snapshot, id)
 
     async def _read(self, id: str) -> Spec:
         current, ours = await self._inspect(id), self._specs.get(id)

@@ -18,10 +18,9 @@ from backends.model.base import (
     HELD_CONSTRAINTS_LABEL,
     HELD_LABEL,
     PINNED_LABEL,
-    STOPPED_CONSTRAINT,
 )
 from backends.model.spec import Spec, assign, ensure_dict, nested, replicas
-from backends.state.constraints import matching_nodes
+from backends.state.constraints import matching_nodes, without_stop
 from backends.state.data.advice import can_leave_data
 from backends.state.data.stores import stores_at_risk
 from backends.util.wording import listing
@@ -39,8 +38,7 @@ def _is_held_down(spec: Spec) -> bool:
 
 
 def _homes(spec: Spec, nodes: Collection[Node]) -> set[str]:
-    constraints = [text for text in constraints_of(spec) if text != STOPPED_CONSTRAINT]
-    return {node.id for node in matching_nodes(nodes, constraints)}
+    return {node.id for node in matching_nodes(nodes, without_stop(constraints_of(spec)))}
 
 
 def is_overridden(ours: Spec, theirs: Spec, nodes: Collection[Node]) -> bool:

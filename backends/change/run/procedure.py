@@ -36,12 +36,13 @@ from backends.change.service.convergence import Convergence, ConvergenceState, W
 from backends.change.stack.lock import StackLock
 from backends.change.steps import ApiCall, Compiled, Recorder, inspect
 from backends.change.verb import R, Verb
-from backends.model import KnownCause
+from backends.model import KnownCause, Task
 from backends.model.api import Engine
 from backends.model.spec import Spec
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.unprompted import unprompted_engine
 from backends.state.feed.clock import Clock
+from backends.state.fresh_tasks import fetch_service_tasks
 from backends.util.errors import BackendError, Unreachable
 from backends.util.wording import duration, listing
 
@@ -315,6 +316,10 @@ class ProcedureRun(Generic[S]):
     async def service(self, id: str) -> Spec:
         """Inspects a service, after restoring its hold if someone has overridden that. Empty if it has been removed."""
         return await self.holds.read(id)
+
+    async def tasks(self, service_id: str) -> list[Task]:
+        """Fetches a service's tasks, since those of the snapshot may be out of date."""
+        return await fetch_service_tasks(self.cluster.engine, self.cluster.snapshot, service_id)
 
     async def update_service(self, id: str, change: Callable[[Spec], Spec], *, always: bool = False) -> None:
         """Applies ``change`` to the current spec. Skips a removed service and, unless ``always``, an equal spec."""

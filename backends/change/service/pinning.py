@@ -10,9 +10,9 @@ import copy
 from collections.abc import Iterable, Iterator
 
 from backends.model import Node, Service, Snapshot
-from backends.model.base import PINNED_LABEL, STOPPED_CONSTRAINT
+from backends.model.base import PINNED_LABEL
 from backends.model.spec import Spec, assign, ensure_dict, nested
-from backends.state.constraints import matching_nodes, parse_constraint
+from backends.state.constraints import matching_nodes, parse_constraint, without_stop
 from backends.util.quoting import command_line
 from backends.util.wording import listing
 
@@ -104,7 +104,7 @@ def unpin_command(service: Service) -> str:
 
 def conflicts(spec: Spec, node: Node) -> list[str]:
     """Returns the constraints in ``spec`` that exclude ``node``."""
-    return [text for text in constraints_of(spec) if text != STOPPED_CONSTRAINT and not matching_nodes([node], [text])]
+    return [text for text in without_stop(constraints_of(spec)) if not matching_nodes([node], [text])]
 
 
 def names_node(constraint: str) -> bool:

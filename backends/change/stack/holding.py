@@ -12,9 +12,9 @@ from collections.abc import Collection, Iterable
 from backends.change.cli.flag_error import refuse
 from backends.change.service.pinning import constraints_of
 from backends.model import Node, Service
-from backends.model.base import HELD_CONSTRAINTS_LABEL, HELD_LABEL, STOPPED_CONSTRAINT
+from backends.model.base import HELD_CONSTRAINTS_LABEL, HELD_LABEL
 from backends.model.spec import Spec, assign, ensure_dict, nested
-from backends.state.constraints import matching_nodes
+from backends.state.constraints import matching_nodes, without_stop
 from backends.util.quoting import command_line
 
 
@@ -37,7 +37,7 @@ def held(spec: Spec, title: str, homes: Collection[str], nodes: Collection[Node]
     Swarm treats later updates differently if they are not its service's.
     """
     own = released(spec)
-    constraints = [text for text in constraints_of(own) if text != STOPPED_CONSTRAINT]
+    constraints = without_stop(constraints_of(own))
     stays_home = all(node.id in homes for node in matching_nodes(nodes, constraints))
     result, added = restricted(own, () if stays_home else homes, [node.id for node in nodes])
     ensure_dict(result, "Labels").update({HELD_LABEL: title, HELD_CONSTRAINTS_LABEL: added})

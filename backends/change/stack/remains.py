@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from backends.change.service.check import checked_service
 from backends.change.stack.revisions import list_objects
-from backends.change.stack.stopping import is_job, stopped
+from backends.change.stack.stopping import is_job, is_stopped
 from backends.change.steps import ApiCall, Lookup
 from backends.model import STACK_LABEL
 from backends.model.spec import Spec, as_object, nested
@@ -50,7 +50,7 @@ def is_removed(network: Spec) -> bool:
 async def read_remains(engine: Lookup, stack: str, steps: Sequence[ApiCall]) -> StackRemains:
     """Returns what is in the way of the networks and tasks that ``steps`` create. Raises ``BackendError``."""
     specs = [as_object(step.body) for step in steps if step.parsed.collection == "services" and step.body]
-    stores = {name for spec in specs if stopped(spec) is not spec or is_job(spec) for name in _written(spec)}
+    stores = {name for spec in specs if not is_stopped(spec) or is_job(spec) for name in _written(spec)}
     created = {(step.parsed.collection, nested(step.body, "Name")) for step in steps if step.parsed.action == "create"}
     if not (created or stores):
         return StackRemains()
@@ -91,7 +91,7 @@ async def _stopping_tasks(engine: Lookup, stack: str, networks: set[str], stores
 
     def is_in_the_way(task: Spec) -> bool:
         if (spec := services.get(task.get("ServiceID"))) is not None:
-            return not is_job(spec) and stopped(spec) is spec and _writes_to(task, stores)
+            return not is_job(spec) and is_stopped(spec) and _writes_to(task, stores)
         attached = {nested(each, "Network", "Spec", "Name") for each in task.get("NetworksAttachments") or ()}
         return not services or bool(attached & networks) or _writes_to(task, stores)
 

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from backends.model import STOPPED_LABEL
 from backends.model.base import STOPPED_CONSTRAINT
 from backends.model.spec import Spec, assign, ensure_dict, nested, replicas
+from backends.state.constraints import without_stop
 from backends.util.wording import listing
 
 
@@ -57,11 +58,7 @@ def started(spec: Spec) -> Spec:
     result = copy.deepcopy(spec)
     count = result["Labels"].pop(STOPPED_LABEL)
     if placement := nested(result, "TaskTemplate", "Placement"):
-        assign(
-            placement,
-            "Constraints",
-            [text for text in placement.get("Constraints") or () if text != STOPPED_CONSTRAINT],
-        )
+        assign(placement, "Constraints", without_stop(placement.get("Constraints") or ()))
     if replicas(spec) == 0 and not is_job(spec) and count.isdecimal():
         result["Mode"]["Replicated"]["Replicas"] = int(count)
     return result

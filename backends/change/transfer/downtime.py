@@ -19,12 +19,11 @@ from backends.change.stack_change import DependsOn
 from backends.change.steps import ApiCall, filters, inspect, query, segment
 from backends.change.transfer.passing_writers import node_time, writers_since
 from backends.change.transfer.users import DataUsers, ServiceUser, active_containers, is_reproducible, placed
-from backends.model import STOPPED_LABEL, Container, Kind, Node, Task
+from backends.model import STOPPED_LABEL, Container, Kind, Node
 from backends.model.spec import Spec, nested, replicas
 from backends.state.data.advice import can_leave_data
 from backends.state.exits import lacked_space
-from backends.state.fresh_tasks import fetch_tasks
-from backends.util.errors import BackendError, NotFound
+from backends.util.errors import BackendError
 from backends.util.wording import duration, listing
 
 #: Seconds between polls, for a stop beyond its grace period, and for Swarm to give a task a node.
@@ -41,7 +40,7 @@ async def stop(run: ProcedureRun[Any], users: DataUsers) -> None:
     await _guard(run, users)
     for user in users.services:
         spec = (await run.service(user.id)).get("Spec")
-        has_moved = user.homes and {task.node_id for task in placed(await tasks_of(run, user))} - {*user.homes}
+        has_moved = user.homes and {task.node_id for task in placed(await run.tasks(user.id))} - {*user.homes}
         if has_moved or not (digest(spec) == user.digest or (run.resumed and holder(spec))):
             raise BackendError(f"{user.name} has changed or moved since this was planned.")
     running = await _active(run, users)
@@ -66,7 +65,7 @@ async def stop(run: ProcedureRun[Any], users: DataUsers) -> None:
 
 async def _guard(run: ProcedureRun[Any], users: DataUsers) -> None:
     """A stopped service leaves all its volumes unused, not only those that are copied."""
-    tasks = [task for user in users.services for task in await tasks_of(run, user)]
+    tasks = [task for user in users.services for task in await run.tasks(user.id)]
     volumes = volumes_in_use(tasks, run.prepared.snapshot)
     for place in users.places if users.names else ():
         if place.kind == "volume":
@@ -94,7 +93,7 @@ async def wait_for_exit(run: ProcedureRun[Any], users: DataUsers) -> None:
         left = [
             user.name
             for user in users.services
-            if any(task.node_id in nodes and task.holds_resources for task in await tasks_of(run, user))
+            if any(task.node_id in nodes and task.holds_resources for task in await run.tasks(user.id))
         ] or [container.name for _, container in await _active(run, users)]
         if not left:
             return
@@ -169,7 +168,7 @@ async def _is_stalled(run: ProcedureRun[Any], user: ServiceUser) -> bool:
     """
     deadline = run.clock.monotonic() + _STALL
     while True:
-        tasks = await tasks_of(run, user)
+        tasks = await run.tasks(user.id)
         active = [task for task in tasks if task.is_active]
         if all(task.state != "assigned" for task in active) and len({bool(task.node_id) for task in active}) < 2:
             return any(map(lacked_space, tasks)) and not (active and all(task.is_up for task in active))
@@ -239,7 +238,7 @@ def _with_count(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> Servic
 
 async def _report_strays(run: ProcedureRun[Any], user: ServiceUser) -> None:
     """A deploy may have ended the hold while no process watched it. By now, both copies may have new data."""
-    strays = {task.node_id for task in placed(await tasks_of(run, user))} - {*user.homes}
+    strays = {task.node_id for task in placed(await run.tasks(user.id))} - {*user.homes}
     if user.homes and strays:
         here, home = (listing(sorted(map(run.cluster.snapshot.node_name, ids))) for ids in (strays, {*user.homes}))
         run.failures.append(f"Someone has started {user.name} on {here} since, but its data is on {home}.")
@@ -255,7 +254,7 @@ async def release(
             if final or holder(spec) or holder(previous):
                 await run.update_service(user.id, lambda now: (final or released)(released(now)), always=True)
         # The scheduler forgets a pending task that is older than its service's spec (swarmkit's ``noSuitableNode``).
-        if {task.node_id for task in await tasks_of(run, user) if task.is_active} == {""}:
+        if {task.node_id for task in await run.tasks(user.id) if task.is_active} == {""}:
             await run.update_service(user.id, _forced)
 
 
@@ -288,7 +287,7 @@ async def _scale_up(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> No
 async def _wait_for_old_tasks(run: ProcedureRun[Any], user: ServiceUser) -> None:
     """Swarm would start a new task while the one that was scaled away still writes to the same data."""
     since = run.clock.monotonic()
-    while nodes := {task.node_id for task in await tasks_of(run, user) if task.holds_resources}:
+    while nodes := {task.node_id for task in await run.tasks(user.id) if task.holds_resources}:
         late = run.clock.monotonic() - since - user.grace
         if late > _STOP_MARGIN:
             raise BackendError("its old task has not stopped.")
@@ -300,18 +299,11 @@ async def _wait_for_old_tasks(run: ProcedureRun[Any], user: ServiceUser) -> None
 async def _assigned(run: ProcedureRun[Any], user: ServiceUser, count: int) -> tuple[str, ...]:
     deadline = run.clock.monotonic() + _ASSIGN_TIMEOUT
     while True:
-        tasks = (task for task in await tasks_of(run, user) if task.node_id and task.desired_state != "remove")
+        tasks = (task for task in await run.tasks(user.id) if task.node_id and task.desired_state != "remove")
         nodes = {task.slot: task.node_id for task in sorted(tasks, key=lambda task: (task.slot, task.created or 0))}
         if len(nodes) >= count or run.clock.monotonic() > deadline:
             return tuple(nodes.values())
         await run.clock.sleep(_POLL)
-
-
-async def tasks_of(run: ProcedureRun[Any], user: ServiceUser) -> list[Task]:
-    try:
-        return [*(await fetch_tasks(run.cluster.engine, run.cluster.snapshot, {"service": [user.id]})).values()]
-    except NotFound:
-        return []
 
 
 async def _nodes(run: ProcedureRun[Any]) -> list[Node]:

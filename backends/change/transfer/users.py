@@ -20,7 +20,7 @@ from backends.change.run.procedure import reach
 from backends.change.stack.holding import held, refuse_if_held, released
 from backends.change.stack.order import HEALTHY
 from backends.change.stack.revisions import read_revisions
-from backends.change.stack.stopping import log_facts, stopped
+from backends.change.stack.stopping import is_stopped, log_facts, stopped
 from backends.change.stack_change import DependsOn
 from backends.change.steps import ApiCall, Recorder, inspect, segment
 from backends.model import STACK_LABEL, Container, Kind, Service, Snapshot, Task
@@ -179,7 +179,7 @@ def _service_user(service: Service, spec: Spec | None, snapshot: Snapshot, data_
         raise refuse(f"{service.name} has just been removed", "", "run the command again")
     refuse_if_held(service)
     tasks = placed(relations(snapshot).tasks_of(service.id))
-    count = 0 if stopped(spec) is spec else replicas(spec)
+    count = 0 if is_stopped(spec) else replicas(spec)
     homes = (tuple(task.node_id for task in tasks) or tuple(data_nodes)) if count else ()
     if count and any(".Task.Slot" in mount.source for mount in service.mounts):
         is_numbered = [task.slot for task in tasks] == [*range(1, len(tasks) + 1)]

@@ -7,9 +7,9 @@ from collections.abc import Collection, Iterable
 
 from backends.model import Node, Snapshot, Task
 from backends.model.access.relay_service import RelayPlan
-from backends.model.base import HELD_LABEL, STOPPED_CONSTRAINT
+from backends.model.base import HELD_LABEL
 from backends.nodes.relay import entry, specs
-from backends.state.constraints import matching_nodes
+from backends.state.constraints import matching_nodes, without_stop
 from backends.util.errors import Unreachable
 
 _USE_SSH = "Use SSH for this node."
@@ -96,7 +96,7 @@ def held_images(snapshot: Snapshot) -> dict[str, str]:
         node.id: each.image
         for each in snapshot.services.values()
         if HELD_LABEL in each.labels
-        for node in matching_nodes(snapshot.nodes.values(), [c for c in each.constraints if c != STOPPED_CONSTRAINT])
+        for node in matching_nodes(snapshot.nodes.values(), without_stop(each.constraints))
     }
 
 

@@ -5,8 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from backends.model import Service, Snapshot
-from backends.model.base import STOPPED_CONSTRAINT
-from backends.state.constraints import matching_nodes
+from backends.state.constraints import matching_nodes, without_stop
 from backends.state.data.current import copies_of
 from backends.state.data.stores import stores_at_risk
 from backends.state.data.unmounts import has_stored_nothing, unmounted_stores
@@ -33,7 +32,7 @@ def can_leave_data(service: Service, snapshot: Snapshot) -> bool:
     """Returns whether a service has local data, and its next task may start on any of several nodes."""
     if service.mode.is_global or not stores_at_risk(service, snapshot):
         return False
-    constraints = [text for text in service.constraints if text != STOPPED_CONSTRAINT]
+    constraints = without_stop(service.constraints)
     return len(matching_nodes(snapshot.nodes.values(), constraints)) > 1
 
 

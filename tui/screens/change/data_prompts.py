@@ -13,8 +13,7 @@ from backends.change.cli.flag_error import BadCommand
 from backends.change.service.pinning import names_node
 from backends.change.transfer.archive.files import reading
 from backends.model import Key, Node, Snapshot
-from backends.model.base import STOPPED_CONSTRAINT
-from backends.state.constraints import parse_constraint
+from backends.state.constraints import parse_constraint, without_stop
 from backends.state.data.stores import DataStore
 from backends.state.placement import placement
 from backends.state.relations import node_of, relations
@@ -62,7 +61,7 @@ class MovePrompt(NamePicker):
         assert service is not None
         self._service = service
         # The move replaces the constraints that name a node.
-        kept = tuple(text for text in service.constraints if not names_node(text) and text != STOPPED_CONSTRAINT)
+        kept = tuple(text for text in without_stop(service.constraints) if not names_node(text))
         verdicts = placement(replace(service, constraints=kept), snapshot).nodes
         self._nodes = {_unique_name(v.node, snapshot): v for v in verdicts}
         self._source = [name for name, verdict in self._nodes.items() if verdict.node.id == source]

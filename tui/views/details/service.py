@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from backends.model import Key, Mode, Service, Snapshot, Task
-from backends.model.base import STOPPED_CONSTRAINT
 from backends.state.balance import only_node
-from backends.state.constraints import matching_nodes
+from backends.state.constraints import matching_nodes, without_stop
 from backends.state.data.advice import advised_rollback
 from backends.state.evaluation import listed_tasks
 from backends.state.findings import shown_health
@@ -279,7 +278,7 @@ def _settings(sheet: Sheet, service: Service) -> None:
     s = _REDACTED.get(sheet.ctx.snapshot, (service,), lambda: redacted(service))
     sheet.head("Configuration")
     nodes = sheet.ctx.snapshot.nodes
-    constraints = [text for text in s.constraints if text != STOPPED_CONSTRAINT]
+    constraints = without_stop(s.constraints)
     where = ", ".join((*constraints, *(f"spread over {p}" for p in s.preferences))) or "any node"
     matches = f"matches {len(matching_nodes(nodes.values(), service.constraints))} of {len(nodes)}" if nodes else ""
     sheet.fact("placement", spaced(where, ("" if s.is_stopped else matches, "muted")))

@@ -13,8 +13,8 @@ from backends.change.effects import Action, PredictedEffect
 from backends.change.run.procedure import ProcedureRun, Remaining, reach
 from backends.change.service.pinning import compose_line, pin_of
 from backends.change.stack.holding import holder, released
-from backends.change.stack.stopping import stopped
-from backends.change.transfer.downtime import check_stopped, hold, launch, release, start_in_order, stop, tasks_of
+from backends.change.stack.stopping import is_stopped
+from backends.change.transfer.downtime import check_stopped, hold, launch, release, start_in_order, stop
 from backends.change.transfer.marking import mark_current
 from backends.change.transfer.move.state import MovePhase, MoveState, kind_of
 from backends.change.transfer.users import DataUsers, restart_effects
@@ -83,7 +83,7 @@ async def _copy(run: ProcedureRun[MoveState]) -> None:
 async def _require_untouched(run: ProcedureRun[MoveState]) -> None:
     for user in run.state.movers:
         spec, previous = map((await run.service(user.id)).get, ("Spec", "PreviousSpec"))
-        if any(each and stopped(each) is not each for each in (spec, previous if holder(previous) else None)):
+        if any(each and not is_stopped(each) for each in (spec, previous if holder(previous) else None)):
             run.try_save(phase=MovePhase.RETURNING, started=True)
             raise BackendError(f"{user.name} has been started since its data was copied.")
 
@@ -99,7 +99,7 @@ async def _switch(run: ProcedureRun[MoveState]) -> None:
 
 async def _has_arrived(run: ProcedureRun[MoveState]) -> bool:
     for user in run.state.movers:
-        tasks = [task for task in await tasks_of(run, user) if task.node_id == run.state.destination]
+        tasks = [task for task in await run.tasks(user.id) if task.node_id == run.state.destination]
         if user.replicas and not any(task.is_up for task in tasks):
             return False
     return any(user.replicas for user in run.state.movers)
