@@ -53,15 +53,13 @@ def _unguarded(volumes: Iterable[str], node: str, why: str) -> str:
     return f"A prune on {node} could delete {listing(sorted(volumes), 8)} meanwhile: {why.rstrip('.')}."
 
 
-async def unreachable_warnings(volumes: NodeVolumes, inspector: Inspector) -> list[str]:
-    """Warns in a plan of the volumes that cannot get a guard."""
+async def with_unguarded(compiled: Compiled, volumes: NodeVolumes, inspector: Inspector) -> Compiled:
+    """Adds to a plan the nodes on which ``volumes`` cannot get a guard, and a warning for each."""
     listed = await asyncio.gather(*map(inspector.volumes, volumes))
+    ids = tuple(id for id, known in zip(volumes, listed, strict=True) if known is None)
     why = "the node cannot be reached. Without SSH, use the relay service (--via-swarm)"
-    return [
-        _unguarded(names, inspector.snapshot.node_name(id), why)
-        for (id, names), known in zip(volumes.items(), listed, strict=True)
-        if known is None
-    ]
+    warnings = (_unguarded(volumes[id], inspector.snapshot.node_name(id), why) for id in ids)
+    return replace(compiled, warnings=(*warnings, *compiled.warnings), unguarded=ids)
 
 
 def guard_facts(volumes: NodeVolumes, until: str = "") -> tuple[tuple[str, str], ...]:
@@ -171,8 +169,7 @@ def stopped_volumes(compiled: Compiled, snapshot: Snapshot) -> NodeVolumes:
 
 
 async def with_guard_warnings(compiled: Compiled, inspector: Inspector) -> Compiled:
-    warnings = await unreachable_warnings(stopped_volumes(compiled, inspector.snapshot), inspector)
-    return replace(compiled, warnings=(*compiled.warnings, *warnings))
+    return await with_unguarded(compiled, stopped_volumes(compiled, inspector.snapshot), inspector)
 
 
 async def before_change(compiled: Compiled, snapshot: Snapshot, cluster: Cluster) -> list[str]:

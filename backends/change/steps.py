@@ -226,6 +226,8 @@ class Compiled:
     """Names of the services whose tasks keep running, although their tag points to another image on their node."""
     digest_warnings: tuple[str, ...] = ()
     """Those ``warnings`` of a deploy that are about images without a digest."""
+    unguarded: tuple[str, ...] = ()
+    """IDs of the nodes that must be reached to keep a prune from deleting the volumes of what this stops."""
     procedure: Any = None
     """The first ``ProcedureState`` of a procedure, whose ``steps`` only describe what its verb will send."""
     pins: tuple[Pin, ...] = ()

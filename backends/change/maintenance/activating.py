@@ -56,7 +56,8 @@ async def draft(request: NodeActivate, inspector: Inspector, cluster: Cluster, e
         calls.append(planning.service_step(service, (await inspector.service(service.id))["Spec"], start))
     calls = await planning.with_lost_rollbacks(calls, stalled, inspector)
     inspector.snapshot = snapshot
-    return Compiled(request, tuple(calls), procedure=ActivateState(node=node.id, name=node.name) if calls else None)
+    state = ActivateState(node=node.id, name=node.name) if calls else None
+    return Compiled(request, tuple(calls), tuple(returning.displacement_warnings(node.id, snapshot)), procedure=state)
 
 
 def _restarted(node: Node, snapshot: Snapshot) -> list[Service]:

@@ -12,7 +12,7 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect
-from backends.change.guarding import guard_facts, volumes_in_use
+from backends.change.guarding import guard_facts, volumes_in_use, with_unguarded
 from backends.change.maintenance import planning, returning, steps
 from backends.change.maintenance.handling import Method, handlings
 from backends.change.maintenance.request_signs import read_signs
@@ -94,7 +94,9 @@ async def draft(request: NodeDrain, inspector: Inspector, cluster: Cluster, env:
         ready=tuple(id for id, other in snapshot.nodes.items() if other.state == "ready"),
     )
     warnings += await planning.emptying_warnings(plans, inspector)
-    return Compiled(request, tuple(calls), tuple(warnings), procedure=state)
+    waiting = (task for plan in plans if plan.waits_with_data for task in plan.moved.tasks)
+    compiled = Compiled(request, tuple(calls), tuple(warnings), procedure=state)
+    return await with_unguarded(compiled, volumes_in_use(waiting, snapshot), inspector)
 
 
 def _destination(service: Service, node: Node, name: str, room: Snapshot) -> str:
@@ -142,6 +144,7 @@ def summary(request: NodeDrain, snapshot: Snapshot, compiled: Compiled | None) -
     facts = [fact for fact in drain([snapshot.nodes[state.node]], snapshot).facts() if fact[0] != "addresses"]
     leaving = (task for task in snapshot.tasks.values() if task.node_id == state.node)
     facts += guard_facts(volumes_in_use(leaving, snapshot), "dnet-tui activate")
+    facts += planning.waiting_facts(state.rows, snapshot)
     return PlanSummary(f"Drain {state.name}", tuple(main), action="Drain", rows=state.rows, facts=tuple(facts))
 
 
@@ -183,7 +186,9 @@ async def back(run: ProcedureRun[DrainState]) -> str:
     )
 
 
-def remaining(state: DrainState, undo: bool) -> Remaining:
+def remaining(state: DrainState, undo: bool) -> Remaining | str:
+    if state.part and isinstance(refusal := MOVE.remaining(msgspec.convert(state.part, MoveState), undo), str):
+        return refusal
     effects = (PredictedEffect(Action.STOP, "task", node=state.name, certain=False),)
     if undo:
         return Remaining((f"Returns {state.name} to service, and removes the extra replicas.",), effects)

@@ -104,7 +104,8 @@ class Handling:
         """A change of placement may replace tasks, so a pinned service gets only the label that says it waits."""
         if self.is_pinned:
             return confined(spec, (), ())
-        per_node = len(self.moved.tasks) if len(set(self.homes)) > 1 else 0
+        # The limit keeps a replica off the data of another, also after a scale-up.
+        per_node = len(self.moved.tasks) if self.waits_with_data or len(set(self.homes)) > 1 else 0
         return confined(spec, self.homes, node_ids, per_node, stops_first=True)
 
     @property

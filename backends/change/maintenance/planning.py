@@ -7,7 +7,6 @@ from dataclasses import replace
 
 from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.effects import Action, PredictedEffect
-from backends.change.guarding import unreachable_warnings, volumes_in_use
 from backends.change.maintenance.dependents import likely_needs, shares_network
 from backends.change.maintenance.extra_replicas import is_singleton, uses_slot
 from backends.change.maintenance.handling import LOCAL_DATA, Handling, Method, row_of, slow_stop_warning
@@ -21,12 +20,14 @@ from backends.change.predict.tasks import deleted, login_may_differ
 from backends.change.prediction import predicted
 from backends.change.request import Request
 from backends.change.run.interference import deploy_warnings
+from backends.change.stack.holding import constraint_facts
 from backends.change.stack.surging import own_spec, surged
 from backends.change.steps import ApiCall, Recorder, segment
 from backends.model import Node, Service, Snapshot
 from backends.model.base import MAINTENANCE_LABEL, SINGLETON_LABEL
 from backends.model.spec import Spec
 from backends.nodes.cluster_api import Cluster
+from backends.state.data.advice import can_leave_data
 from backends.state.evaluation import services_health
 from backends.state.relations import relations
 from backends.util.quoting import command_line
@@ -231,12 +232,17 @@ def _restart_warnings(plans: Collection[Handling], snapshot: Snapshot) -> Iterat
         yield f"Scaling {listing(names, 8)} back may stop a task on another node: Swarm chooses which ones go."
 
 
+def waiting_facts(rows: Iterable[ServiceRow], snapshot: Snapshot) -> tuple[tuple[str, str], ...]:
+    waiting = {row.name for row in rows if row.choices[0] == Method.WAIT}
+    services = (service for service in snapshot.services.values() if service.name in waiting)
+    return constraint_facts(sorted(service.name for service in services if can_leave_data(service, snapshot)))
+
+
 async def _waiting_warnings(plans: Collection[Handling], inspector: Inspector) -> list[str]:
-    """Says what a deploy or a prune could do to the services that stay with their data."""
+    """Says what a deploy could do to the services that stay with their data."""
     waiting = [plan for plan in plans if plan.waits_with_data]
     homes = [(own_spec((await inspector.service(plan.service.id))["Spec"]), plan.homes) for plan in waiting]
-    volumes = volumes_in_use((task for plan in waiting for task in plan.moved.tasks), inspector.snapshot)
-    return [*deploy_warnings(homes, inspector.snapshot), *await unreachable_warnings(volumes, inspector)]
+    return [*deploy_warnings(homes, inspector.snapshot)]
 
 
 def _surge_warnings(plans: Collection[Handling]) -> Iterator[str]:

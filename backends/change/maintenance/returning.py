@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import math
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import Awaitable, Callable, Collection, Iterable
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -25,10 +25,12 @@ from backends.change.maintenance.steps import (
     set_availability,
 )
 from backends.change.predict.tasks import will_restart
+from backends.change.run.interference import started_elsewhere
 from backends.change.run.procedure import ProcedureRun
-from backends.change.stack.surging import extra_of, own_spec, surged
+from backends.change.stack.surging import extra_of, own_spec, surged, temporary_limit
 from backends.model import Mode, Node, Service, Snapshot
 from backends.model.base import CONFINED_LABEL, MAINTENANCE_LABEL, SURGE_LABEL
+from backends.model.spec import replicas
 from backends.state.constraints import matching_nodes
 from backends.state.data.advice import can_leave_data
 from backends.state.data.problems import data_problems
@@ -115,6 +117,7 @@ async def bring_back(
     """
     snapshot = await read_swarm(run.cluster)
     node, waiting, problems = snapshot.nodes.get(node_id), list[Service](), dict[str, str]()
+    surplus: dict[str, int] = {}
     if node is not None and availability != "drain":
         waiting = [
             s for s in waiting_for(node, snapshot) if s.id not in run.state.failing or CONFINED_LABEL in s.labels
@@ -125,12 +128,15 @@ async def bring_back(
         async for _ in as_they_stop(run, waiting, node_id, is_drained=node.availability == "drain"):
             pass
         if waiting or once_active or availability == "active":
-            for service in stalled_for(node, snapshot):
+            surplus = await _withdraw_scaled_up(run, waiting, node_id)
+            for service in (each for each in stalled_for(node, snapshot) if each.id not in surplus):
                 if service in waiting or service.id not in run.state.failing:
                     await _withdraw_stalled(run, service)
             await set_availability(run, node_id, "active")
     surges = (service.id for service in snapshot.services.values() if SURGE_LABEL in service.labels)
-    await scale_back(run, {*run.state.written, *surges})
+    await scale_back(run, {*run.state.written, *surges} - surplus.keys())
+    for id, count in surplus.items():
+        await run.update_service(id, partial(surged, extra=-count))
     if once_active is not None and availability != "drain":
         await once_active()
     if waiting:
@@ -142,6 +148,7 @@ async def bring_back(
     halfway = {id for id in run.state.written if CONFINED_LABEL not in getattr(snapshot.services.get(id), "labels", ())}
     for id in released | halfway:
         await rewrite(run, id, CONFINED_LABEL, own_spec)
+    await scale_back(run, surplus)
     run.holds.let_go()
     if node is not None and availability != "drain":
         after = await read_swarm(run.cluster)
@@ -215,21 +222,47 @@ async def _release_guards(run: ProcedureRun[Any], node_id: str, snapshot: Snapsh
 
 
 def _report_strays(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) -> None:
-    """A deploy may have freed a waiting service while no process held it. By now, both copies may have new data."""
     for id in run.state.waiting.keys() & snapshot.services.keys():
-        nodes = {task.node_id for task in relations(snapshot).tasks_of(id) if task.is_active and task.node_id}
-        if strays := listing(sorted(map(snapshot.node_name, nodes - {*run.state.waiting[id]}))):
-            name, home = snapshot.services[id].name, snapshot.node_name(node_id)
-            run.failures.append(f"Someone has started {name} on {strays} since, but its data is on {home}.")
-    known = {*run.state.waiting, *run.state.may_lose}
-    for problem in (problem for problem in data_problems(snapshot) if problem.service.id not in known):
-        if any(stray.home == node_id and stray.witnessed for stray in problem.strays):
-            run.warn(f"{problem.service.name} {problem.sentence(snapshot)}. See dnet-tui why.")
+        tasks = relations(snapshot).tasks_of(id)
+        run.failures += started_elsewhere(snapshot.services[id].name, tasks, run.state.waiting[id], snapshot)
+    for text in displacement_warnings(node_id, snapshot, {*run.state.waiting, *run.state.may_lose}):
+        run.warn(text)
+
+
+def displacement_warnings(node_id: str, snapshot: Snapshot, known: Collection[str] = ()) -> list[str]:
+    """Names the services that have left their data on a node, except those whose IDs are ``known``."""
+    return [
+        f"{problem.service.name} {problem.sentence(snapshot)}. See dnet-tui why."
+        for problem in data_problems(snapshot)
+        if problem.service.id not in known and any(s.home == node_id and s.witnessed for s in problem.strays)
+    ]
+
+
+async def _withdraw_scaled_up(run: ProcedureRun[Any], waiting: Iterable[Service], node_id: str) -> dict[str, int]:
+    """Withdraws the pending replicas of each confined service that has been scaled beyond what its nodes may run.
+
+    Returns the number of those beyond, by service ID. They must start last, or one could take an older one's place.
+    """
+    surplus = {}
+    for service in waiting:
+        spec, tasks = (await run.service(service.id)).get("Spec"), await run.tasks(service.id)
+        if not spec or not (limit := temporary_limit(spec)):
+            continue
+        placed = {task.slot: task.node_id for task in tasks if task.is_active and task.node_id}
+        room = limit + sum(id != node_id for id in placed.values())
+        if (beyond := (replicas(own_spec(spec)) or 0) - room) > 0:
+            surplus[service.id] = beyond
+            await _withdraw(run, service, (replicas(spec) or 0) - len(placed))
+    return surplus
 
 
 async def _withdraw_stalled(run: ProcedureRun[Any], service: Service) -> None:
     """Scales a service down by its stalled replicas. ``scale_back`` then starts them with new tasks."""
-    if not (count := stalled_replicas(service, await run.tasks(service.id))):
+    await _withdraw(run, service, stalled_replicas(service, await run.tasks(service.id)))
+
+
+async def _withdraw(run: ProcedureRun[Any], service: Service, count: int) -> None:
+    if count <= 0:
         return
     run.try_save(written=(*run.state.written, service.id))
     may_give_up = not will_restart(service) or service.restart.max_attempts > 0

@@ -247,6 +247,7 @@ def summary(request: Maintain, snapshot: Snapshot, compiled: Compiled | None) ->
     facts += [("root", "from a helper container, where the login is not root")] * state.uses_helpers
     leaving = (task for task in snapshot.tasks.values() if task.node_id in state.nodes)
     facts += guard_facts(volumes_in_use(leaving, snapshot))
+    facts += planning.waiting_facts(state.rows, snapshot)
     facts.append(("on error", "stops at the first new problem"))
     fragile, counts = [node.name for node in state.queue if node.may_break_quorum], votes(snapshot)
     refusal = None

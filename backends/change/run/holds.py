@@ -8,7 +8,15 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import TypeVar
 
-from backends.change.run.interference import crowded_nodes, harm, is_overridden, is_restricted, reimposed
+from backends.change.run.interference import (
+    added_replicas,
+    crowded_nodes,
+    harm,
+    is_overridden,
+    is_restricted,
+    override_warning,
+    reimposed,
+)
 from backends.change.run.shutdown import uninterrupted
 from backends.change.stack.surging import surged, unsurged
 from backends.change.steps import Recorder, inspect
@@ -37,7 +45,7 @@ class ResponseLost(BackendError):
 class Holds:
     """A spec that stops or confines a service is held until another one is written. Methods raise ``BackendError``.
 
-    ``report`` gets the name of an overridden service, and a sentence on the harm, which is empty if none was seen.
+    ``warn`` gets a sentence on an update that was set back, and ``fail`` one on the harm that such an update has done.
     """
 
     def __init__(
@@ -45,9 +53,11 @@ class Holds:
         cluster: Cluster,
         clock: Clock,
         send: Callable[[Recorder], Awaitable[object]],
-        report: Callable[[str, str], None],
+        warn: Callable[[str], None],
+        fail: Callable[[str], None],
     ) -> None:
-        self._cluster, self._clock, self._send, self._report = cluster, clock, send, report
+        self._cluster, self._clock, self._send = cluster, clock, send
+        self._warn, self._fail = warn, fail
         self._specs: dict[str, Spec] = {}
         self._lock = asyncio.Lock()
         self.written: set[str] = set()
@@ -127,11 +137,16 @@ class Holds:
         self.superseded.setdefault(id, ours)
         with contextlib.suppress(BackendError):
             started += [task for task in await self._tasks(id) if not task.is_over]
+        added = added_replicas(ours, theirs)
+        surplus = sum(crowded_nodes(ours, started).values()) - added
         try:
-            if surplus := sum(crowded_nodes(ours, started).values()):
+            if surplus > 0:
                 await self._withdraw(id, surplus)
         finally:
-            self._report(ours["Name"], harm(ours, theirs, started, snapshot))
+            if text := harm(ours, theirs, started, snapshot):
+                self._fail(text)
+            if added or not text:
+                self._warn(override_warning(ours, theirs))
 
     async def _withdraw(self, id: str, count: int) -> None:
         """Makes replicas wait again. Swarm stops no task for a limit per node, but scales down on the fullest node."""

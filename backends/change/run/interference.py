@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable, Iterator
 
 from backends.change.service.check import checked_service
 from backends.change.service.pinning import compose_line, constraint_for, constraints_of, unpinned
-from backends.change.stack.holding import holder, with_constraints
+from backends.change.stack.holding import added_constraints, holder, with_constraints
 from backends.change.stack.stopping import is_stopped
 from backends.model import STACK_LABEL, STOPPED_LABEL, Node, Snapshot, Task
 from backends.model.base import (
@@ -41,11 +41,23 @@ def _homes(spec: Spec, nodes: Collection[Node]) -> set[str]:
     return {node.id for node in matching_nodes(nodes, without_stop(constraints_of(spec)))}
 
 
+def _limit(spec: Spec) -> int:
+    return int(nested(spec, "TaskTemplate", "Placement", "MaxReplicas") or 0)
+
+
+def added_replicas(ours: Spec, theirs: Spec) -> int:
+    """Returns how many replicas ``theirs`` adds to a service that is starting under temporary constraints."""
+    if not (added_constraints(ours) and replicas(ours)):
+        return 0
+    return max(0, (replicas(theirs) or 0) - (replicas(ours) or 0))
+
+
 def is_overridden(ours: Spec, theirs: Spec, nodes: Collection[Node]) -> bool:
     """Whether ``theirs`` lets a task start that ``ours`` does not, or has lost the mark of the hold."""
     was_started = _is_held_down(ours) and not is_stopped(theirs)
     lost_its_mark = is_restricted(ours) and not is_restricted(theirs)
-    return was_started or lost_its_mark or not _homes(theirs, nodes) <= _homes(ours, nodes)
+    was_freed = not _homes(theirs, nodes) <= _homes(ours, nodes)
+    return was_started or lost_its_mark or was_freed or added_replicas(ours, theirs) > 0
 
 
 def reimposed(ours: Spec, theirs: Spec, nodes: Collection[Node]) -> Spec:
@@ -56,7 +68,10 @@ def reimposed(ours: Spec, theirs: Spec, nodes: Collection[Node]) -> Spec:
     result = with_constraints(theirs, dict.fromkeys((*constraints_of(ours), *constraints_of(theirs))))
     if _homes(result, nodes) != _homes(ours, nodes):
         result = with_constraints(theirs, constraints_of(ours))
-    assign(result["TaskTemplate"]["Placement"], "MaxReplicas", nested(ours, "TaskTemplate", "Placement", "MaxReplicas"))
+    if limit := _limit(ours):
+        result["TaskTemplate"]["Placement"]["MaxReplicas"] = limit
+    if added_replicas(ours, theirs):
+        result["Mode"]["Replicated"]["Replicas"] = replicas(ours)
     for label in _LABELS:
         assign(ensure_dict(result, "Labels"), label, nested(ours, "Labels", label))
     if not holder(ours) and nested(theirs, "UpdateConfig", "Order") == "start-first":
@@ -71,7 +86,7 @@ def reimposed(ours: Spec, theirs: Spec, nodes: Collection[Node]) -> Spec:
 
 def crowded_nodes(ours: Spec, tasks: Iterable[Task]) -> dict[str, int]:
     """Returns the number of replicas beyond the limit per node of ``ours``, by node ID."""
-    limit = nested(ours, "TaskTemplate", "Placement", "MaxReplicas")
+    limit = _limit(ours)
     counts = Counter(node_id for node_id, _ in {(t.node_id, t.slot) for t in tasks if t.node_id and t.is_active})
     return {id: count - limit for id, count in counts.items() if limit and count > limit}
 
@@ -98,6 +113,27 @@ def harm(ours: Spec, theirs: Spec, tasks: Collection[Task], snapshot: Snapshot) 
         wrote = f" Until then, it may have written to {stores} on {where}." if stores and where else ""
         return f"{cause}, which started it too early. It was stopped until this command had finished.{wrote}"
     return ""
+
+
+def override_warning(ours: Spec, theirs: Spec) -> str:
+    """Says what was set back in an update that did no harm."""
+    if added_replicas(ours, theirs):
+        return scale_warning(ours["Name"], replicas(theirs) or 0, replicas(ours) or 0)
+    return f"Someone updated {ours['Name']} meanwhile. Its placement was set back."
+
+
+def scale_warning(name: str, wanted: int, count: int) -> str:
+    return f"{name} was scaled to {wanted} meanwhile, but starts with {count}. Scale it again."
+
+
+def started_elsewhere(name: str, tasks: Iterable[Task], homes: Collection[str], snapshot: Snapshot) -> list[str]:
+    """Returns a sentence if a service has left its ``homes`` while no process held it.
+
+    By then both copies of its data may have new writes, so it is not returned.
+    """
+    strays = {task.node_id for task in tasks if task.is_active and task.node_id} - {*homes}
+    here, home = (listing(sorted(map(snapshot.node_name, ids))) for ids in (strays, {*homes}))
+    return [f"Someone has started {name} on {here} since, but its data is on {home}."] if strays else []
 
 
 def deploy_warnings(homes: Iterable[tuple[Spec, Collection[str]]], snapshot: Snapshot) -> Iterator[str]:

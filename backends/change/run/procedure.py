@@ -194,7 +194,7 @@ class ProcedureRun(Generic[S]):
         self.request: Request = self.compiled.request
         self.state: S = self.compiled.procedure
         self._was_saved = self.parent is not None and bool(self.parent.state.part)
-        own = Holds(self.cluster, self.clock, self.send_recorded, self._on_override)
+        own = Holds(self.cluster, self.clock, self.send_recorded, self.warn, self._on_harm)
         self.holds: Holds = own if self.parent is None else self.parent.holds
 
     @property
@@ -325,10 +325,8 @@ class ProcedureRun(Generic[S]):
         """Applies ``change`` to the current spec. Skips a removed service and, unless ``always``, an equal spec."""
         await self.holds.update(id, change, always=always)
 
-    def _on_override(self, name: str, harm: str) -> None:
-        if not harm:
-            self.warn(f"Someone updated {name} meanwhile. Its placement was set back.")
-        elif harm not in self.failures:
+    def _on_harm(self, harm: str) -> None:
+        if harm not in self.failures:
             self.progress(harm)
             self.failures.append(harm)
             self.interfered.set()

@@ -7,15 +7,21 @@ temporary constraints. They also keep it on its data if someone starts it after 
 from __future__ import annotations
 
 import copy
-from collections.abc import Collection, Iterable
+from collections import Counter
+from collections.abc import Collection, Iterable, Sequence
 
 from backends.change.cli.flag_error import refuse
 from backends.change.service.pinning import constraints_of
+from backends.change.stack.stopping import started
 from backends.model import Node, Service
 from backends.model.base import HELD_CONSTRAINTS_LABEL, HELD_LABEL
 from backends.model.spec import Spec, assign, ensure_dict, nested
 from backends.state.constraints import matching_nodes, without_stop
 from backends.util.quoting import command_line
+from backends.util.wording import listing
+
+#: Among the temporary constraints, it says that the limit per node is temporary too.
+_LIMIT = "max-replicas"
 
 
 def holder(spec: Spec | None) -> str:
@@ -37,17 +43,53 @@ def held(spec: Spec, title: str, homes: Collection[str], nodes: Collection[Node]
     Swarm treats later updates differently if they are not its service's.
     """
     own = released(spec)
-    constraints = without_stop(constraints_of(own))
-    stays_home = all(node.id in homes for node in matching_nodes(nodes, constraints))
-    result, added = restricted(own, () if stays_home else homes, [node.id for node in nodes])
+    needed = homes if needs_constraint(constraints_of(own), homes, nodes) else ()
+    result, added = restricted(own, needed, [node.id for node in nodes])
     ensure_dict(result, "Labels").update({HELD_LABEL: title, HELD_CONSTRAINTS_LABEL: added})
     return result
 
 
+def needs_constraint(own: Iterable[str], homes: Collection[str], nodes: Iterable[Node]) -> bool:
+    """Whether a service's ``own`` constraints do not keep it on ``homes``. Without homes, it may run anywhere."""
+    return bool(homes) and any(node.id not in homes for node in matching_nodes(nodes, without_stop(own)))
+
+
+def constraint_facts(names: Sequence[str]) -> tuple[tuple[str, str], ...]:
+    """Returns a plan's row on the named services, whose next tasks start under a temporary constraint."""
+    text = (
+        f"the new tasks of {listing(names, 8)} keep a temporary constraint; "
+        "until they are replaced, the docker CLI changes their ports only with --force"
+    )
+    return (("later", text),) if names else ()
+
+
+def starting(spec: Spec, title: str, homes: Collection[str], nodes: Collection[Node], count: int) -> Spec:
+    """Like ``held``, with ``count`` replicas. ``homes`` has the node of each one that had a node.
+
+    A limit per node keeps the temporary constraints from putting the replicas of a scale-up on the same data.
+    """
+    result = held(started(spec), title, homes, nodes)
+    result["Mode"] = {"Replicated": {"Replicas": count}}
+    placement = result["TaskTemplate"]["Placement"]
+    if count and added_constraints(result) and not placement.get("MaxReplicas"):
+        without_home = max(0, count - len(homes))
+        placement["MaxReplicas"] = max(Counter(homes).values()) + without_home
+        result["Labels"][HELD_CONSTRAINTS_LABEL] += f",{_LIMIT}"
+    return result
+
+
+def added_constraints(spec: Spec) -> str:
+    """Returns what a hold has added to a service's placement, as its label stores it."""
+    return str(nested(spec, "Labels", HELD_CONSTRAINTS_LABEL) or "")
+
+
 def released(spec: Spec) -> Spec:
     """The inverse of ``held``."""
-    added = str(nested(spec, "Labels", HELD_CONSTRAINTS_LABEL) or "")
-    return unrestricted(spec, added, HELD_LABEL, HELD_CONSTRAINTS_LABEL)
+    added = added_constraints(spec)
+    result = unrestricted(spec, added, HELD_LABEL, HELD_CONSTRAINTS_LABEL)
+    if _LIMIT in added.split(","):
+        result["TaskTemplate"]["Placement"].pop("MaxReplicas", None)
+    return result
 
 
 def restricted(spec: Spec, homes: Collection[str], node_ids: Iterable[str]) -> tuple[Spec, str]:

@@ -67,5 +67,11 @@ def unconfined(spec: Spec) -> Spec:
     return result
 
 
+def temporary_limit(spec: Spec) -> int:
+    """Returns the maximum of replicas per node that ``confined`` has set; 0 if the service has its own, or none."""
+    own, now = (nested(each, "TaskTemplate", "Placement", "MaxReplicas") or 0 for each in (unconfined(spec), spec))
+    return int(now) if now != own else 0
+
+
 def own_spec(spec: Spec) -> Spec:
     return unconfined(unsurged(spec))

@@ -10,10 +10,11 @@ from typing import Any
 
 from backends.change.guarding import volumes_in_use
 from backends.change.run.identity import digest
+from backends.change.run.interference import scale_warning, started_elsewhere
 from backends.change.run.procedure import ProcedureRun
 from backends.change.service.check import checked_service
 from backends.change.service.pinning import constraints_of, pinned
-from backends.change.stack.holding import held, holder, released, with_constraints
+from backends.change.stack.holding import held, holder, released, starting, with_constraints
 from backends.change.stack.stopping import is_stopped, started, stopped
 from backends.change.stack_change import DependsOn
 from backends.change.steps import ApiCall, filters, inspect, query, segment
@@ -213,8 +214,8 @@ async def launch(run: ProcedureRun[Any], users: DataUsers) -> tuple[dict[str, st
                     spec = (await run.service(user.id)).get("Spec", spec)
                 await _scale_up(run, _with_count(run, user, spec), spec)
                 awaited += [user.id] * user.was_up
-            elif run.resumed:
-                await _report_strays(run, user)
+            elif run.resumed and user.homes:
+                run.failures += started_elsewhere(user.name, await run.tasks(user.id), user.homes, run.cluster.snapshot)
     for each in users.containers:
         with trying(each.id, each.name):
             await run.send(ApiCall("POST", f"/containers/{segment(each.id)}/start", missing_ok=True), node=each.node)
@@ -232,16 +233,8 @@ def _with_count(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> Servic
     if not (count.isdecimal() and is_stopped(spec) and user.replicas):
         return user
     if int(count) > user.replicas:
-        run.warn(f"{user.name} was scaled to {count} meanwhile, but starts with {user.replicas}. Scale it again.")
+        run.warn(scale_warning(user.name, int(count), user.replicas))
     return replace(user, replicas=min(int(count), user.replicas))
-
-
-async def _report_strays(run: ProcedureRun[Any], user: ServiceUser) -> None:
-    """A deploy may have ended the hold while no process watched it. By now, both copies may have new data."""
-    strays = {task.node_id for task in placed(await run.tasks(user.id))} - {*user.homes}
-    if user.homes and strays:
-        here, home = (listing(sorted(map(run.cluster.snapshot.node_name, ids))) for ids in (strays, {*user.homes}))
-        run.failures.append(f"Someone has started {user.name} on {here} since, but its data is on {home}.")
 
 
 async def release(
@@ -273,7 +266,7 @@ async def _scale_up(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> No
     by_slot = len(set(user.homes)) > 1 and len(user.homes) == user.replicas and is_reproducible(user.homes)
 
     def scaled(count: int, homes: Sequence[str], now: Spec) -> Spec:
-        return {**held(started(now), title, homes, nodes), "Mode": {"Replicated": {"Replicas": count}}}
+        return starting(now, title, homes, nodes, count)
 
     for count in range(max(replicas(spec) or 0, 1 if by_slot else user.replicas), user.replicas + 1):
         homes = user.homes[:count] if by_slot else user.homes

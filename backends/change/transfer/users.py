@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import PurePosixPath
 
@@ -17,7 +17,7 @@ from backends.change.request import Request
 from backends.change.run.identity import digest
 from backends.change.run.interference import deploy_warnings
 from backends.change.run.procedure import reach
-from backends.change.stack.holding import held, refuse_if_held, released
+from backends.change.stack.holding import constraint_facts, held, needs_constraint, refuse_if_held, released
 from backends.change.stack.order import HEALTHY
 from backends.change.stack.revisions import read_revisions
 from backends.change.stack.stopping import is_stopped, log_facts, stopped
@@ -243,12 +243,17 @@ def guarded_nodes(users: DataUsers, snapshot: Snapshot) -> tuple[str, ...]:
     return tuple({*volumes_in_use(tasks, snapshot), *(place.node for place in users.places if place.kind == "volume")})
 
 
-def downtime_facts(users: DataUsers, snapshot: Snapshot) -> Iterator[tuple[str, str]]:
-    """Yields a plan's rows on what else the stop of the users entails."""
+def downtime_facts(users: DataUsers, snapshot: Snapshot, moving: Collection[str] = ()) -> Iterator[tuple[str, str]]:
+    """Yields a plan's rows on what else the stop of the users entails. The ``moving`` ones, by name, get a pin."""
     stopping = [user for user in users.services if user.replicas != 0]
     yield from log_facts([user.name for user in stopping if user.replicas])
     tasks = (task for user in stopping for task in relations(snapshot).tasks_of(user.id))
     yield from guard_facts(volumes_in_use(tasks, snapshot))
+    homes = {user.id: user.homes for user in stopping if user.name not in moving}
+    staying = (service for service in snapshot.services.values() if service.id in homes)
+    nodes = snapshot.nodes.values()
+    held_names = (each.name for each in staying if needs_constraint(each.constraints, homes[each.id], nodes))
+    yield from constraint_facts(sorted(held_names))
 
 
 async def downtime_warnings(users: DataUsers, inspector: Inspector) -> list[str]:

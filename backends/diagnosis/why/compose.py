@@ -20,7 +20,7 @@ from backends.change.stack.holding import holder
 from backends.change.steps import Lookup, Recorder
 from backends.diagnosis.faults.moving import unused_name
 from backends.diagnosis.fix import Fix, FixStep
-from backends.model import STACK_LABEL, Snapshot
+from backends.model import STACK_LABEL, STOPPED_LABEL, Snapshot
 from backends.model.spec import Spec, as_object, nested
 from backends.util.redaction import redacted, secrets_of
 
@@ -46,7 +46,8 @@ async def compose_lines(fix: Fix, engine: Lookup, snapshot: Snapshot) -> tuple[s
 
 def spec_lines(before: Spec, after: Spec, snapshot: Snapshot, command: str = "") -> tuple[str, ...]:
     """Like ``compose_lines``, for two specs of a service. ``command`` must contain no secret."""
-    if not (stack := nested(before, "Labels", STACK_LABEL)) or holder(before):  # a hold is not in the file
+    is_stopped_by_us = holder(before) or nested(before, "Labels", STOPPED_LABEL) is not None  # the file has neither
+    if not (stack := nested(before, "Labels", STACK_LABEL)) or is_stopped_by_us:
         return ()
     networks = [{"Id": each.id, "Name": each.name, "Labels": dict(each.labels)} for each in snapshot.networks.values()]
     specs = _masked(before, after, command)

@@ -263,7 +263,7 @@ class ChangeFlow:
             if not await ui.prompts.reach((node.id for node in nodes if node is not None), to="plan this change"):
                 raise PlanningCancelled
             batch = await self._prepare_with_nodes(change)
-            if await self._connect_more_nodes(change.request, batch):
+            if await self._connect_more_nodes(change.request, batch) or await self._connect_for_guards(batch):
                 batch = await WaitingForPlan(ui, change.request, self._underway).result(self._prepare(change))
         except PlanningCancelled:
             self._cancelled("cancelled, nothing was sent", change)
@@ -367,6 +367,14 @@ class ChangeFlow:
             if not await self._ui.prompts.reach(node_ids, patient=False, to="look for that name on the other nodes"):
                 raise PlanningCancelled
         return any(is_connected(cluster.snapshot, node_id) for node_id in node_ids)
+
+    async def _connect_for_guards(self, batch: Batch | tuple[FlagError, ...]) -> bool:
+        """Offers other ways than SSH to the nodes whose volumes need a guard. Returns whether one is now connected."""
+        parts = batch.parts if isinstance(batch, Batch) else ()
+        node_ids = {id for _, prepared in parts for id in prepared.compiled.unguarded}
+        if not await self._ui.prompts.reach(node_ids, optional=True, to="guard the volumes against a prune"):
+            raise PlanningCancelled
+        return any(is_connected(self._ui.cluster.snapshot, id) for id in node_ids)
 
     async def _prepare(self, change: _Change) -> Batch | tuple[FlagError, ...]:
         request = change.request

@@ -134,7 +134,10 @@ async def _measured(
         target = NodeData(engines[node.id], name, node.name, await source.definition())
         here, there = await asyncio.gather(source.measure(), target.measure())
         if not here.exists:
-            raise refuse(f"{name} does not exist on {source.node}", "from", "name the node that has it: --from NODE")
+            holders = {copy.node_id for copy in store(snapshot, name).copies} - {source_id}
+            known = f"; it is known to be on {listing(sorted(map(snapshot.node_name, holders)))}" if holders else ""
+            message = f"{name} does not exist on {source.node}{known}"
+            raise refuse(message, "from", "name the node that has it: --from NODE")
         if source_id == node.id:
             stores.append(MovedStore(name, source_id))
         elif not (there.entries and all(is_shared("", end.file_system) for end in (here, there))):
@@ -205,7 +208,7 @@ def summary(request: Move, snapshot: Snapshot, compiled: Compiled | None) -> Pla
             why = "disposable" if each.disposable else "read-only" if mount.read_only else "shared"
             facts.append(("not copied", f"{each.name} ({why})"))
     failure = "it can only be finished once the copy is replaced" if state.replaces_own else "returns to the source"
-    facts += downtime_facts(state.users, snapshot)
+    facts += downtime_facts(state.users, snapshot, state.placements)
     facts += [("on error", failure), ("Compose", pinning.compose_line(state.pin))]
     losses = tuple(f"What {each.name} now holds on {there} is deleted." for each in state.copied if each.replaces)
     return PlanSummary(title, tuple(main), action="Move", losses=losses, facts=(*dict.fromkeys(facts),))

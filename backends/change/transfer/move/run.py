@@ -24,7 +24,8 @@ from backends.util.wording import listing, size
 
 
 async def forward(run: ProcedureRun[MoveState]) -> str:
-    if run.state.phase in (MovePhase.COPYING, MovePhase.RETURNING):
+    assert not run.state.has_abandoned_copy, "remaining refuses to finish such a move"
+    if run.state.phase == MovePhase.COPYING:
         await _copy(run)
     elif run.state.phase == MovePhase.SWITCHING and not run.state.committed:
         await _require_untouched(run)
@@ -51,8 +52,6 @@ async def forward(run: ProcedureRun[MoveState]) -> str:
 async def _copy(run: ProcedureRun[MoveState]) -> None:
     state, name_of = run.state, run.cluster.snapshot.node_name
     engines = await reach(run.cluster, state.nodes, state.spare_image)
-    await _switch_back(run)
-    run.save(phase=MovePhase.COPYING)
     await stop(run, state.users)
     targets = []
     for number, store in enumerate(state.copied, 1):
@@ -155,7 +154,7 @@ async def _switch_back(run: ProcedureRun[MoveState]) -> None:
             run.warn(f"The original data may be shown as an old copy: {error}")
 
 
-def remaining(state: MoveState, undo: bool) -> Remaining:
+def remaining(state: MoveState, undo: bool) -> Remaining | str:
     names, there, effects = listing([*state.placements]), state.destination_name, restart_effects(state.users)
     if undo:
         lines = [f"Returns {names} to the original data, and removes any partial copy from {there}."]
@@ -163,9 +162,14 @@ def remaining(state: MoveState, undo: bool) -> Remaining:
             lines.append(f"If everything already runs on {there}, finishes the move instead, to keep its new writes.")
         loss = f"Anything that was written on {there} stays behind in the copy there."
         return Remaining(tuple(lines), effects, (loss,) * state.started)
+    if state.has_abandoned_copy:
+        return (
+            f"This change can only be undone: the copy on {there} may have writes that the original lacks. "
+            "The undo keeps both copies. To delete that one afterwards, move again with --replace."
+        )
     if state.phase in (MovePhase.SWITCHING, MovePhase.STARTING):
         return Remaining((f"Pins {names} to the verified copy on {there}, and waits until healthy.",), effects)
-    lost = [store.name for store in state.copied if store.replaces or state.started]
+    lost = [store.name for store in state.copied if store.replaces]
     return Remaining(
         (f"Stops {names}, copies the data to {there} again, and continues the move.",),
         (*effects, *(PredictedEffect(Action.REMOVE, kind_of(name), name, node=there, replaced=True) for name in lost)),

@@ -78,6 +78,11 @@ class MoveState(ProcedureState):
         """Whether a service is already on the destination, and so has nothing to return to."""
         return any(s.existed for s in self.copied) and any(self.destination in user.homes for user in self.movers)
 
+    @property
+    def has_abandoned_copy(self) -> bool:
+        """Whether the services are leaving a copy that they may have written to. Copying again would delete that."""
+        return self.started and not self.committed and self.phase in (MovePhase.COPYING, MovePhase.RETURNING)
+
     def moved(self, spec: Spec) -> Spec:
         old = self.placements.get(spec["Name"])
         return with_pin(spec, self.pin, old.dropped) if old else spec

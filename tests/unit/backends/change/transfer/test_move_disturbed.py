@@ -127,9 +127,9 @@ async def test_a_service_that_ran_briefly_after_a_kill_keeps_its_writes(swarm):
     # WHEN the move is finished, and is killed again as it finds the copy stale
     swarm.when("undoing", kill)
     assert await swarm.recover(undo=False) is None
-    assert swarm.saved["phase"] == MovePhase.RETURNING
-    assert (await swarm.recover(undo=False)).ok
-    assert (swarm.nodes(), swarm.data(OTHER)) == ([OTHER], NEW)
+    assert "can only be undone" in await swarm.recovery(undo=False)
+    assert (await swarm.recover(undo=True)).ok
+    assert (swarm.nodes(), swarm.data()) == ([HOME], NEW)
 
 
 @pytest.mark.parametrize("label", ["dnet-tui.pinned", "dnet-tui.held"])
@@ -188,20 +188,19 @@ async def test_an_undo_that_is_killed_is_not_finished_on_the_stale_copy(swarm):
     await swarm.kill(MOVE, in_phase(swarm, MovePhase.STARTING))
     swarm.when(lambda: swarm.replicas() == 1, kill)
     assert await swarm.recover(undo=True) is None
-    swarm.write(NEW)
-    assert (await swarm.recover(undo=False)).ok
-    assert (swarm.nodes(), swarm.data(OTHER)) == ([OTHER], NEW)
+    assert "can only be undone" in await swarm.recovery(undo=False)
 
 
-async def test_a_finish_that_follows_a_failed_start_copies_again(swarm):
+@pytest.mark.parametrize("line", [MOVE, f"drain --service db=move:{OTHER} {HOME}"])
+async def test_no_finish_deletes_what_a_service_wrote_before_it_failed_on_the_copy(swarm, line):
     swarm.when("after commit", lambda: swarm.world.failing.append(("nginx", 1, "corrupt")))
-    await swarm.kill(MOVE, "undoing")
+    swarm.when("starting db", lambda: swarm.write(NEW, OTHER))
+    await swarm.kill(line, "undoing")
     swarm.world.failing.clear()
-    swarm.when("after stage", lambda: held.append(swarm.spec()["Labels"].get("dnet-tui.pinned")))
-    held = []
-    assert (await swarm.recover(undo=False)).ok
-    # THEN it was not pinned to the copy while that was replaced
-    assert (held, swarm.nodes()) == ([None], [OTHER])
+
+    assert f"the copy on {OTHER} may have writes" in await swarm.recovery(undo=False)
+    assert (await swarm.recover(undo=True)).ok
+    assert (swarm.nodes(), swarm.data(), swarm.data(OTHER)) == ([HOME], OLD, NEW)
 
 
 async def test_an_undo_leaves_a_spec_alone_that_someone_has_replaced(swarm):

@@ -1,0 +1,126 @@
+"""Someone scales a service up while a temporary constraint keeps it with its data. No second writer joins it there."""
+
+from __future__ import annotations
+
+import copy
+
+import pytest
+
+from backends.change.run.interference import is_overridden, reimposed
+from backends.change.stack.holding import released, starting, with_constraints
+from backends.model import Node
+from tests.unit.backends.change import small_swarm
+from tests.unit.backends.change.small_swarm import HOME, OLD, OTHER
+
+swarm = small_swarm.swarm
+DRAIN, ACTIVATE = f"drain --local-data wait {HOME}", f"activate {HOME}"
+NODES = [Node(id=id, hostname=id) for id in "abc"]
+OWN = {"Name": "db", "Labels": {}, "Mode": {"Replicated": {"Replicas": 1}}, "TaskTemplate": {"Placement": {}}}
+
+
+def placement(spec):
+    return spec["TaskTemplate"]["Placement"]
+
+
+def with_replicas(spec, count):
+    return spec | {"Mode": {"Replicated": {"Replicas": count}}}
+
+
+def count_writers(swarm):
+    """Returns a list that gets the number of tasks of ``db`` on ``HOME`` after each step."""
+    counts = []
+
+    def count():
+        tasks = [task for task in swarm.tasks() if task["DesiredState"] == "running" and task.get("NodeID")]
+        counts.append(sum(swarm.world.host_of(task["NodeID"]).name == HOME for task in tasks))
+
+    swarm.when(count, None)
+    return counts
+
+
+@pytest.mark.parametrize(("homes", "count", "limit"), [("a", 1, 1), ("a", 3, 3), ("aab", 3, 2), ("ab", 1, 1)])
+def test_a_starting_service_has_room_for_its_own_replicas_only(homes, count, limit):
+    spec = starting(OWN, "Backup", homes, NODES, count)
+    assert placement(spec)["MaxReplicas"] == limit
+    assert released(spec) == with_replicas(OWN, count)
+
+
+@pytest.mark.parametrize("own", [{"MaxReplicas": 4}, {"Constraints": ["node.hostname==a"]}])
+def test_a_limit_or_pin_of_the_service_itself_is_left_alone(own):
+    spec = starting(OWN | {"TaskTemplate": {"Placement": own}}, "Backup", "a", NODES, 1)
+    assert placement(spec).get("MaxReplicas") == own.get("MaxReplicas")
+    assert placement(released(spec)) == own
+
+
+def test_a_pinned_service_may_be_scaled_while_it_starts():
+    ours = starting(with_constraints(OWN, ["node.hostname==a"]), "Backup", "a", NODES, 1)
+    assert not is_overridden(ours, with_replicas(ours, 2), NODES)
+
+
+def test_a_deploy_with_more_replicas_gets_the_count_and_the_limit_back():
+    ours = starting(OWN, "Backup", "a", NODES, 1)
+    assert reimposed(ours, with_replicas(copy.deepcopy(OWN), 2), NODES) == ours
+
+
+async def test_a_scale_up_while_a_backup_starts_the_service_is_set_back(swarm):
+    await swarm.create_db()
+    before, writers = copy.deepcopy(swarm.spec()), count_writers(swarm)
+    swarm.when(lambda: "starting db" in swarm.steps and swarm.replicas() == 1, lambda: swarm.scale("db", 2))
+
+    result = await swarm.do(f"backup db {swarm.folder}/db.tar")
+
+    assert "db was scaled to 2 meanwhile, but starts with 1. Scale it again." in result.outcome.warnings
+    assert (max(writers), swarm.nodes()) == (1, [HOME])
+    assert swarm.spec() == before
+
+
+@pytest.mark.parametrize("mount", ["tables", "shard{{.Task.Slot}}"])
+async def test_a_replica_that_is_added_to_a_waiting_service_starts_after_its_release(swarm, mount):
+    swarm.write(OLD, HOME, mount.replace("{{.Task.Slot}}", "1"))
+    await swarm.create("db", f"--mount src={mount},dst=/db")
+    before = copy.deepcopy(swarm.spec())
+    await swarm.do(DRAIN)
+    swarm.scale("db", 2)
+    writers = count_writers(swarm)
+
+    await swarm.do(ACTIVATE)
+
+    assert (max(writers), swarm.nodes()) == (1, [HOME, OTHER])
+    assert swarm.spec() == with_replicas(before, 2)
+
+
+async def test_docker_s_own_activation_starts_no_second_writer_either(swarm):
+    await swarm.create_db()
+    await swarm.do(DRAIN)
+    swarm.scale("db", 2)
+
+    swarm.set_node(HOME, Availability="active")
+    swarm.settle()
+
+    assert swarm.nodes() == [HOME]
+    await swarm.do(ACTIVATE)
+    assert sorted(swarm.nodes()) == [HOME, OTHER]
+
+
+async def test_a_scaled_up_service_that_fails_on_its_node_keeps_its_count(swarm):
+    await swarm.create_db()
+    await swarm.do(DRAIN)
+    swarm.scale("db", 2)
+    swarm.world.failing.append(("nginx", 1, "broken"))
+
+    assert not (await swarm.run(ACTIVATE)).ok
+
+    assert (swarm.replicas(), placement(swarm.spec())["MaxReplicas"]) == (2, 1)
+
+
+@pytest.mark.parametrize("line", [DRAIN, f"maintain --local-data wait --run patch {HOME}", "backup db {}/db.tar"])
+@pytest.mark.parametrize("is_pinned", [False, True])
+async def test_the_plan_says_which_tasks_keep_a_temporary_constraint(swarm, line, is_pinned):
+    await swarm.create_db(f"--constraint node.hostname=={HOME}" if is_pinned else "")
+    facts = dict((await swarm.plan(line.format(swarm.folder))).plan.facts)
+    assert ("new tasks of db keep a temporary constraint" in facts.get("later", "")) is not is_pinned
+
+
+async def test_a_service_that_moves_keeps_only_its_pin(swarm):
+    await swarm.create_db()
+    assert "later" not in dict((await swarm.plan(f"move db {OTHER}")).plan.facts)
