@@ -14,6 +14,7 @@ from backends.change.run.interference import (
     harm,
     is_overridden,
     is_restricted,
+    overlaps,
     override_warning,
     reimposed,
 )
@@ -132,7 +133,8 @@ class Holds:
 
     async def _reimpose(self, ours: Spec, current: Spec) -> None:
         id, theirs, snapshot = current["ID"], current["Spec"], self._cluster.snapshot
-        started = [task for task in await self._tasks(id) if task.is_active]  # a stop deletes them
+        tasks = await self._tasks(id)  # a stop deletes them
+        started = [task for task in tasks if task.is_active]
         await self._write(current, reimposed(ours, theirs, snapshot.nodes.values()))
         self.superseded.setdefault(id, ours)
         with contextlib.suppress(BackendError):
@@ -144,7 +146,7 @@ class Holds:
                 await self._withdraw(id, surplus)
         finally:
             if text := harm(ours, theirs, started, snapshot):
-                self._fail(text)
+                self._fail(" ".join((text, *overlaps(ours, tasks, snapshot))))
             if added or not text:
                 self._warn(override_warning(ours, theirs))
 

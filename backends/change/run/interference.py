@@ -23,6 +23,7 @@ from backends.model.spec import Spec, assign, ensure_dict, nested, replicas
 from backends.state.constraints import matching_nodes, without_stop
 from backends.state.data.advice import can_leave_data
 from backends.state.data.stores import stores_at_risk
+from backends.state.data.writers import written_sharing
 from backends.util.wording import listing
 
 _LABELS = (HELD_LABEL, HELD_CONSTRAINTS_LABEL, STOPPED_LABEL, CONFINED_LABEL, PINNED_LABEL)
@@ -113,6 +114,16 @@ def harm(ours: Spec, theirs: Spec, tasks: Collection[Task], snapshot: Snapshot) 
         wrote = f" Until then, it may have written to {stores} on {where}." if stores and where else ""
         return f"{cause}, which started it too early. It was stopped until this command had finished.{wrote}"
     return ""
+
+
+def overlaps(ours: Spec, tasks: Collection[Task], snapshot: Snapshot) -> Iterator[str]:
+    """Yields a sentence if one of ``tasks`` was started on the data of another that had not yet stopped."""
+    old = {task.node_id for task in tasks if task.holds_resources and not task.is_active}
+    new = {task.node_id for task in tasks if task.is_active and task.node_id}
+    is_local = written_sharing(checked_service(ours).service, snapshot) == "local"
+    if _is_held_down(ours) and new and (nodes := old & new if is_local else old):
+        where = listing(sorted(map(snapshot.node_name, nodes)))
+        yield f"Its old task on {where} was still stopping, so two may have used the same files: check its data."
 
 
 def override_warning(ours: Spec, theirs: Spec) -> str:

@@ -16,7 +16,7 @@ from backends.model import Node
 from backends.model.relay import GUARD_LABEL
 from backends.nodes.volumes.data import NodeData
 from tests.unit.backends.change import small_swarm
-from tests.unit.backends.change.small_swarm import HOME, MANAGER, NEW, OLD, OTHER, TABLES, cancel, kill
+from tests.unit.backends.change.small_swarm import HOME, MANAGER, NEW, NFS, OLD, OTHER, SHARED, TABLES, cancel, kill
 
 swarm = small_swarm.swarm
 MOVE, PATCH = f"move db {OTHER}", "maintain --local-data wait --run patch"
@@ -104,6 +104,50 @@ async def test_a_service_that_has_only_some_replicas_back_gets_all_after_a_kill(
     swarm.when(lambda: swarm.replicas() == 0, swarm.restore_waits)
     assert (await swarm.recover(undo=False)).ok
     assert swarm.nodes() == [HOME, OTHER]
+
+
+@pytest.mark.parametrize(
+    ("mount", "node", "is_stopping", "is_named"),
+    [
+        (TABLES, HOME, True, True),
+        (TABLES, HOME, False, False),
+        (TABLES, OTHER, True, False),
+        (f"{TABLES} {SHARED}", OTHER, True, True),
+    ],
+    ids=["same volume", "stopped in time", "other volume", "shared volume"],
+)
+async def test_a_deploy_that_starts_a_task_beside_the_stopping_one_is_named(swarm, mount, node, is_stopping, is_named):
+    def deploy_and_let_it_stop():
+        swarm.prefers = node
+        swarm.settle()
+        deploy(swarm)
+        swarm.when("Someone updated db", lambda: is_stopping and set_state(swarm.world, old, "shutdown"))
+
+    swarm.write(OLD)
+    swarm.write(OLD, name="files", options=NFS)
+    await swarm.create("db", mount)
+    (old,) = swarm.tasks()
+    if is_stopping:
+        swarm.keep_running()
+    swarm.when(lambda: swarm.replicas() == 0, deploy_and_let_it_stop)
+    swarm.when("undoing", swarm.expire_waits)
+
+    result = await swarm.run(f"backup db {swarm.folder}/db.tar")
+
+    assert "Someone updated db" in result.text
+    assert (f"Its old task on {HOME} was still stopping" in result.text) is is_named
+
+
+async def test_an_activation_and_its_plan_name_a_service_that_has_left_its_data(swarm):
+    await swarm.create_db()
+    await swarm.do(f"drain --local-data wait {HOME}")
+    swarm.settle()
+    deploy(swarm)
+
+    prepared = await swarm.plan(f"activate {HOME}")
+
+    for warnings in (prepared.plan.all_warnings, (await swarm.do(prepared)).outcome.warnings):
+        assert any(f"left its data in volume tables behind on {HOME}" in text for text in warnings), warnings
 
 
 async def test_a_refused_write_does_not_end_the_hold(swarm):

@@ -28,6 +28,13 @@ async def deploy(swarm, spec):
     await swarm.cluster.engine.call("POST", path, body=spec)
 
 
+async def deploy_until_noticed(swarm, spec):
+    await deploy(swarm, spec)
+    async with asyncio.timeout(60):
+        while not any("Someone updated db" in text for text in swarm.messages):
+            await asyncio.sleep(0.01)
+
+
 async def until_on(swarm, node):
     async with asyncio.timeout(60):
         while await swarm.nodes("db") != {node: 1}:
@@ -62,13 +69,7 @@ async def test_a_deploy_during_the_command_fails_the_maintenance_and_keeps_the_d
     if is_pinned:  # but not in the file
         await swarm.docker(f"service update -d --constraint-add node.hostname=={HOME} db")
 
-    async def interfere():
-        await deploy(swarm, file)
-        async with asyncio.timeout(60):
-            while not any("Someone updated db" in text for text in swarm.messages):
-                await asyncio.sleep(0.01)
-
-    with after(interfere, (rolling._Maintenance, "_command")):
+    with after(lambda: deploy_until_noticed(swarm, file), (rolling._Maintenance, "_command")):
         result = await swarm.run(MAINTAIN)
 
     assert result.status is ChangeStatus.FAILING
@@ -110,10 +111,7 @@ async def test_a_deploy_during_the_drain_keeps_the_command_from_running(swarm):
     file = await swarm.spec("db") | {"UpdateConfig": {"Order": "start-first"}}
 
     async def interfere():
-        await deploy(swarm, file)
-        async with asyncio.timeout(60):
-            while not any("Someone updated db" in text for text in swarm.messages):
-                await asyncio.sleep(0.01)
+        await deploy_until_noticed(swarm, file)
         assert (await swarm.spec("db"))["UpdateConfig"]["Order"] == "stop-first"
 
     with after(interfere, (steps, "empty")):
@@ -130,13 +128,7 @@ async def test_a_replica_that_a_deploy_starts_beside_another_waits_again(swarm):
             await asyncio.sleep(0.01)
     file = await swarm.spec("db")
 
-    async def interfere():
-        await deploy(swarm, file)
-        async with asyncio.timeout(60):
-            while not any("Someone updated db" in text for text in swarm.messages):
-                await asyncio.sleep(0.01)
-
-    with after(interfere, (rolling._Maintenance, "_command")):
+    with after(lambda: deploy_until_noticed(swarm, file), (rolling._Maintenance, "_command")):
         result = await swarm.run(MAINTAIN)
 
     assert f"sent a waiting replica to {OTHER}, beside another" in result.message

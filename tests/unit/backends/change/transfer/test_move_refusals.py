@@ -48,7 +48,8 @@ async def test_an_unknown_service_or_a_missing_source_is_refused(swarm):
     assert "service db not found" in await swarm.refusal(MOVE)
     swarm.write(OLD, name="/srv/db")
     await swarm.create("db", "--mount type=bind,src=/srv/db,dst=/db")
-    assert f"/srv/db does not exist on {MANAGER}" in await swarm.refusal(f"{MOVE} --from {MANAGER}")
+    refusal = await swarm.refusal(f"{MOVE} --from {MANAGER}")
+    assert refusal == f"/srv/db does not exist on {MANAGER}; it is known to be on {HOME}"
 
 
 async def test_a_copy_that_another_service_uses_is_not_replaced(swarm):

@@ -5,8 +5,9 @@ from unittest.mock import Mock
 import pytest
 
 from backends.diagnosis.fix import Fix, FixEffect, FixStep
-from backends.diagnosis.why.compose import compose_lines
-from backends.model import STACK_LABEL, Snapshot
+from backends.diagnosis.why.compose import compose_lines, spec_lines
+from backends.model import STACK_LABEL, STOPPED_LABEL, Snapshot
+from backends.model.base import HELD_LABEL
 
 
 def spec(password):
@@ -47,3 +48,10 @@ async def test_only_the_differences_are_shown(command, changed) -> None:
     lines = await compose_lines(fix, Mock(call=call, api_version="1.45"), Snapshot())
     assert " ".join(word for text in lines if text[0] != " " for word in text.split()) == changed
     assert lines[:2] == (("  services:", "    web:") if changed else ())
+
+
+@pytest.mark.parametrize("label", [STOPPED_LABEL, HELD_LABEL])
+def test_the_start_of_what_dnet_tui_has_stopped_changes_no_file(label) -> None:
+    after = spec("x") | {"Mode": {"Replicated": {"Replicas": 1}}}
+    before = spec("x") | {"Mode": {"Replicated": {"Replicas": 0}}, "Labels": {STACK_LABEL: "s", label: "1"}}
+    assert spec_lines(before, after, Snapshot()) == ()
