@@ -169,6 +169,8 @@ def sentence(activity: Activity, snapshot: Snapshot) -> Sentence:
         return Sentence(node, f"was reconnected {detail}" if lead.action == "back" else detail, severity)
     elif lead.action in _PHRASES:
         what, detail = _PHRASES[lead.action], detail if lead.action in ("kill", "pending", "extract-to-dir") else ""
+    elif lead.action == "prune":
+        name, what = ("build cache", "was pruned") if lead.type == "builder" else (name, "were pruned")
     else:
         others = len({event.id for event in events if event.action == lead.action}) - 1
         what = f"{lead.type} was {_done(lead.action)}" + (f", and {others} more" if others else "")

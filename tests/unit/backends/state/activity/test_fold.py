@@ -107,6 +107,8 @@ CASES = {
         update(110, "updatestate", "updating", "completed"),
     ],
     "shop had 2 services created": [event(at, "service", "create", f"shop_{at}", {}) for at in (0, 1)],
+    "volumes were pruned": [event(0, "volume", "prune", "", {})],
+    "build cache was pruned": [event(0, "builder", "prune", "", {})],
     "w1 went down: 1 task replaced": [
         event(0, "node", "update", "w1", {"state.new": "down"}), task(1, "created", 1), task(6, "running", 1),
     ],
