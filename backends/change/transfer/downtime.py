@@ -230,7 +230,7 @@ def _with_count(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> Servic
     More are not started: the hold would put them on the same data as the others.
     """
     count = str(nested(spec, "Labels", STOPPED_LABEL))
-    if not (count.isdecimal() and is_stopped(spec) and user.replicas):
+    if not (count.isdecimal() and user.replicas):
         return user
     if int(count) > user.replicas:
         run.warn(scale_warning(user.name, int(count), user.replicas))

@@ -51,15 +51,15 @@ class Rollouts:
     def start(self, service: Obj, *, rollback: bool = False, pending: list[Obj] | None = None) -> None:
         """Starts a simulated rolling update, or a rollback, of a service.
 
-        ``pending`` lists the tasks to replace. By default, these are all active tasks that differ from the service's
-        spec.
+        ``pending`` lists the tasks to replace. By default, these are all active tasks that Swarm would not keep.
         """
         run = self._current[service["ID"]] = self._current.get(service["ID"], 0) + 1
         self._failures[service["ID"]] = 0
         template = service["Spec"]["TaskTemplate"]
         if pending is None:
             live = (t for t in self.world.tasks_of(service["ID"]) if t["DesiredState"] in ("running", "ready"))
-            pending = sorted((t for t in live if not equivalent(t["Spec"], template)), key=lambda t: t.get("Slot", 0))
+            outdated = (task for task in live if _is_outdated(task, template, self.world.nodes))
+            pending = sorted(outdated, key=lambda task: task.get("Slot", 0))
         status = service.get("UpdateStatus") or {}
         if not status or status.get("State") not in ("updating", "rollback_started"):
             status = {"StartedAt": self.world.stamp()}
@@ -159,6 +159,10 @@ class Rollouts:
         if status.get("State") in ("updating", "rollback_started"):
             operation = "rollback" if rollback else "update"
             self._status(service, status, "rollback_completed" if rollback else "completed", f"{operation} completed")
+
+
+def _is_outdated(task: Obj, template: Obj, nodes: dict[str, Obj]) -> bool:
+    return not (equivalent(task["Spec"], template) or _only_placement_differs(task, template, nodes))
 
 
 def _only_placement_differs(task: Obj, template: Obj, nodes: dict[str, Obj]) -> bool:

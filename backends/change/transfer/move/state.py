@@ -81,7 +81,7 @@ class MoveState(ProcedureState):
     @property
     def has_abandoned_copy(self) -> bool:
         """Whether the services are leaving a copy that they may have written to. Copying again would delete that."""
-        return self.started and not self.committed and self.phase in (MovePhase.COPYING, MovePhase.RETURNING)
+        return self.started and self.phase in (MovePhase.COPYING, MovePhase.RETURNING)
 
     def moved(self, spec: Spec) -> Spec:
         old = self.placements.get(spec["Name"])

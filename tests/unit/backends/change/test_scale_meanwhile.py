@@ -6,11 +6,13 @@ import copy
 
 import pytest
 
-from backends.change.run.interference import is_overridden, reimposed
-from backends.change.stack.holding import released, starting, with_constraints
-from backends.model import Node
+from backends.change.run.interference import is_overridden, overlaps, reimposed
+from backends.change.stack.holding import held, released, starting, with_constraints
+from backends.change.stack.stopping import stopped
+from backends.change.stack.surging import confined, temporary_limit
+from backends.model import Node, Snapshot, Task
 from tests.unit.backends.change import small_swarm
-from tests.unit.backends.change.small_swarm import HOME, OLD, OTHER
+from tests.unit.backends.change.small_swarm import HOME, OLD, OTHER, TABLES
 
 swarm = small_swarm.swarm
 DRAIN, ACTIVATE = f"drain --local-data wait {HOME}", f"activate {HOME}"
@@ -62,6 +64,21 @@ def test_a_deploy_with_more_replicas_gets_the_count_and_the_limit_back():
     assert reimposed(ours, with_replicas(copy.deepcopy(OWN), 2), NODES) == ours
 
 
+def test_only_a_limit_that_a_drain_has_set_is_temporary():
+    own = OWN | {"TaskTemplate": {"Placement": {"MaxReplicas": 2}}}
+    assert (temporary_limit(confined(own, "a", "abc", 1)), temporary_limit(confined(own, (), ()))) == (1, 0)
+
+
+@pytest.mark.parametrize(("is_stopped", "node", "count"), [(True, "b", 1), (True, "", 0), (False, "b", 0)])
+def test_a_stopping_task_overlaps_only_with_one_that_was_started_against_the_hold(is_stopped, node, count):
+    mount = {"Type": "bind", "Source": "/srv/db", "Target": "/db"}
+    ours = held(OWN | {"TaskTemplate": {"ContainerSpec": {"Mounts": [mount]}}}, "Backup", "a", NODES)
+    old = Task(id="old", node_id="a", state="running", desired_state="remove")
+    new = Task(id="new", node_id=node, state="pending", desired_state="running")
+    snapshot = Snapshot(nodes={each.id: each for each in NODES})
+    assert len([*overlaps(stopped(ours) if is_stopped else ours, [old, new], snapshot)]) == count
+
+
 async def test_a_scale_up_while_a_backup_starts_the_service_is_set_back(swarm):
     await swarm.create_db()
     before, writers = copy.deepcopy(swarm.spec()), count_writers(swarm)
@@ -74,6 +91,24 @@ async def test_a_scale_up_while_a_backup_starts_the_service_is_set_back(swarm):
     assert swarm.spec() == before
 
 
+async def test_a_deploy_with_more_replicas_does_not_restart_the_one_that_has_started(swarm):
+    def deploy():
+        swarm.settle()
+        started.extend(swarm.tasks())
+        swarm.set_node(OTHER, Availability="pause")
+        swarm.edit("db", lambda spec: spec.update(with_replicas(before, 2)))
+
+    await swarm.create_db()
+    before, started = copy.deepcopy(swarm.spec()), []
+    swarm.when(lambda: "starting db" in swarm.steps and swarm.replicas() == 1, deploy)
+
+    result = await swarm.run(f"backup db {swarm.folder}/db.tar")
+
+    assert f"{HOME}, beside another" in result.text
+    assert any(text.endswith("Scale it again.") for text in result.outcome.warnings)
+    assert [task for task in swarm.tasks() if task["DesiredState"] == "running"] == started
+
+
 @pytest.mark.parametrize("mount", ["tables", "shard{{.Task.Slot}}"])
 async def test_a_replica_that_is_added_to_a_waiting_service_starts_after_its_release(swarm, mount):
     swarm.write(OLD, HOME, mount.replace("{{.Task.Slot}}", "1"))
@@ -81,12 +116,32 @@ async def test_a_replica_that_is_added_to_a_waiting_service_starts_after_its_rel
     before = copy.deepcopy(swarm.spec())
     await swarm.do(DRAIN)
     swarm.scale("db", 2)
-    writers = count_writers(swarm)
+    writers, counts = count_writers(swarm), []
+    swarm.when(lambda: counts.append((swarm.availability(), swarm.replicas())), None)
 
     await swarm.do(ACTIVATE)
 
+    # THEN the first replica has no rival for its place
+    assert [*dict.fromkeys(counts)] == [("drain", 2), ("drain", 0), ("active", 0), ("active", 1), ("active", 2)]
     assert (max(writers), swarm.nodes()) == (1, [HOME, OTHER])
     assert swarm.spec() == with_replicas(before, 2)
+
+
+@pytest.mark.parametrize("count", [2, 3])
+async def test_the_replicas_on_other_nodes_do_not_count_as_added(swarm, count):
+    swarm.add_node("third")
+    swarm.set_node("third", Availability="pause")
+    swarm.write(OLD)
+    await swarm.create("db", f"{TABLES} --replicas 2")
+    await swarm.do(DRAIN)
+    swarm.set_node("third", Availability="active")
+    swarm.scale("db", count)
+    swarm.when("starting db", lambda: starts.append(swarm.replicas()))
+    starts = []
+
+    await swarm.do(ACTIVATE)
+
+    assert (starts, swarm.nodes()) == ([2], [HOME, OTHER, "third"][:count])
 
 
 async def test_docker_s_own_activation_starts_no_second_writer_either(swarm):

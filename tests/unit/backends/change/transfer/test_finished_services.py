@@ -8,6 +8,7 @@ import pytest
 from msgspec import structs
 
 from backends.change.maintenance.steps import read_swarm
+from backends.change.run.changer import Changer
 from backends.change.transfer.backup.selection import read_tasks
 from backends.demo import container_ops
 from backends.model import MountSpec, Node, Service, Snapshot, Task, Volume
@@ -50,6 +51,17 @@ async def finished(swarm):
 async def test_it_is_left_alone(swarm, finished, tmp_path, commands):
     for command in commands:
         await run(swarm, command.format(tmp_path / "post.tar"))
+
+    assert swarm.server.world.find("service", "seed")["Version"] == finished
+
+
+async def test_a_backup_and_a_restore_do_not_rely_on_the_tasks_of_the_feed(swarm, finished, tmp_path, monkeypatch):
+    def inspector(changer, snapshot, *args, inspector=Changer.inspector, **options):
+        return inspector(changer, replace(snapshot, tasks={}), *args, **options)
+
+    monkeypatch.setattr(Changer, "inspector", inspector)
+    await run(swarm, f"backup post {tmp_path}/post.tar")
+    await run(swarm, f"restore {tmp_path}/post.tar")
 
     assert swarm.server.world.find("service", "seed")["Version"] == finished
 

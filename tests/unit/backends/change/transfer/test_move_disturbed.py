@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
+from backends.change.transfer.move.run import remaining
 from backends.change.transfer.move.state import MovePhase
 from backends.demo import container_ops
 from backends.nodes.volumes.data import NodeData
@@ -201,6 +204,11 @@ async def test_no_finish_deletes_what_a_service_wrote_before_it_failed_on_the_co
     assert f"the copy on {OTHER} may have writes" in await swarm.recovery(undo=False)
     assert (await swarm.recover(undo=True)).ok
     assert (swarm.nodes(), swarm.data(), swarm.data(OTHER)) == ([HOME], OLD, NEW)
+
+
+async def test_a_second_copy_that_an_earlier_release_has_begun_is_not_finished(swarm):
+    state = (await swarm.plan(MOVE)).compiled.procedure
+    assert "can only be undone" in remaining(replace(state, installed=True, started=True), False)
 
 
 async def test_an_undo_leaves_a_spec_alone_that_someone_has_replaced(swarm):
