@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from unittest import mock
 
 import pytest
 from msgspec import structs
@@ -55,12 +56,25 @@ async def test_it_is_left_alone(swarm, finished, tmp_path, commands):
     assert swarm.server.world.find("service", "seed")["Version"] == finished
 
 
-async def test_a_backup_and_a_restore_do_not_rely_on_the_tasks_of_the_feed(swarm, finished, tmp_path, monkeypatch):
+@pytest.fixture
+def _feed_without_tasks(monkeypatch):
     def inspector(changer, snapshot, *args, inspector=Changer.inspector, **options):
         return inspector(changer, replace(snapshot, tasks={}), *args, **options)
 
     monkeypatch.setattr(Changer, "inspector", inspector)
-    await run(swarm, f"backup post {tmp_path}/post.tar")
+
+
+@pytest.mark.usefixtures("finished", "_feed_without_tasks")
+async def test_a_backup_records_it_before_the_feed_has_seen_it(swarm, tmp_path):
+    prepared = await swarm.prepare(f"dnet-tui backup post {tmp_path}/post.tar")
+    assert prepared.compiled.request.manifest.finished == ("seed",)
+
+
+@pytest.mark.usefixtures("_feed_without_tasks")
+async def test_a_restore_leaves_it_alone_if_it_has_finished_since_the_backup(swarm, finished, tmp_path):
+    with mock.patch("backends.change.transfer.backup.saving.has_finished", return_value=False):
+        await run(swarm, f"backup post {tmp_path}/post.tar")
+
     await run(swarm, f"restore {tmp_path}/post.tar")
 
     assert swarm.server.world.find("service", "seed")["Version"] == finished
