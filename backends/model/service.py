@@ -83,6 +83,11 @@ class MountSpec(Value, frozen=True, kw_only=True):
     """True if the spec only names the volume, which may have been created beforehand with any options."""
 
     @property
+    def is_per_slot(self) -> bool:
+        """True if each replica mounts a source of its own, which is named after its slot."""
+        return ".Task.Slot" in self.source
+
+    @property
     def holds_data(self) -> bool:
         is_special = re.search(r"\.sock$|^/(dev|proc|sys|etc/localtime|etc/timezone)(/|$)", self.source)
         return bool(self.source) and not self.read_only and not is_special

@@ -9,7 +9,7 @@ from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect, changed_fields
 from backends.change.maintenance import planning, returning, steps
 from backends.change.maintenance.requests import NodeActivate, NodeDrain
-from backends.change.maintenance.stalling import stalled_replicas
+from backends.change.maintenance.stalling import keeps_slots, stalled_replicas
 from backends.change.names import node_named
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict.inspector import Inspector
@@ -78,8 +78,12 @@ def summary(request: NodeActivate, snapshot: Snapshot, compiled: Compiled | None
     written = [effect.name for effect in compiled.effects if (effect.action, effect.kind) == (Action.CHANGE, "service")]
     main = [*summary.main, *[f"Waits until these run there: {listing(waiting, 8)}."] * bool(waiting)]
     main += [f"Removes what the drain added to the spec of {listing(written, 8)}."] * bool(written)
-    if stalled := sorted(service.name for service in _restarted(node, snapshot)):
-        main.append(f"Scales {listing(stalled, 8)} down and up again, because Swarm may not start the missing tasks.")
+    stalled, index = _restarted(node, snapshot), relations(snapshot)
+    scaled = sorted(each.name for each in stalled if keeps_slots(each, index.tasks_of(each.id), each.replicas or 0))
+    if scaled:
+        main.append(f"Scales {listing(scaled, 8)} down and up again, because Swarm may not start the missing tasks.")
+    if others := sorted({service.name for service in stalled} - {*scaled}):
+        main.append(f"Forces an update of {listing(others, 8)} to start the missing tasks, unless other replicas run.")
     mark = node.labels.get(MAINTENANCE_LABEL, "").rpartition(" ")[0]
     cautions = [f"{mark} has taken {node.name} out of service, and may still be working on it."] * bool(mark)
     return replace(summary, main=tuple(main), cautions=tuple(cautions))

@@ -105,7 +105,9 @@ class Handling:
         if self.is_pinned:
             return confined(spec, (), ())
         # The limit keeps a replica off the data of another, also after a scale-up.
-        per_node = len(self.moved.tasks) if self.waits_with_data or len(set(self.homes)) > 1 else 0
+        written = (mount for mount in self.service.mounts if mount.holds_data)
+        could_share = self.waits_with_data and not all(mount.is_per_slot for mount in written)
+        per_node = len(self.moved.tasks) if could_share or len(set(self.homes)) > 1 else 0
         return confined(spec, self.homes, node_ids, per_node, stops_first=True)
 
     @property

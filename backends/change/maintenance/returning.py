@@ -13,7 +13,7 @@ from msgspec.structs import replace as changed
 
 from backends.change import guarding
 from backends.change.maintenance.dependents import has_crashed, possible_dependents
-from backends.change.maintenance.stalling import stalled_replicas
+from backends.change.maintenance.stalling import keeps_slots, stalled_replicas
 from backends.change.maintenance.steps import (
     POLL,
     as_they_stop,
@@ -30,7 +30,7 @@ from backends.change.run.procedure import ProcedureRun
 from backends.change.stack.surging import extra_of, own_spec, surged, temporary_limit
 from backends.model import Mode, Node, Service, Snapshot
 from backends.model.base import CONFINED_LABEL, MAINTENANCE_LABEL, SURGE_LABEL
-from backends.model.spec import replicas
+from backends.model.spec import forced, replicas
 from backends.state.constraints import matching_nodes
 from backends.state.data.advice import can_leave_data
 from backends.state.data.problems import data_problems
@@ -38,6 +38,7 @@ from backends.state.data.stores import local_data
 from backends.state.placement import matches, placement
 from backends.state.relations import relations
 from backends.util.errors import BackendError
+from backends.util.quoting import command_line
 from backends.util.wording import listing
 
 #: Seconds for Swarm to remove the tasks of a scale-down.
@@ -250,20 +251,30 @@ async def _withdraw_scaled_up(run: ProcedureRun[Any], waiting: Iterable[Service]
             continue
         placed = {task.slot: task.node_id for task in tasks if task.is_active and task.node_id}
         room = limit + sum(id != node_id for id in placed.values())
-        if (beyond := (replicas(own_spec(spec)) or 0) - room) > 0:
+        if (beyond := (replicas(own_spec(spec)) or 0) - room) > 0 and keeps_slots(service, tasks, room):
             surplus[service.id] = beyond
-            await _withdraw(run, service, (replicas(spec) or 0) - len(placed))
+            await _withdraw(run, service, max(0, (replicas(spec) or 0) - len(placed)))
     return surplus
 
 
 async def _withdraw_stalled(run: ProcedureRun[Any], service: Service) -> None:
-    """Scales a service down by its stalled replicas. ``scale_back`` then starts them with new tasks."""
-    await _withdraw(run, service, stalled_replicas(service, await run.tasks(service.id)))
+    """Scales a service down by its stalled replicas. ``scale_back`` then starts them with new tasks.
+
+    If that would change their slots, a forced update replaces them, unless it would also restart other replicas.
+    """
+    tasks = await run.tasks(service.id)
+    if not (count := stalled_replicas(service, tasks)):
+        return
+    if keeps_slots(service, tasks, service.replicas or 0):
+        await _withdraw(run, service, count)
+    elif not any(task.is_active and task.node_id for task in tasks):
+        await run.update_service(service.id, forced)
+    else:
+        command = command_line("docker service update --force", service.name)
+        run.warn(f"If a replica of {service.name} stays pending, {command} starts it, and restarts the others.")
 
 
 async def _withdraw(run: ProcedureRun[Any], service: Service, count: int) -> None:
-    if count <= 0:
-        return
     run.try_save(written=(*run.state.written, service.id))
     may_give_up = not will_restart(service) or service.restart.max_attempts > 0
     extra = extra_of((await run.service(service.id)).get("Spec", {}))

@@ -24,3 +24,16 @@ def stalled_replicas(service: Service, tasks: Sequence[Task]) -> int:
     if not any((task.created or 0.0) < (service.updated or 0.0) for task in pending):
         return 0
     return min(len({task.slot for task in pending}), service.replicas or 0)
+
+
+def keeps_slots(service: Service, tasks: Sequence[Task], count: int) -> bool:
+    """Whether each replica gets its own volume again if the pending ones are scaled away, and then ``count`` run.
+
+    Swarm gives a new replica the lowest free slot. Replicas beyond ``count`` that have never had a node have no data.
+    """
+    if not any(mount.is_per_slot for mount in service.mounts):
+        return True
+    slots = {task.slot for task in tasks if task.is_active} or {task.slot for task in tasks}
+    if len(slots) > count:
+        slots &= {task.slot for task in tasks if task.node_id}
+    return max(slots, default=0) <= count

@@ -181,7 +181,7 @@ def _home(group: Sequence[Service], stores: Sequence[DataStore], snapshot: Snaps
         count = each.replicas or snapshot.services.get(each.id, each).replicas or 0  # a stop is not for good
         if limit and not each.is_job and count > limit:
             raise _NoPin(f"the {count} replicas of {each.name} cannot share a node")
-        if count > 1 and any(".Task.Slot" in mount.source for mount in each.mounts):
+        if count > 1 and any(mount.is_per_slot for mount in each.mounts):
             raise _NoPin(f"each replica of {each.name} has its own data, and Swarm cannot pin a single replica")
         if node and (unmet := [text for text in each.constraints if not matching_nodes([node], [text])]):
             raise _NoPin(f"the data is on {node.name}, but {each.name} requires {listing(unmet)}")

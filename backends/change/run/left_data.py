@@ -86,7 +86,7 @@ def _is_loss(problem: DataProblem) -> bool:
 
     Without history, as after a stop, it is a loss if a volume's only replica has just got a new one.
     """
-    has_own = problem.service.replicas == 1 or any(".Task.Slot" in mount.source for mount in problem.service.mounts)
+    has_own = problem.service.replicas == 1 or any(mount.is_per_slot for mount in problem.service.mounts)
     return any(
         stray.witnessed or (has_own and (copy := data.copy_on(stray.use.node_id)) and copy.first >= stray.since)
         for data in problem.stores

@@ -20,8 +20,8 @@ from backends.state.constraints import matching_nodes, without_stop
 from backends.util.quoting import command_line
 from backends.util.wording import listing
 
-#: Among the temporary constraints, it says that the limit per node is temporary too.
-_LIMIT = "max-replicas"
+#: After the temporary constraints, it comes before the service's own limit per node.
+_OWN_LIMIT = "max-replicas="
 
 
 def holder(spec: Spec | None) -> str:
@@ -70,11 +70,13 @@ def starting(spec: Spec, title: str, homes: Collection[str], nodes: Collection[N
     """
     result = held(started(spec), title, homes, nodes)
     result["Mode"] = {"Replicated": {"Replicas": count}}
-    placement = result["TaskTemplate"]["Placement"]
-    if count and added_constraints(result) and not placement.get("MaxReplicas"):
+    if count and added_constraints(result):
+        placement = result["TaskTemplate"]["Placement"]
+        own = placement.get("MaxReplicas") or 0
         without_home = max(0, count - len(homes))
-        placement["MaxReplicas"] = max(Counter(homes).values()) + without_home
-        result["Labels"][HELD_CONSTRAINTS_LABEL] += f",{_LIMIT}"
+        limit = max(Counter(homes).values()) + without_home
+        placement["MaxReplicas"] = min(limit, own or limit)
+        result["Labels"][HELD_CONSTRAINTS_LABEL] += f",{_OWN_LIMIT}{own}"
     return result
 
 
@@ -87,8 +89,8 @@ def released(spec: Spec) -> Spec:
     """The inverse of ``held``."""
     added = added_constraints(spec)
     result = unrestricted(spec, added, HELD_LABEL, HELD_CONSTRAINTS_LABEL)
-    if _LIMIT in added.split(","):
-        result["TaskTemplate"]["Placement"].pop("MaxReplicas", None)
+    if (own := added.partition(_OWN_LIMIT)[2]).isdecimal():
+        assign(result["TaskTemplate"]["Placement"], "MaxReplicas", int(own))
     return result
 
 

@@ -21,7 +21,7 @@ from backends.change.steps import ApiCall, filters, inspect, query, segment
 from backends.change.transfer.passing_writers import node_time, writers_since
 from backends.change.transfer.users import DataUsers, ServiceUser, active_containers, is_reproducible, placed
 from backends.model import STOPPED_LABEL, Container, Kind, Node
-from backends.model.spec import Spec, nested, replicas
+from backends.model.spec import Spec, forced, nested, replicas
 from backends.state.data.advice import can_leave_data
 from backends.state.exits import lacked_space
 from backends.util.errors import BackendError
@@ -195,7 +195,7 @@ async def launch(run: ProcedureRun[Any], users: DataUsers) -> tuple[dict[str, st
 
     Returns a sentence by ID for each that was not started, and for each that did not become healthy.
     """
-    problems, awaited = dict[str, str](), []
+    problems, awaited, earlier = dict[str, str](), [], set[str]()
 
     @contextlib.contextmanager
     def trying(id: str, name: str) -> Iterator[None]:
@@ -210,8 +210,11 @@ async def launch(run: ProcedureRun[Any], users: DataUsers) -> tuple[dict[str, st
         with trying(user.id, user.name):
             if user.replicas != 0 and holder(spec := (await run.service(user.id)).get("Spec", {})):
                 if run.resumed and await _is_stalled(run, user):
+                    if user.replicas and (count := replicas(spec) or 0) > user.replicas:
+                        run.warn(scale_warning(user.name, count, user.replicas))
                     await hold(run, user)
                     spec = (await run.service(user.id)).get("Spec", spec)
+                earlier.update(task.id for task in await run.tasks(user.id) if not task.is_active)
                 await _scale_up(run, _with_count(run, user, spec), spec)
                 awaited += [user.id] * user.was_up
             elif run.resumed and user.homes:
@@ -221,7 +224,7 @@ async def launch(run: ProcedureRun[Any], users: DataUsers) -> tuple[dict[str, st
             await run.send(ApiCall("POST", f"/containers/{segment(each.id)}/start", missing_ok=True), node=each.node)
             if not await inspect(await run.cluster.engine_at(each.node), "containers", each.id):
                 run.failures.append(f"The container {each.name} was removed while it was stopped, as a prune does.")
-    return problems, await run.wait(awaited)
+    return problems, await run.wait(awaited, frozenset(earlier))
 
 
 def _with_count(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> ServiceUser:
@@ -248,12 +251,7 @@ async def release(
                 await run.update_service(user.id, lambda now: (final or released)(released(now)), always=True)
         # The scheduler forgets a pending task that is older than its service's spec (swarmkit's ``noSuitableNode``).
         if {task.node_id for task in await run.tasks(user.id) if task.is_active} == {""}:
-            await run.update_service(user.id, _forced)
-
-
-def _forced(spec: Spec) -> Spec:
-    template = spec["TaskTemplate"]
-    return {**spec, "TaskTemplate": {**template, "ForceUpdate": template.get("ForceUpdate", 0) + 1}}
+            await run.update_service(user.id, forced)
 
 
 async def _scale_up(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> None:

@@ -181,7 +181,7 @@ def _service_user(service: Service, spec: Spec | None, snapshot: Snapshot, data_
     tasks = placed(relations(snapshot).tasks_of(service.id))
     count = 0 if is_stopped(spec) else replicas(spec)
     homes = (tuple(task.node_id for task in tasks) or tuple(data_nodes)) if count else ()
-    if count and any(".Task.Slot" in mount.source for mount in service.mounts):
+    if count and any(mount.is_per_slot for mount in service.mounts):
         is_numbered = [task.slot for task in tasks] == [*range(1, len(tasks) + 1)]
         is_spread = len(tasks) == count and not nested(spec, "TaskTemplate", "Placement", "Preferences")
         if not (is_numbered and (len(set(homes)) == 1 or (is_spread and is_reproducible(homes)))):

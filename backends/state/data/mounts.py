@@ -43,7 +43,7 @@ def store_name(mount: MountSpec, service: Service | None = None, slot: int = 1, 
 def named_mounts(service: Service) -> Iterator[tuple[str, MountSpec]]:
     """Yields the store names of all replicas, with their mounts. Names that depend on the node are left out."""
     for mount in service.mounts:
-        replicas = 1 if ".Task.Slot" not in mount.source else 0 if service.mode.is_global else service.replicas or 1
+        replicas = 1 if not mount.is_per_slot else 0 if service.mode.is_global else service.replicas or 1
         for slot in range(1, replicas + 1):
             if name := store_name(mount, service, slot):
                 yield name, mount

@@ -104,7 +104,7 @@ class Placing:
         """Returns the nodes on which a replicated service must start; one per slot if it has a volume for each."""
         service, parts = checked_service(spec).service, self._local_parts(spec) * (replicas(spec) is not None)
         nodes = tuple(sorted({part.node for part in parts}))
-        mounts = [mount for mount in service.mounts if ".Task.Slot" in mount.source]
+        mounts = [mount for mount in service.mounts if mount.is_per_slot]
         if len(nodes) < 2 or not mounts:
             return nodes
         homes = tuple(

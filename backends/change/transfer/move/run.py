@@ -157,7 +157,8 @@ async def _switch_back(run: ProcedureRun[MoveState]) -> None:
 def remaining(state: MoveState, undo: bool) -> Remaining | str:
     names, there, effects = listing([*state.placements]), state.destination_name, restart_effects(state.users)
     if undo:
-        lines = [f"Returns {names} to the original data, and removes any partial copy from {there}."]
+        copy = f"keeps the copy on {there}" if state.started else f"removes any partial copy from {there}"
+        lines = [f"Returns {names} to the original data, and {copy}."]
         if state.phase == MovePhase.STARTING:
             lines.append(f"If everything already runs on {there}, finishes the move instead, to keep its new writes.")
         loss = f"Anything that was written on {there} stays behind in the copy there."

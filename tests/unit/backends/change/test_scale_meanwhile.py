@@ -47,10 +47,13 @@ def test_a_starting_service_has_room_for_its_own_replicas_only(homes, count, lim
     assert released(spec) == with_replicas(OWN, count)
 
 
-@pytest.mark.parametrize("own", [{"MaxReplicas": 4}, {"Constraints": ["node.hostname==a"]}])
-def test_a_limit_or_pin_of_the_service_itself_is_left_alone(own):
-    spec = starting(OWN | {"TaskTemplate": {"Placement": own}}, "Backup", "a", NODES, 1)
-    assert placement(spec).get("MaxReplicas") == own.get("MaxReplicas")
+@pytest.mark.parametrize(
+    ("own", "count", "limit"),
+    [({"MaxReplicas": 4}, 1, 1), ({"MaxReplicas": 1}, 2, 1), ({"Constraints": ["node.hostname==a"]}, 1, None)],
+)
+def test_the_limit_or_pin_of_the_service_itself_is_respected_and_restored(own, count, limit):
+    spec = starting(OWN | {"TaskTemplate": {"Placement": own}}, "Backup", "a", NODES, count)
+    assert placement(spec).get("MaxReplicas") == limit
     assert placement(released(spec)) == own
 
 
@@ -91,6 +94,19 @@ async def test_a_scale_up_while_a_backup_starts_the_service_is_set_back(swarm):
     assert swarm.spec() == before
 
 
+async def test_a_recovery_says_that_it_sets_a_scale_up_back(swarm):
+    await swarm.create_db()
+    await swarm.kill(f"backup db {swarm.folder}/db.tar", lambda: "starting db" in swarm.steps and swarm.replicas() == 1)
+    swarm.scale("db", 2)
+    swarm.when("starting db", swarm.expire_waits)
+    swarm.when(lambda: swarm.replicas() == 0, swarm.restore_waits)
+
+    result = await swarm.recover(undo=True)
+
+    assert any(text.endswith("Scale it again.") for text in result.outcome.warnings)
+    assert swarm.nodes() == [HOME]
+
+
 async def test_a_deploy_with_more_replicas_does_not_restart_the_one_that_has_started(swarm):
     def deploy():
         swarm.settle()
@@ -109,10 +125,8 @@ async def test_a_deploy_with_more_replicas_does_not_restart_the_one_that_has_sta
     assert [task for task in swarm.tasks() if task["DesiredState"] == "running"] == started
 
 
-@pytest.mark.parametrize("mount", ["tables", "shard{{.Task.Slot}}"])
-async def test_a_replica_that_is_added_to_a_waiting_service_starts_after_its_release(swarm, mount):
-    swarm.write(OLD, HOME, mount.replace("{{.Task.Slot}}", "1"))
-    await swarm.create("db", f"--mount src={mount},dst=/db")
+async def test_a_replica_that_is_added_to_a_waiting_service_starts_after_its_release(swarm):
+    await swarm.create_db()
     before = copy.deepcopy(swarm.spec())
     await swarm.do(DRAIN)
     swarm.scale("db", 2)
@@ -142,6 +156,58 @@ async def test_the_replicas_on_other_nodes_do_not_count_as_added(swarm, count):
     await swarm.do(ACTIVATE)
 
     assert (starts, swarm.nodes()) == ([2], [HOME, OTHER, "third"][:count])
+
+
+async def with_a_gap(swarm, *slots, flags=""):
+    """Lets ``db``, with a volume per slot, wait for ``HOME``. The second of ``slots``, if any, runs on ``OTHER``."""
+    await swarm.create("db", f"--mount src=shard{{{{.Task.Slot}}}},dst=/db --replicas {len(slots)} {flags}")
+    await swarm.do(DRAIN)
+    for task in swarm.tasks():
+        task["Slot"] = slots[task["Slot"] - 1]
+        swarm.world.changed("task", task)
+
+
+def slots(swarm):
+    return sorted(task["Slot"] for task in swarm.tasks() if task["DesiredState"] == "running")
+
+
+async def test_a_forgotten_replica_keeps_its_slot_and_so_its_volume(swarm):
+    await with_a_gap(swarm, 2)
+    swarm.edit("db", lambda spec: spec["Labels"].update(team="shop"))
+
+    prepared = await swarm.plan(ACTIVATE)
+    await swarm.do(prepared)
+
+    assert any(text.startswith("Forces an update of db") for text in prepared.plan.main)
+    assert (slots(swarm), swarm.nodes(), swarm.spec()["TaskTemplate"]["ForceUpdate"]) == ([2], [HOME], 1)
+
+
+async def test_no_update_is_forced_on_the_replicas_that_run(swarm):
+    await with_a_gap(swarm, 3, 2)
+    swarm.edit("db", lambda spec: spec["Labels"].update(team="shop"))
+
+    result = await swarm.run(f"{ACTIVATE} --wait-timeout 1s")
+
+    assert any("docker service update --force db" in text for text in result.outcome.warnings)
+    assert (slots(swarm), swarm.spec()["TaskTemplate"].get("ForceUpdate", 0)) == ([2, 3], 0)
+
+
+async def test_replicas_with_their_own_volumes_all_start_on_the_node(swarm):
+    await with_a_gap(swarm, 2)
+    swarm.scale("db", 2)
+
+    await swarm.do(ACTIVATE)
+
+    assert swarm.nodes() == [HOME, HOME]
+
+
+async def test_an_added_replica_in_a_lower_slot_does_not_push_the_old_one_off_its_data(swarm):
+    await with_a_gap(swarm, 2, flags=TABLES)
+    swarm.scale("db", 2)
+
+    result = await swarm.run(f"{ACTIVATE} --wait-timeout 1s")
+
+    assert (result.ok, swarm.nodes()) == (False, [HOME])
 
 
 async def test_docker_s_own_activation_starts_no_second_writer_either(swarm):

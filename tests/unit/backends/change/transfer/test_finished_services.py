@@ -74,6 +74,7 @@ async def test_a_backup_records_it_before_the_feed_has_seen_it(swarm, tmp_path):
 async def test_a_restore_leaves_it_alone_if_it_has_finished_since_the_backup(swarm, finished, tmp_path):
     with mock.patch("backends.change.transfer.backup.saving.has_finished", return_value=False):
         await run(swarm, f"backup post {tmp_path}/post.tar")
+    swarm.server.world.find("service", "seed")["Spec"]["TaskTemplate"]["ContainerSpec"]["Mounts"] = []
 
     await run(swarm, f"restore {tmp_path}/post.tar")
 

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from backends.change.run.procedure import ProcedureRun
 from backends.change.transfer.move.run import remaining
 from backends.change.transfer.move.state import MovePhase
 from backends.demo import container_ops
@@ -204,6 +205,21 @@ async def test_no_finish_deletes_what_a_service_wrote_before_it_failed_on_the_co
     assert f"the copy on {OTHER} may have writes" in await swarm.recovery(undo=False)
     assert (await swarm.recover(undo=True)).ok
     assert (swarm.nodes(), swarm.data(), swarm.data(OTHER)) == ([HOME], OLD, NEW)
+
+
+async def test_the_failures_on_the_copy_do_not_count_against_the_return(swarm, monkeypatch):
+    async def wait(run, ids, ignored=frozenset(), wait=ProcedureRun.wait):
+        calls.append(ignored >= {task["ID"] for task in swarm.tasks() if task["Status"]["State"] == "failed"})
+        return await wait(run, ids, ignored)
+
+    calls = []
+    swarm.when("after commit", lambda: swarm.world.failing.append(("nginx", 1, "corrupt")))
+    await swarm.kill(MOVE, "undoing")
+    swarm.world.failing.clear()
+    monkeypatch.setattr(ProcedureRun, "wait", wait)
+
+    assert (await swarm.recover(undo=True)).ok
+    assert calls == [True]
 
 
 async def test_a_second_copy_that_an_earlier_release_has_begun_is_not_finished(swarm):
