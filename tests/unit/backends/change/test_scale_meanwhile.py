@@ -6,11 +6,12 @@ import copy
 
 import pytest
 
+from backends.change.maintenance.stalling import keeps_slots
 from backends.change.run.interference import is_overridden, overlaps, reimposed
 from backends.change.stack.holding import held, released, starting, with_constraints
 from backends.change.stack.stopping import stopped
 from backends.change.stack.surging import confined, temporary_limit
-from backends.model import Node, Snapshot, Task
+from backends.model import MountSpec, Node, Service, Snapshot, Task
 from tests.unit.backends.change import small_swarm
 from tests.unit.backends.change.small_swarm import HOME, OLD, OTHER, TABLES
 
@@ -80,6 +81,24 @@ def test_a_stopping_task_overlaps_only_with_one_that_was_started_against_the_hol
     new = Task(id="new", node_id=node, state="pending", desired_state="running")
     snapshot = Snapshot(nodes={each.id: each for each in NODES})
     assert len([*overlaps(stopped(ours) if is_stopped else ours, [old, new], snapshot)]) == count
+
+
+@pytest.mark.parametrize(
+    ("source", "placed", "pending", "count", "keeps"),
+    [
+        ("data", [2], [2], 1, True),
+        ("data{{.Task.Slot}}", [2], [2], 1, False),
+        ("data{{.Task.Slot}}", [], [2], 1, False),
+        ("data{{.Task.Slot}}", [1], [1, 2], 1, True),
+        ("data{{.Task.Slot}}", [2], [1, 2], 1, False),
+        ("data{{.Task.Slot}}", [2], [], 1, False),
+    ],
+)
+def test_scaling_keeps_only_the_lowest_slots(source, placed, pending, count, keeps):
+    service = Service(id="db", mounts=(MountSpec(type="volume", source=source, target="/db"),))
+    history = [Task(id="old", slot=slot, node_id="a", state="failed", desired_state="shutdown") for slot in placed]
+    waiting = [Task(id="new", slot=slot, state="pending", desired_state="running") for slot in pending]
+    assert keeps_slots(service, history + waiting, count) is keeps
 
 
 async def test_a_scale_up_while_a_backup_starts_the_service_is_set_back(swarm):

@@ -76,9 +76,9 @@ async def test_a_restore_leaves_it_alone_if_it_has_finished_since_the_backup(swa
         await run(swarm, f"backup post {tmp_path}/post.tar")
     swarm.server.world.find("service", "seed")["Spec"]["TaskTemplate"]["ContainerSpec"]["Mounts"] = []
 
-    await run(swarm, f"restore {tmp_path}/post.tar")
+    prepared = await swarm.prepare(f"dnet-tui restore {tmp_path}/post.tar")
 
-    assert swarm.server.world.find("service", "seed")["Version"] == finished
+    assert "seed" not in [target.name for target in prepared.compiled.targets]
 
 
 async def test_it_cannot_be_moved_and_the_plan_says_that_it_stays(swarm, finished):

@@ -10,6 +10,7 @@ from backends.change.run.procedure import ProcedureRun
 from backends.change.transfer.move.run import remaining
 from backends.change.transfer.move.state import MovePhase
 from backends.demo import container_ops
+from backends.demo.make.task import add_task, set_state
 from backends.nodes.volumes.data import NodeData
 from backends.util.errors import BackendError
 from tests.unit.backends.change import small_swarm
@@ -208,18 +209,27 @@ async def test_no_finish_deletes_what_a_service_wrote_before_it_failed_on_the_co
 
 
 async def test_the_failures_on_the_copy_do_not_count_against_the_return(swarm, monkeypatch):
-    async def wait(run, ids, ignored=frozenset(), wait=ProcedureRun.wait):
-        calls.append(ignored >= {task["ID"] for task in swarm.tasks() if task["Status"]["State"] == "failed"})
-        return await wait(run, ids, ignored)
+    async def wait(run, ids, old=frozenset(), wait=ProcedureRun.wait):
+        ignored.extend(old)
+        return await wait(run, ids, old)
 
-    calls = []
+    def keep_history():
+        """Swarm keeps that of a slot in a crash loop, even at 0 replicas."""
+        for _ in range(3):
+            task = add_task(swarm.world, swarm.world.find("service", "db"), 1, node=OTHER, desired="shutdown")
+            set_state(swarm.world, task, "failed", error="task: non-zero exit (1)", exit_code=1)
+            failed.add(task["ID"])
+
     swarm.when("after commit", lambda: swarm.world.failing.append(("nginx", 1, "corrupt")))
     await swarm.kill(MOVE, "undoing")
     swarm.world.failing.clear()
+    swarm.when("starting db", keep_history)
+    failed, ignored = set(), []
     monkeypatch.setattr(ProcedureRun, "wait", wait)
 
     assert (await swarm.recover(undo=True)).ok
-    assert calls == [True]
+    assert failed
+    assert failed <= set(ignored)
 
 
 async def test_a_second_copy_that_an_earlier_release_has_begun_is_not_finished(swarm):
