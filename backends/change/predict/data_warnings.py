@@ -30,7 +30,7 @@ def _topic(effect: PredictedEffect) -> Hashable:
         return (effect.node, effect.note) if effect.certain else None
     if effect.action is Action.FLOAT:
         return bool(effect.node), effect.note
-    return effect.name if effect.action is Action.REJECT else effect.note
+    return effect.name if effect.action in (Action.REJECT, Action.SPLIT) else effect.note
 
 
 def _listed(names: Iterable[str], limit: int = 3) -> str:

@@ -9,7 +9,8 @@ from unittest.mock import AsyncMock
 import pytest
 from msgspec.structs import replace as changed
 
-from backends.change.effects import Action, RiskLevel, danger_of
+from backends.change.effects import Action, PredictedEffect, RiskLevel, danger_of
+from backends.change.predict.data_warnings import data_warnings
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.summary import warnings
 from backends.change.prediction import predicted
@@ -366,3 +367,9 @@ def test_a_copy_names_the_writers_on_other_nodes_if_the_storage_is_shared(mount,
     snapshot = Swarm().running(spec(mount), "w1").snapshot
     plan = describe(snapshot.services["db"], spec(mount), snapshot, {}, snapshot.nodes["w2"], (), has_data=True)
     assert plan.cautions[0].endswith("in use by 1 running task on w1.") is is_named
+
+
+def test_services_are_not_said_to_share_each_other_s_volumes():
+    effects = [PredictedEffect(Action.SPLIT, "volume", f"{name}_data", owner=name) for name in "ab"]
+    sentences = [text.partition(",")[0] for text in data_warnings(effects, (), "")]
+    assert sentences == ["Replicas of a share a_data", "Replicas of b share b_data"]

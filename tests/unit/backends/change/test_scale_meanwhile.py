@@ -193,6 +193,8 @@ def slots(swarm):
 async def test_a_forgotten_replica_keeps_its_slot_and_so_its_volume(swarm):
     await with_a_gap(swarm, 2)
     swarm.edit("db", lambda spec: spec["Labels"].update(team="shop"))
+    # Swarm replaces a task in one step. The simulation takes two, and would fill the lowest slot between them.
+    swarm.when(lambda: swarm.spec()["TaskTemplate"]["ForceUpdate"], swarm.settle)
 
     prepared = await swarm.plan(ACTIVATE)
     await swarm.do(prepared)
