@@ -173,9 +173,9 @@ async def test_the_users_of_a_volume_move_together_and_back(swarm):
 
 
 @pytest.mark.parametrize("undo", [False, True])
-@pytest.mark.parametrize("number", sampled(range(1, 21), 3, 10, 17))
+@pytest.mark.parametrize("number", sampled(range(1, 20), 2, 9, 16))
 async def test_a_kill_after_any_step_is_recovered(swarm, number, undo):
-    # GIVEN a move that was killed, after the last of its 20 steps at the latest
+    # GIVEN a move that was killed, after the last of its 19 steps at the latest
     with killed_after(number):
         await swarm.move()
     (text,) = (path.read_text() for path in swarm.path.parent.glob("unfinished/*.json"))
@@ -184,25 +184,26 @@ async def test_a_kill_after_any_step_is_recovered(swarm, number, undo):
     # WHEN it is recovered THEN both run on complete data
     result = await swarm.recover(undo=undo)
     assert result.ok, result.text
-    is_moved = not undo or (number >= 15 and "moved to" in result.message)
+    is_moved = not undo or (number >= 14 and "moved to" in result.message)
     await swarm.assert_on(TARGET if is_moved else SOURCE)
 
 
-@pytest.mark.parametrize("undo", [False, True])
 @pytest.mark.parametrize("number", sampled(range(1, 11), 2))
-async def test_a_kill_during_the_return_is_recovered(swarm, number, undo):
+async def test_a_kill_during_the_return_is_recovered(swarm, number):
     # GIVEN a move that had started one service, and an undo that was killed too
-    with killed_after(14):
+    with killed_after(13):
         await swarm.move()
     with killed_after(number):
         await swarm.recover(undo=True)
-    # WHEN it is recovered THEN both run on complete data
-    result = await swarm.recover(undo=undo)
+    # WHEN it is recovered THEN it cannot replace the copy that was started on, and both run on complete data
+    (change,), _ = await find_unfinished(swarm.changer)
+    assert "can only be undone" in change.request(undo=False)
+    result = await swarm.recover(undo=True)
     assert result.ok, result.text
-    await swarm.assert_on(SOURCE if undo else TARGET)
+    await swarm.assert_on(SOURCE)
 
 
-@pytest.mark.parametrize(("number", "node"), [(8, TARGET), (9, SOURCE)])
+@pytest.mark.parametrize(("number", "node"), [(7, TARGET), (8, SOURCE)])
 async def test_finishing_never_uses_a_copy_that_has_become_stale(swarm, number, node):
     # GIVEN a complete copy, after which someone ran the service on the source
     with killed_after(number):

@@ -93,7 +93,7 @@ async def test_a_restore_keeps_a_volume_that_it_has_created(swarm, tmp_path):
 
 
 async def test_the_guards_outlast_a_kill_until_the_recovery(swarm):
-    with killed_after(7):
+    with killed_after(6):
         await swarm.move()
     await prune_workers(swarm)
     assert guarded(swarm) == ["tables", "tables"]
