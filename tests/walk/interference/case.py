@@ -95,8 +95,9 @@ class Case:
             evidence.runs.append(self._run(*command, *_FLAGS, is_exposed=True))
             if has_failed := evidence.runs[-1].code != 0:
                 self._recover()
-        if self.draw.event == "restart" and commands[1:] and has_failed:
-            # A start or activation that found no engine has left nothing to recover, and is simply repeated.
+        had_no_record = any("no unfinished changes" in line for line in evidence.runs[-1].stderr)
+        if commands[1:] and has_failed and (self.draw.event == "restart" or had_no_record):
+            # A start or activation that found no engine, or was killed before it began, is simply repeated.
             evidence.runs.append(self._run(*commands[-1], *_FLAGS))
         self._collect()
         return evidence
