@@ -559,7 +559,10 @@ class TableLayout:
         if out and (heading := self._pinned_heading()):
             top, group = self.visible().start, model.groups[heading]
             count = top - model.index(heading)
-            above = f"  {plural(count, 'more row' if count < group.stop - group.start else 'row')} above"
+            if count < group.stop - group.start:
+                above = f"  {plural(count, 'more row')} above"
+            else:  # with none of its rows in view, the group would look empty
+                above = f"  scroll up for its {plural(count, 'row')}"
             out[0] = (
                 cut_line((*self._block(heading, clock).plain_line, (above, "muted")), self.width - rows.RIGHT),
                 "",

@@ -17,6 +17,7 @@ from backends.change.service.compile import rollback, scale, update
 from backends.change.service.requests import ServiceRollback, ServiceScale, ServiceUpdate
 from backends.change.stack.export import export_stack, yaml_text
 from backends.change.stack.holding import holder
+from backends.change.stack.stopping import is_stopped
 from backends.change.steps import Lookup, Recorder
 from backends.diagnosis.faults.moving import unused_name
 from backends.diagnosis.fix import Fix, FixStep
@@ -46,8 +47,9 @@ async def compose_lines(fix: Fix, engine: Lookup, snapshot: Snapshot) -> tuple[s
 
 def spec_lines(before: Spec, after: Spec, snapshot: Snapshot, command: str = "") -> tuple[str, ...]:
     """Like ``compose_lines``, for two specs of a service. ``command`` must contain no secret."""
-    is_stopped_by_us = holder(before) or nested(before, "Labels", STOPPED_LABEL) is not None  # the file has neither
-    if not (stack := nested(before, "Labels", STACK_LABEL)) or is_stopped_by_us:
+    stack = nested(before, "Labels", STACK_LABEL)
+    is_stopped_by_us = nested(before, "Labels", STOPPED_LABEL) is not None and is_stopped(before)
+    if not stack or holder(before) or is_stopped_by_us:  # neither a hold nor a stop is in the file
         return ()
     networks = [{"Id": each.id, "Name": each.name, "Labels": dict(each.labels)} for each in snapshot.networks.values()]
     specs = _masked(before, after, command)

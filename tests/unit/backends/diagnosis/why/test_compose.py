@@ -55,3 +55,9 @@ def test_the_start_of_what_dnet_tui_has_stopped_changes_no_file(label) -> None:
     after = spec("x") | {"Mode": {"Replicated": {"Replicas": 1}}}
     before = spec("x") | {"Mode": {"Replicated": {"Replicas": 0}}, "Labels": {STACK_LABEL: "s", label: "1"}}
     assert spec_lines(before, after, Snapshot()) == ()
+
+
+def test_a_stopped_service_that_was_scaled_up_by_hand_gets_its_lines() -> None:
+    before = spec("x") | {"Mode": {"Replicated": {"Replicas": 2}}, "Labels": {STACK_LABEL: "s", STOPPED_LABEL: "1"}}
+    after = before | {"Mode": {"Replicated": {"Replicas": 3}}}
+    assert spec_lines(before, after, Snapshot())[-1].split() == ["+", "replicas:", "3"]
