@@ -14,8 +14,6 @@ from backends.model.base import Value
 
 #: Label on the temporary containers that dnet-tui runs on nodes, and on the images that it imports for them.
 HELPER = "dnet-tui.helper"
-#: Label on the idle containers that keep a volume from being pruned. Its value says for what.
-GUARD_LABEL = "dnet-tui.guard"
 #: IDs of the latest execs that this process ran for its own purposes. Their events hold only the ID and the command,
 #: and marking a command such as ``cat`` would take a wrapper that the image may lack.
 INTERNAL_EXECS: deque[str] = deque(maxlen=2048)

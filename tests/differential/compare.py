@@ -6,7 +6,7 @@ import re
 from collections import Counter
 from typing import NamedTuple
 
-from backends.model.relay import GUARD_LABEL
+from backends.model.guard import GUARD_LABEL
 from tests.differential.inventory import TASK_LABEL, Inventory, is_active, is_rejected
 
 _ENDS_TASK = ("stop", "replace", "move", "evict", "renew")

@@ -22,7 +22,7 @@ from backends.change.deploy.requests import (
     StackStop,
 )
 from backends.change.diagnostic import Diagnostic, error
-from backends.change.guarding import guard_facts, stopped_volumes, with_guard_warnings
+from backends.change.guarding import stop_facts, with_guard_warnings
 from backends.change.names import check_name
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.request import SingleTargetRequest
@@ -71,7 +71,7 @@ def _plan(request: SingleTargetRequest, snapshot: Snapshot, compiled: Compiled |
             replace(row, values=tuple(v for v in row.values if v.path in REPLICA_COUNTS)) for row in summary.services
         )
         logs = log_facts([target.name for target in compiled.targets if replicas(target.after) == 0])
-        guarded = guard_facts(stopped_volumes(compiled, snapshot), "dnet-tui start")
+        guarded = stop_facts(compiled, snapshot)
         summary = replace(summary, services=tuple(rows), facts=(*summary.facts, *logs, *guarded))
     members = (each for each in snapshot.services.values() if each.stack == request.name)
     jobs = sorted(each.name for each in members if each.is_job or has_finished(each, snapshot))

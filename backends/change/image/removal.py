@@ -10,7 +10,8 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from backends.change.cli.image_reference import with_tag
-from backends.model import RUNNING, Image, Snapshot, Volume
+from backends.model import RUNNING, Image, RelayService, Snapshot, Volume
+from backends.model.guard import GuardService
 from backends.state.relations import relations
 from backends.util.wording import listing
 
@@ -94,21 +95,21 @@ def container_users(resource: Image | Volume, snapshot: Snapshot) -> tuple[str, 
         unnamed = container.name.rpartition(".")[0] if container.task_id else container.name
         name = index.task_name(task) if task is not None else unnamed
         (running if container.state in RUNNING else stopped).append(name or container.id[:12])
-    if not running and isinstance(resource, Image) and _is_used_by_relay(resource, snapshot):
-        running.append("dnet-tui's relay service (:unlink removes it)")
+    if not running and isinstance(resource, Image):
+        if _is_used_by(snapshot.relays.values(), resource):
+            running.append("dnet-tui's relay service (:unlink removes it)")
+        if _is_used_by(snapshot.guards.values(), resource):
+            running.append("the guard of a stopped service's volume")
     return listing(running), listing(stopped)
 
 
-def _is_used_by_relay(image: Image, snapshot: Snapshot) -> bool:
-    """Returns whether ``image`` is in use by the relay service.
-
-    This needs its own check, because dnet-tui hides that service's containers from its container list.
-    """
-    relay_images = [relay.image for relay in snapshot.relays.values() if relay.node_id == image.node_id]
+def _is_used_by(services: Iterable[RelayService | GuardService], image: Image) -> bool:
+    """Returns whether ``image`` is in use by one of dnet-tui's own services, whose containers are not listed."""
+    references = [service.image for service in services if service.node_id == image.node_id]
     return any(
         (_digest(name) or name) in (image.image_id, *map(_digest, image.digests))
         or (not _digest(name) and with_tag(name) in image.tags)
-        for name in relay_images
+        for name in references
     )
 
 

@@ -12,7 +12,7 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect
-from backends.change.guarding import guard_facts, volumes_in_use, with_unguarded
+from backends.change.guarding import guard_facts, volumes_to_drain, with_unguarded
 from backends.change.maintenance import planning, returning, steps
 from backends.change.maintenance.handling import Method, handlings
 from backends.change.maintenance.request_signs import read_signs
@@ -96,7 +96,7 @@ async def draft(request: NodeDrain, inspector: Inspector, cluster: Cluster, env:
     warnings += await planning.emptying_warnings(plans, inspector)
     waiting = (task for plan in plans if plan.waits_with_data for task in plan.moved.tasks)
     compiled = Compiled(request, tuple(calls), tuple(warnings), procedure=state)
-    return await with_unguarded(compiled, volumes_in_use(waiting, snapshot), inspector)
+    return await with_unguarded(compiled, volumes_to_drain(waiting, [node.id], snapshot), inspector)
 
 
 def _destination(service: Service, node: Node, name: str, room: Snapshot) -> str:
@@ -142,8 +142,7 @@ def summary(request: NodeDrain, snapshot: Snapshot, compiled: Compiled | None) -
     if moved := [snapshot.services[id].name for id in state.moves]:
         main.append(f"First moves {listing(moved)}: the data is copied, and the service pinned to its new node.")
     facts = [fact for fact in drain([snapshot.nodes[state.node]], snapshot).facts() if fact[0] != "addresses"]
-    leaving = (task for task in snapshot.tasks.values() if task.node_id == state.node)
-    facts += guard_facts(volumes_in_use(leaving, snapshot), "dnet-tui activate")
+    facts += guard_facts(volumes_to_drain(snapshot.tasks.values(), [state.node], snapshot), "dnet-tui activate")
     facts += planning.waiting_facts(state.rows, snapshot)
     return PlanSummary(f"Drain {state.name}", tuple(main), action="Drain", rows=state.rows, facts=tuple(facts))
 

@@ -217,7 +217,7 @@ async def _release_guards(run: ProcedureRun[Any], node_id: str, snapshot: Snapsh
     """A service that stays confined keeps them until the next activation."""
     if any(CONFINED_LABEL in service.labels for id, service in snapshot.services.items() if id in failed):
         return
-    is_unreachable = bool(await guarding.release(run.cluster, guarding.DRAIN, [node_id]))
+    is_unreachable = not await guarding.release_drain(run.cluster, node_id)
     if is_unreachable and node_id in guarding.volumes_in_use(snapshot.tasks.values(), snapshot):
         run.warn(guarding.leftover_warning(guarding.DRAIN, snapshot.node_name(node_id)))
 

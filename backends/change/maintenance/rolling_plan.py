@@ -11,7 +11,7 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect, RiskLevel
-from backends.change.guarding import guard_facts, volumes_in_use
+from backends.change.guarding import guard_facts, volumes_to_drain
 from backends.change.maintenance import planning, rolling, standalone
 from backends.change.maintenance.handling import Handling, Method, handlings, with_surge_reason
 from backends.change.maintenance.overlays import check_overlays
@@ -245,8 +245,7 @@ def summary(request: Maintain, snapshot: Snapshot, compiled: Compiled | None) ->
     main = (f"{plural(len(state.queue), 'node')}, one at a time: {doing}.",)
     facts = [("runs", state.command)] * bool(state.command) + [("order", ", ".join(state.left))]
     facts += [("root", "from a helper container, where the login is not root")] * state.uses_helpers
-    leaving = (task for task in snapshot.tasks.values() if task.node_id in state.nodes)
-    facts += guard_facts(volumes_in_use(leaving, snapshot))
+    facts += guard_facts(volumes_to_drain(snapshot.tasks.values(), state.nodes, snapshot))
     facts += planning.waiting_facts(state.rows, snapshot)
     facts.append(("on error", "stops at the first new problem"))
     fragile, counts = [node.name for node in state.queue if node.may_break_quorum], votes(snapshot)

@@ -345,7 +345,7 @@ async def _unless_blocked(
 
 async def _guard_volumes(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) -> None:
     tasks = await fetch_tasks(run.cluster.engine, snapshot, {"node": [node_id]})
-    volumes = guarding.volumes_in_use(tasks.values(), snapshot)
+    volumes = guarding.volumes_to_drain(tasks.values(), [node_id], snapshot)
     for text in await guarding.place(run.cluster, guarding.DRAIN, volumes):
         run.warn(text)
 

@@ -46,6 +46,7 @@ from backends.change.steps import ApiCall, Lookup, Recorder, filters, query, seg
 from backends.model import STACK_LABEL
 from backends.model.api import Json
 from backends.model.container import PROJECT_LABEL
+from backends.model.guard import is_guard_spec
 from backends.model.spec import Spec, as_object, image_of, nested, replicas
 from backends.util.errors import ApiError, BackendError, NotFound
 from backends.util.quoting import command_line
@@ -144,7 +145,9 @@ class CliResponder:
                 self._responses[call.path] = await self._recorder.fetch(call.path, call.headers)
             response = self._responses[call.path]
             if path == "/services":
-                self.services |= {item["ID"]: item for item in response or ()}
+                # --prune would remove a guard before the volume's next user has started.
+                response = [item for item in response or () if not is_guard_spec(item["Spec"])]
+                self.services |= {item["ID"]: item for item in response}
             if path == "/networks" and STACK_LABEL in call.path:
                 # The CLI skips existing networks. Hiding them makes it send the file's definition of each.
                 self._networks |= {network["Name"]: network for network in response or () if not is_removed(network)}

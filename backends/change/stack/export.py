@@ -28,6 +28,7 @@ from backends.change.stack.surging import own_spec
 from backends.change.steps import Recorder, segment
 from backends.model import STACK_LABEL
 from backends.model.base import PINNED_LABEL
+from backends.model.guard import is_guard_spec
 from backends.model.service import IMAGE_LABEL
 from backends.model.spec import Spec, as_object, nested
 from backends.util.errors import NotFound
@@ -95,7 +96,7 @@ async def compose_file(recorder: Recorder, stack: str) -> ExportedStack:
     Raises ``BackendError``, or ``NotFound`` if the stack does not exist.
     """
     specs = [as_object(service.get("Spec")) for service in await recorder.list("/services")]
-    specs = [spec for spec in specs if nested(spec, "Labels", STACK_LABEL) == stack]
+    specs = [spec for spec in specs if nested(spec, "Labels", STACK_LABEL) == stack and not is_guard_spec(spec)]
     if not specs:
         raise NotFound(f"Nothing found in stack: {stack}.", status=404)
     networks = await recorder.list("/networks")

@@ -214,6 +214,8 @@ def remove(request: StackRemove, snapshot: Snapshot, compiled: Compiled | None =
     asides = tuple(text for _, text in facts)
     if revisions := sum(config.stack in request.names for config in snapshot.own_configs.values()):
         facts.append(("revisions", f"{revisions} removed with the stack, so it cannot be rolled back"))
+    if guarded := sorted({guard.volume for guard in snapshot.guards.values() if guard.stack in request.names}):
+        facts.append(("guards", f"removed with the stack, so a prune can delete {listing(guarded, 8)}"))
     volumes = sorted({m.source for service in services for m in service.mounts if m.type == "volume"} - {""})
     facts.append(
         ("keeps", f"volume {listing(volumes)}, on the nodes" if volumes else "objects created outside this stack")

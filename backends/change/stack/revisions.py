@@ -27,6 +27,7 @@ from backends.change.stack.stopping import started
 from backends.change.stack.surging import own_spec
 from backends.change.steps import Lookup, filters, inspect, query
 from backends.model import REVISION_LABEL, STACK_LABEL
+from backends.model.guard import is_guard_spec
 from backends.model.own_configs import STATUS_LABEL
 from backends.model.spec import Spec, as_object, mount_path, nested
 from backends.model.wire import rfc3339
@@ -284,9 +285,13 @@ def revision_of(config: Spec) -> Revision | None:
 
 
 async def list_objects(engine: Lookup, collection: str, *labels: str) -> list[Spec]:
-    """Lists the Docker objects of a type, such as ``configs``, with all of ``labels``. Raises ``BackendError``."""
+    """Lists the Docker objects of a type, such as ``configs``, with all of ``labels``. Raises ``BackendError``.
+
+    The services and configs of guards are left out.
+    """
     listed: Any = await engine.call("GET", f"/{collection}{query(filters=filters(label=[*labels])) if labels else ''}")
-    return [as_object(item) for item in listed] if isinstance(listed, list) else []
+    items = map(as_object, listed if isinstance(listed, list) else ())
+    return [item for item in items if not is_guard_spec(as_object(item.get("Spec")))]
 
 
 async def read_revisions(engine: Lookup, stack: str) -> tuple[Revision, ...]:

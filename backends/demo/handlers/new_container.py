@@ -9,7 +9,8 @@ from backends.demo.handlers import data_helper
 from backends.demo.http import HttpError, HttpRequest, HttpResponse, json_response
 from backends.demo.make.container import add_container
 from backends.demo.profiles import profile_of
-from backends.model.relay import GUARD_LABEL, NAME_PREFIX
+from backends.model.guard import GUARD_LABEL
+from backends.model.relay import NAME_PREFIX
 from backends.nodes.volumes import script
 
 _NAMES = ("brave_noether", "calm_lovelace", "eager_hopper", "keen_turing", "quiet_curie", "vivid_euler")

@@ -11,6 +11,7 @@ from msgspec import Raw, field
 from msgspec.structs import astuple
 
 from backends.model import MountSpec, PublishedPort, Resources, Task, TaskAttachment
+from backends.model.guard import GUARD_SERVICE_LABEL
 from backends.model.relay import RUN_LABEL
 from backends.model.task import ENDED
 from backends.model.wire import rfc3339
@@ -47,8 +48,9 @@ class _TaskStatusWire(Wire):
     PortStatus: _PortStatusWire | None = None
 
 
-class _RelayLabelWire(Wire):
+class _OwnLabelsWire(Wire):
     run: str | None = field(default=None, name=RUN_LABEL)
+    guarded: str | None = field(default=None, name=GUARD_SERVICE_LABEL)
 
 
 class _TaskMountWire(Wire):
@@ -60,7 +62,7 @@ class _TaskMountWire(Wire):
 
 class _ContainerImageWire(Wire):
     Image: str = ""
-    Labels: _RelayLabelWire | None = None
+    Labels: _OwnLabelsWire | None = None
     Mounts: list[_TaskMountWire] | None = None
 
 
@@ -113,10 +115,10 @@ _NONE = Resources()
 _WORD = re.compile(r"\w+|[^\0-\x7f]+", re.ASCII)
 
 
-def tasks(data: bytes, *, with_relays: bool = False) -> list[Task]:
+def tasks(data: bytes, *, with_own: bool = False) -> list[Task]:
     """Decodes a list of tasks, including finished ones. Raises ``BadResponse`` if ``data`` is not a list.
 
-    Tasks of relay services are left out, unless ``with_relays`` is set.
+    Tasks of relay and guard services are left out, unless ``with_own`` is set.
 
     A task may have no service: Swarm creates one for each standalone container on an overlay network. The engine lists
     such tasks only with the filter ``runtime=attachment`` (moby ``daemon/cluster/tasks.go``).
@@ -136,7 +138,9 @@ def tasks(data: bytes, *, with_relays: bool = False) -> list[Task]:
         container_id = container.ContainerID if container else ""
         if spec is not None:
             if spec.ContainerSpec is not None:
-                if (labels := spec.ContainerSpec.Labels) is not None and labels.run is not None and not with_relays:
+                labels = spec.ContainerSpec.Labels
+                is_own = labels is not None and (labels.run is not None or labels.guarded is not None)
+                if is_own and not with_own:
                     continue
                 image, mounts = spec.ContainerSpec.Image, spec.ContainerSpec.Mounts
             elif spec.PluginSpec is not None:

@@ -1,7 +1,7 @@
-"""Builds the tiny executable that is the entrypoint of relay tasks: ``entry ROOT PROGRAM [ARG…]``.
+"""Builds the tiny, statically linked executables that are the entrypoints of dnet-tui's own tasks.
 
-The executable calls ``chroot(ROOT)``, then runs ``PROGRAM`` with an empty environment. If that fails, it exits with
-``EXEC_FAILED``. It is statically linked and makes only three system calls.
+A relay task runs ``entry ROOT PROGRAM [ARG…]``, which calls ``chroot(ROOT)``, then runs ``PROGRAM`` with an empty
+environment. If that fails, it exits with ``EXEC_FAILED``. The task of a guard service only sleeps.
 
 A relay task reuses an image that is already on the node. The image is untrusted, so none of its code may run. This
 rules out the node's own ``chroot`` command, whose dynamic loader would read the image's ``/etc/ld.so.preload``.
@@ -24,6 +24,8 @@ class _Processor(NamedTuple):
     flags: int
     code: str
     """The machine code as a hex string, with the bytes in memory order."""
+    idle_code: str
+    """Likewise, for a program that sleeps until it is killed."""
 
 
 _X86_64 = _Processor(
@@ -43,6 +45,9 @@ _X86_64 = _Processor(
     "bf7e000000"  # exit: mov edi, 126
     "b83c000000"  # mov eax, 60         exit
     "0f05",  # syscall
+    "b822000000"  # again: mov eax, 34  pause
+    "0f05"  # syscall
+    "ebf7",  # jmp again
 )
 _AARCH64 = _Processor(
     183,
@@ -60,6 +65,13 @@ _AARCH64 = _Processor(
     "c00f80d2"  # exit: mov x0, 126
     "a80b80d2"  # mov x8, 93            exit
     "010000d4",  # svc 0
+    "000080d2"  # again: mov x0, 0      no descriptors
+    "010080d2"  # mov x1, 0
+    "020080d2"  # mov x2, 0             no timeout
+    "030080d2"  # mov x3, 0             no signal mask
+    "280980d2"  # mov x8, 73            ppoll, since there is no pause
+    "010000d4"  # svc 0
+    "faffff17",  # b again
 )
 _ARM = _Processor(
     40,
@@ -78,15 +90,28 @@ _ARM = _Processor(
     "7e00a0e3"  # exit: mov r0, 126
     "0170a0e3"  # mov r7, 1             exit
     "000000ef",  # svc 0
+    "1d70a0e3"  # again: mov r7, 29     pause
+    "000000ef"  # svc 0
+    "fcffffea",  # b again
 )
 #: The machine code for each architecture. The keys are what a node reports, which is the output of ``uname -m``.
 MACHINES = {"x86_64": _X86_64, "aarch64": _AARCH64, "armv6l": _ARM, "armv7l": _ARM, "armv8l": _ARM}
 
 
 def executable(architecture: str) -> bytes:
-    """Returns the relay task's entrypoint as an ELF file (see elf(5)) for ``architecture``, a key of ``MACHINES``."""
+    """Returns the relay task's entrypoint for ``architecture``, a key of ``MACHINES``."""
     machine = MACHINES[architecture]
-    wide, code = machine.bits == 64, bytes.fromhex(machine.code)
+    return _elf_file(machine, bytes.fromhex(machine.code))
+
+
+def idle_executable(architecture: str) -> bytes:
+    machine = MACHINES[architecture]
+    return _elf_file(machine, bytes.fromhex(machine.idle_code))
+
+
+def _elf_file(machine: _Processor, code: bytes) -> bytes:
+    """See elf(5)."""
+    wide = machine.bits == 64
     header = struct.Struct("<4s3B9xHHI3QI6H" if wide else "<4s3B9xHHI3II6H")
     segment = struct.Struct("<2I6Q" if wide else "<8I")
     start = header.size + 2 * segment.size

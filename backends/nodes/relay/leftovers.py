@@ -66,7 +66,7 @@ async def tasks_of(engine: Engine, service_ids: Sequence[str]) -> list[Task]:
     Unlike ``Engine.list``, this includes the tasks of dnet-tui's own temporary services.
     """
     items = await _list(engine, "tasks", service=service_ids) if service_ids else []
-    return decode_tasks(json.dumps(items).encode(), with_relays=True)
+    return decode_tasks(json.dumps(items).encode(), with_own=True)
 
 
 async def remove_runs(engine: Engine, runs: Collection[str]) -> list[RelayObject]:

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import hashlib
 import json
 import time
 from collections.abc import Mapping
@@ -16,7 +15,7 @@ from typing import Any
 
 from backends.engine.paths import segment
 from backends.model.api import Engine, Json
-from backends.model.relay import GUARD_LABEL
+from backends.model.guard import GUARD_LABEL, GUARD_SERVICE_LABEL, guard_name
 from backends.nodes.probe import helper
 from backends.util.errors import ApiError, Conflict, NotFound
 
@@ -31,7 +30,7 @@ async def place(engine: Engine, volume: str, owner: str, like: Mapping[str, Any]
     definition = await _definition(engine, volume) or like
     if not definition or definition["Driver"] != "local" or definition.get("DriverOpts"):
         return
-    name = "dnet-tui-guard-" + hashlib.sha256(f"{owner}\0{volume}".encode()).hexdigest()[:12]
+    name = guard_name(owner, volume)
     spec = _spec(volume, definition.get("Labels") or {}, owner, rootless=(await engine.info()).rootless)
     async with helper.imported_image(engine, {}) as image:
         with contextlib.suppress(Conflict):
@@ -89,6 +88,15 @@ async def remove(engine: Engine, id: str, volume: str, timeout: float = 0.0) -> 
         await asyncio.sleep(_POLL)
     with contextlib.suppress(NotFound, Conflict):  # someone else may be removing it
         await engine.call("DELETE", f"/containers/{id}", params={"force": "1"})
+
+
+async def wait_until_freed(engine: Engine, volume: str, timeout: float) -> None:
+    """Waits until a node has deleted the containers of a volume's removed guard services."""
+    deadline = time.monotonic() + timeout
+    while await _containers(engine, volume=volume, label=GUARD_SERVICE_LABEL):
+        if time.monotonic() > deadline:
+            return
+        await asyncio.sleep(_POLL)
 
 
 async def _containers(engine: Engine, **wanted: str) -> Any:

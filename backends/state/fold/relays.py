@@ -1,9 +1,10 @@
 """Keeps the Docker objects that dnet-tui creates for itself separate from the user's objects.
 
-There are two groups of such objects:
+There are three groups of such objects:
 
 - The relay service and its networks, configs and containers. This temporary swarm service lets dnet-tui reach
   nodes without SSH.
+- The guard services and their configs, which keep the volumes of stopped services in use.
 - The Docker configs in which dnet-tui stores each stack's deploy history (revisions) and deploy lock.
 """
 
@@ -15,6 +16,7 @@ from typing import cast
 from msgspec.structs import replace
 
 from backends.model import Config, Event, Key, Kind, Network, RelayService, Service
+from backends.model.guard import GUARD_PREFIX, GuardService, as_guard, is_guard
 from backends.model.own_configs import is_own_config, parse_own_name
 from backends.model.relay import HELPER, HUB_LABEL, NAME_PREFIX, NODE_LABEL, RUN_LABEL, USER_LABEL, is_relay
 from backends.state.fold.draft import SnapshotDraft
@@ -23,8 +25,10 @@ from backends.state.fold.inputs import Listing
 _KINDS = (Kind.SERVICE, Kind.NETWORK, Kind.CONFIG)
 #: Maximum size of ``Snapshot.relays_seen``.
 _MAX_SEEN = 2000
-#: The ``Snapshot`` attribute that holds dnet-tui's own objects of each kind. The relay service's configs are not kept.
-_FIELDS = {Kind.SERVICE: "relays", Kind.NETWORK: "relay_networks", Kind.CONFIG: "own_configs"}
+_OwnObject = RelayService | GuardService | Network | Config
+#: The ``Snapshot`` attribute that holds each type of own object. The configs of relays and guards are not kept.
+_FIELD_OF_TYPE = {RelayService: "relays", GuardService: "guards", Network: "relay_networks", Config: "own_configs"}
+_FIELDS = {Kind.SERVICE: ("relays", "guards"), Kind.NETWORK: ("relay_networks",), Kind.CONFIG: ("own_configs",)}
 
 
 def set_relays_aside(draft: SnapshotDraft, listing: Listing) -> Listing:
@@ -37,7 +41,7 @@ def set_relays_aside(draft: SnapshotDraft, listing: Listing) -> Listing:
     if kind not in _KINDS:
         return listing
     items = cast(Sequence[Service | Network | Config], listing.items)
-    relays = {item.id: item for item in items if is_relay(item.name, item.labels)}
+    relays = {item.id: item for item in items if is_relay(item.name, item.labels) or is_guard(item.name, item.labels)}
     kept = relays
     if kind is Kind.CONFIG:
         kept = {item.id: item for item in items if isinstance(item, Config) and is_own_config(item)}
@@ -51,17 +55,23 @@ def _store(draft: SnapshotDraft, listing: Listing, relays: dict[str, Service | N
     kind, at, scope = listing.kind, listing.at, listing.scope
     if (draft.listed(kind, listing.node_id, swarm=kind is not Kind.NETWORK) or at) > at:
         return
-    for id in relays.keys() | draft.field(_FIELDS[kind]).keys():
+    for id in relays.keys() | _stored_ids(draft, kind):
         key, item = Key(kind, id), relays.get(id)
         if (scope is not None and id not in scope.ids) or (draft.reported_at(key) or at) > at:
             continue
-        put_own_object(draft, key, _relay(item) if isinstance(item, Service) else item)
+        put_own_object(draft, key, _own_service(item) if isinstance(item, Service) else item)
         if scope is not None:
             draft.mark(key, at)
 
 
-def _relay(service: Service) -> RelayService:
+def _stored_ids(draft: SnapshotDraft, kind: Kind) -> set[str]:
+    return {id for field in _FIELDS[kind] for id in draft.field(field)}
+
+
+def _own_service(service: Service) -> RelayService | GuardService:
     labels = service.labels
+    if is_guard(service.name, labels):
+        return as_guard(service)
     return RelayService(
         id=service.id,
         name=service.name,
@@ -74,12 +84,15 @@ def _relay(service: Service) -> RelayService:
     )
 
 
-def put_own_object(draft: SnapshotDraft, key: Key, value: RelayService | Network | Config | None) -> bool:
+def put_own_object(draft: SnapshotDraft, key: Key, value: _OwnObject | None) -> bool:
     """Stores a service, network or config that dnet-tui created for its own use, separately from the user's objects.
 
     If ``value`` is ``None``, removes the object instead. Returns whether anything changed.
     """
-    field = _FIELDS.get(key.kind)
+    if value is None:
+        field = next((each for each in _FIELDS.get(key.kind, ()) if key.id in draft.field(each)), None)
+    else:
+        field = _FIELD_OF_TYPE[type(value)]
     if field is None or (old := draft.field(field).get(key.id)) == value:
         return False
     if value is None:
@@ -101,8 +114,8 @@ def put_own_object(draft: SnapshotDraft, key: Key, value: RelayService | Network
 
 
 def forget_relays(draft: SnapshotDraft) -> None:
-    for kind, field in _FIELDS.items():
-        for id in list(draft.field(field)):
+    for kind in _KINDS:
+        for id in _stored_ids(draft, kind):
             put_own_object(draft, Key(kind, id), None)
 
 
@@ -124,7 +137,7 @@ def is_relay_noise(draft: SnapshotDraft, event: Event) -> bool:
         ours = HELPER in attributes or event.id in ids
     else:
         overlay = event.scope == "local" and attributes.get("type") == "overlay"
-        return attributes.get("container") in ids or (overlay and _has_relay_name(draft, event))
+        return attributes.get("container") in ids or (overlay and _has_own_name(draft, event, NAME_PREFIX))
     if ours and (event.id in ids) == (event.action in ("destroy", "delete")):
         draft.set("relay_ids", ids ^ {event.id})
     return ours
@@ -142,7 +155,9 @@ def as_logged(draft: SnapshotDraft, event: Event) -> Event | None:
         if not number or event.action != "create":
             return None
         return replace(event, type="stack", action="update", id=stack, name=stack, text=f"revision {number} recorded")
-    if not _has_relay_name(draft, event):
+    if _has_own_name(draft, event, GUARD_PREFIX):
+        return None
+    if not _has_own_name(draft, event, NAME_PREFIX):
         return event
     if event.type != "service":
         return None
@@ -151,10 +166,10 @@ def as_logged(draft: SnapshotDraft, event: Event) -> Event | None:
     return event if event.text else None
 
 
-def _has_relay_name(draft: SnapshotDraft, event: Event) -> bool:
+def _has_own_name(draft: SnapshotDraft, event: Event, prefix: str) -> bool:
     """Returns whether an event is about one of dnet-tui's internal services, networks or configs.
 
-    These events carry no labels, so the object is recognized by its name, ``dnet-tui-relay-*``. Returns ``False`` if
+    These events carry no labels, so the object is recognized by the prefix of its name. Returns ``False`` if
     the object is already known to belong to the user.
     """
-    return event.name.startswith(NAME_PREFIX) and event.type in _KINDS and draft.get(Kind(event.type), event.id) is None
+    return event.name.startswith(prefix) and event.type in _KINDS and draft.get(Kind(event.type), event.id) is None

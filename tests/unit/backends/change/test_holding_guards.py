@@ -13,7 +13,7 @@ from backends.change.stack.stopping import stopped
 from backends.change.stack.surging import confined
 from backends.demo.make.task import set_state
 from backends.model import Node
-from backends.model.relay import GUARD_LABEL
+from backends.model.guard import GUARD_LABEL
 from backends.nodes.volumes.data import NodeData
 from tests.unit.backends.change import small_swarm
 from tests.unit.backends.change.small_swarm import HOME, MANAGER, NEW, NFS, OLD, OTHER, SHARED, TABLES, cancel, kill

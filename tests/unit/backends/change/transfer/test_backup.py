@@ -12,7 +12,7 @@ from backends.change.effects import RiskLevel
 from backends.change.run.recovery import discard, find_unfinished
 from backends.diagnosis.why.conclude import diagnose
 from backends.model import LOCK_LABEL, Config, Kind
-from backends.model.relay import GUARD_LABEL
+from backends.model.guard import GUARD_LABEL
 from backends.nodes.volumes.data import NodeData
 from backends.state.findings import findings, held_services
 from tests.unit.backends.change.transfer import test_move

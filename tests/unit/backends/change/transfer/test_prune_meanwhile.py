@@ -11,7 +11,7 @@ from backends.change import guarding
 from backends.change.line import parse_line
 from backends.change.run.procedure import ProcedureRun
 from backends.change.transfer.backup import saving
-from backends.model.relay import GUARD_LABEL
+from backends.model.guard import GUARD_LABEL
 from backends.nodes.volumes import guard
 from backends.nodes.volumes.data import NodeData
 from backends.state.findings import held_services

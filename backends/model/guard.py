@@ -1,0 +1,59 @@
+"""Identifies the guards that keep a volume from being pruned. dnet-tui hides them from its lists."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Mapping
+
+from backends.model.base import Value
+from backends.model.service import Service
+from backends.model.spec import Spec, as_object
+
+#: Label on a guard container. Its value is the guard's owner.
+GUARD_LABEL = "dnet-tui.guard"
+#: Label on a guard service and its containers, whose value is the ID of the stopped service. Its config has it too.
+GUARD_SERVICE_LABEL = f"{GUARD_LABEL}.service"
+#: Label on a guard service. Its value is the ID of the volume's node.
+GUARD_NODE_LABEL = f"{GUARD_LABEL}.node"
+GUARD_PREFIX = "dnet-tui-guard-"
+
+
+class GuardService(Value, frozen=True, kw_only=True):
+    """A swarm service that guards one volume of a stopped service, on a node that dnet-tui could not reach."""
+
+    id: str
+    name: str = ""
+    owner: str = ""
+    """ID of the stopped service."""
+    stack: str = ""
+    node_id: str = ""
+    volume: str = ""
+    image: str = ""
+    config_id: str = ""
+
+
+def guard_name(*identity: str) -> str:
+    """Returns a hash, so that a script's ``docker ps -f name=shop_db`` does not match the guard."""
+    return GUARD_PREFIX + hashlib.sha256("\0".join(identity).encode()).hexdigest()[:12]
+
+
+def is_guard(name: str, labels: Mapping[str, object]) -> bool:
+    """Returns whether a service or config belongs to a guard."""
+    return GUARD_SERVICE_LABEL in labels and name.startswith(GUARD_PREFIX)
+
+
+def is_guard_spec(spec: Spec) -> bool:
+    return is_guard(str(spec.get("Name")), as_object(spec.get("Labels")))
+
+
+def as_guard(service: Service) -> GuardService:
+    return GuardService(
+        id=service.id,
+        name=service.name,
+        owner=service.labels[GUARD_SERVICE_LABEL],
+        stack=service.stack,
+        node_id=service.labels.get(GUARD_NODE_LABEL, ""),
+        volume=next((mount.source for mount in service.mounts), ""),
+        image=service.image,
+        config_id=next(iter(service.config_ids), ""),
+    )

@@ -1,0 +1,147 @@
+"""Guard services, which keep a volume in use on a node that dnet-tui cannot reach.
+
+The task only sleeps, without privileges. It uses an image that the node already has, but runs a program from a swarm
+config, because the image may have no ``sleep``. Both objects carry their stack's label, so that a plain
+``docker stack rm`` removes them.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import contextlib
+import time
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from backends.model import STACK_LABEL, Kind, Node, Service, Task
+from backends.model.api import Engine, Json
+from backends.model.guard import GUARD_NODE_LABEL, GUARD_SERVICE_LABEL, GuardService, as_guard, guard_name, is_guard
+from backends.model.relay import HELPER
+from backends.nodes.relay import entry
+from backends.nodes.relay.leftovers import tasks_of
+from backends.util.errors import ApiError, BackendError, Conflict, NotFound
+
+#: Seconds for a guard's task to start. Unless its image has a digest, the node first contacts the registry.
+START_TIMEOUT = 30.0
+_POLL = 0.2
+_PROGRAM = "/dnet-tui-guard"
+
+
+def can_run(node: Node) -> bool:
+    """Returns whether a guard service would start on the node now."""
+    accepts_tasks = node.state == "ready" and node.availability == "active"
+    return accepts_tasks and node.os == "linux" and node.architecture in entry.MACHINES
+
+
+async def place(manager: Engine, owner: Service, node: Node, volume: str) -> None:
+    """Starts the guard of one of a service's volumes, unless it runs already. Raises ``BackendError``.
+
+    A guard whose task fails is removed. One that is only slow is kept.
+    """
+    config = _config_spec(owner.stack, node.architecture)
+    config_id = await _create(manager, "configs", config)
+    spec = _service_spec(owner, node.id, volume, config_id, config["Name"])
+    guard = GuardService(id=await _create(manager, "services", spec), config_id=config_id)
+    task = await wait_for_start(manager, guard)
+    if task is None:
+        raise BackendError(f"its guard, the service {spec['Name']}, has not started yet")
+    if task.is_over:
+        await remove(manager, guard)
+        raise BackendError(f"its guard did not start ({task.error or task.message})")
+
+
+async def _create(manager: Engine, collection: str, spec: dict[str, Any]) -> str:
+    """Returns the ID of the new object, or of the one that has its name already."""
+    try:
+        created: Any = await manager.call("POST", f"/{collection}/create", body=spec)
+    except Conflict:
+        created = await manager.call("GET", f"/{collection}/{spec['Name']}")
+    return str(created["ID"])
+
+
+def _config_spec(stack: str, architecture: str) -> dict[str, Any]:
+    return {
+        "Name": guard_name(stack, architecture),
+        "Labels": {GUARD_SERVICE_LABEL: "", STACK_LABEL: stack},
+        "Data": base64.b64encode(entry.idle_executable(architecture)).decode(),
+    }
+
+
+def _service_spec(owner: Service, node_id: str, volume: str, config_id: str, config_name: str) -> dict[str, Any]:
+    # Naming the driver makes the node refuse a plugin's volume, which the guard could keep attached to this node.
+    options: Json = {"NoCopy": True, "DriverConfig": {"Name": "local"}}
+    program: Json = {"Name": _PROGRAM, "UID": "0", "GID": "0", "Mode": 0o555}
+    container: Json = {
+        "Image": owner.image,
+        "Labels": {GUARD_SERVICE_LABEL: owner.id, HELPER: "1"},
+        "Command": [_PROGRAM],
+        "Dir": "/",
+        "User": "65534:65534",
+        "Healthcheck": {"Test": ["NONE"]},
+        "StopSignal": "SIGKILL",  # process 1 ignores SIGTERM
+        "ReadOnly": True,
+        "CapabilityDrop": ["ALL"],
+        "Configs": [{"ConfigID": config_id, "ConfigName": config_name, "File": program}],
+        "Mounts": [
+            {"Type": "volume", "Source": volume, "Target": "/guarded", "ReadOnly": True, "VolumeOptions": options}
+        ],
+    }
+    return {
+        "Name": guard_name(owner.id, node_id, volume),
+        "Labels": {GUARD_SERVICE_LABEL: owner.id, GUARD_NODE_LABEL: node_id, STACK_LABEL: owner.stack},
+        "Mode": {"Replicated": {"Replicas": 1}},
+        "TaskTemplate": {
+            "ContainerSpec": container,
+            "Placement": {"Constraints": [f"node.id=={node_id}"]},
+            "RestartPolicy": {"Condition": "any", "Delay": 1_000_000_000},
+            "LogDriver": {"Name": "none"},
+        },
+    }
+
+
+async def wait_for_start(manager: Engine, guard: GuardService) -> Task | None:
+    """Returns the guard's running task, or one that has failed meanwhile, or ``None`` if that takes too long."""
+    earlier = {task.id for task in await tasks_of(manager, [guard.id]) if task.is_over}
+
+    def outcome(tasks: Sequence[Task]) -> Task | None:
+        running = (task for task in tasks if task.is_up)
+        failed = (task for task in tasks if task.failed and task.id not in earlier)
+        return next(running, None) or next(failed, None)
+
+    return outcome(await _poll(manager, guard.id, lambda tasks: outcome(tasks) is not None, START_TIMEOUT))
+
+
+async def wait_for_owner(manager: Engine, guard: GuardService, timeout: float) -> None:
+    """Waits until each task of the guard's owner has its container, which then keeps the volume in use."""
+
+    def have_containers(tasks: Sequence[Task]) -> bool:
+        active = [task for task in tasks if task.is_active]
+        return bool(active) and all(task.container_id for task in active)
+
+    await _poll(manager, guard.owner, have_containers, timeout)
+
+
+async def _poll(
+    manager: Engine, service_id: str, is_done: Callable[[Sequence[Task]], bool], timeout: float
+) -> list[Task]:
+    deadline = time.monotonic() + timeout
+    tasks = await tasks_of(manager, [service_id])
+    while not is_done(tasks) and time.monotonic() < deadline:
+        await asyncio.sleep(_POLL)
+        tasks = await tasks_of(manager, [service_id])
+    return tasks
+
+
+async def guards(manager: Engine) -> list[GuardService]:
+    """Lists the guard services, for a caller whose snapshot may not have the newest. Raises ``BackendError``."""
+    listed = await manager.list(Kind.SERVICE, {"label": [GUARD_SERVICE_LABEL]})
+    return [as_guard(each) for each in listed if isinstance(each, Service) and is_guard(each.name, each.labels)]
+
+
+async def remove(manager: Engine, guard: GuardService) -> None:
+    """Removes a guard, and its config unless another guard uses that. Raises ``BackendError``."""
+    with contextlib.suppress(NotFound):
+        await manager.call("DELETE", f"/services/{guard.id}")
+    with contextlib.suppress(ApiError):
+        await manager.call("DELETE", f"/configs/{guard.config_id}")
