@@ -118,6 +118,18 @@ async def test_heading_is_pinned_and_the_selected_row_keeps_its_line():
         assert names(app)[1].startswith("▌")
 
 
+async def test_a_pinned_heading_without_a_row_in_view_does_not_look_empty():
+    app = make_app(swarm(*(f"shop_z{number}" for number in range(40))))
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.pause()
+        while "more row" not in rows(app)[0]:
+            await pilot.press("j")
+        assert rows(app)[0] == "  ▾ blog  1 more row above"
+        await pilot.press("j")
+        assert rows(app)[0] == "  ▾ blog  scroll up for its 2 rows"
+        assert names(app)[1] == "  ▾ shop"
+
+
 @pytest.mark.parametrize(("keys", "selected"), [((), "shop_queue"), (("colon",), "blog_api")])
 async def test_late_tasks_move_the_cursor_only_until_a_key_is_pressed(keys, selected):
     whole = swarm()

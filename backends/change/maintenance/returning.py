@@ -143,7 +143,7 @@ async def bring_back(
     if waiting:
         run.progress(f"starting {listing([service.name for service in waiting])}")
         ended = frozenset(task.id for task in snapshot.tasks.values() if task.is_over)
-        problems = await _await_start(run, [service.id for service in waiting], ended)
+        problems = await run.wait([service.id for service in waiting], ended)
     released = {service.id for service in waiting} - problems.keys()
     problems |= await _restart_abandoned(run, released, snapshot)
     halfway = {id for id in run.state.written if CONFINED_LABEL not in getattr(snapshot.services.get(id), "labels", ())}
@@ -192,25 +192,7 @@ async def _restart_abandoned(run: ProcedureRun[Any], returned: Collection[str], 
     ids = [service.id for service in abandoned]
     await scale_back(run, ids)
     ended = frozenset(task.id for task in now.tasks.values() if task.is_over)
-    return await _await_start(run, ids, ended) if ids else {}
-
-
-async def _await_start(run: ProcedureRun[Any], ids: Collection[str], ended: frozenset[str]) -> dict[str, str]:
-    """Like ``run.wait``. The feed may still show only the deleted tasks of a service that was scaled down and up."""
-
-    async def is_on_its_way(id: str) -> bool:
-        tasks = await run.tasks(id)
-        return bool(tasks) and all(task.is_active and task.node_id for task in tasks)
-
-    deadline = run.clock.monotonic() + _SCALE_TIMEOUT
-    problems = await run.wait(ids, ended)
-    while run.clock.monotonic() < deadline:
-        again = [id for id in problems if await is_on_its_way(id)]
-        if not again:
-            break
-        await run.clock.sleep(POLL)
-        problems = {id: text for id, text in problems.items() if id not in again} | await run.wait(again, ended)
-    return problems
+    return await run.wait(ids, ended) if ids else {}
 
 
 async def _release_guards(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot, failed: Collection[str]) -> None:

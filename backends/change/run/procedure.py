@@ -48,6 +48,8 @@ from backends.util.wording import duration, listing
 
 #: Seconds between two reports of a transfer's progress.
 _REPORT_INTERVAL = 0.25
+#: Seconds for which a failure is checked against a service's current tasks, and between two such checks.
+_FEED_TIMEOUT, _FEED_POLL = 20.0, 0.3
 INTERFERED = "another change interfered."
 
 
@@ -354,10 +356,28 @@ class ProcedureRun(Generic[S]):
 
     async def follow(self, targets: Iterable[Goal]) -> dict[str, str]:
         """Waits until goals are reached. Returns a sentence for each that is not, by service or node ID."""
-        goals, limit, until = tuple(targets), self.time_limit, self.operation.running.skip_waiting
+        goals, deadline = tuple(targets), self.clock.monotonic() + _FEED_TIMEOUT
+        statuses = await self._watch(goals)
+        while self.clock.monotonic() < deadline:
+            again = [at for at, goal in enumerate(goals) if await self._is_outdated(goal, statuses[at])]
+            if not again:
+                break
+            await self.clock.sleep(_FEED_POLL)
+            for at, status in zip(again, await self._watch(tuple(goals[at] for at in again)), strict=True):
+                statuses[at] = status
+        is_skipped = self.operation.running.skip_waiting.is_set()
+        late, problems = "yet" if is_skipped else f"after {duration(self.time_limit or 0)}", {}
+        for goal, status in zip(goals, statuses, strict=True):
+            id, wanted = (goal.service_id, "healthy") if isinstance(goal, Watch) else (goal.node_id, "empty")
+            if status.progress is not ConvergenceState.CONVERGED:
+                problems[id] = status.message if status.progress.ended else f"{goal.name} is not {wanted} {late}."
+        return problems
+
+    async def _watch(self, goals: tuple[Goal, ...]) -> list[Convergence]:
         self.on_waiting(Outcome(self.request, OutcomeState.DONE, "", continues=True), goals)
         statuses, shown = tuple[Convergence, ...](), ""
-        updates = watch_all(goals, self.cluster, clock=self.clock, limit=limit, until=until)
+        until = self.operation.running.skip_waiting
+        updates = watch_all(goals, self.cluster, clock=self.clock, limit=self.time_limit, until=until)
         async with contextlib.aclosing(updates):
             async for statuses in updates:
                 services = self.cluster.snapshot.services
@@ -367,12 +387,14 @@ class ProcedureRun(Generic[S]):
                 if (text := progress_text(goals, statuses)) not in ("", shown):
                     shown = text
                     self.progress(text if goals[1:] or goals[0].name in text else f"{goals[0].name}: {text}")
-        late, problems = "yet" if until.is_set() else f"after {duration(limit or 0)}", {}
-        for goal, status in zip(goals, statuses, strict=True):
-            id, wanted = (goal.service_id, "healthy") if isinstance(goal, Watch) else (goal.node_id, "empty")
-            if status.progress is not ConvergenceState.CONVERGED:
-                problems[id] = status.message if status.progress.ended else f"{goal.name} is not {wanted} {late}."
-        return problems
+        return list(statuses)
+
+    async def _is_outdated(self, goal: Goal, status: Convergence) -> bool:
+        """The feed may still show only the deleted tasks of a service that was scaled down and up."""
+        if not isinstance(goal, Watch) or status.progress is not ConvergenceState.FAILED:
+            return False
+        tasks = await self.tasks(goal.service_id)
+        return bool(tasks) and all(task.is_active and task.node_id for task in tasks)
 
     async def execute(self, *, undo: bool = False) -> ChangeResult:
         """Runs the procedure, and undoes it if it fails or is cancelled.

@@ -226,8 +226,11 @@ class Orchestrator:
         image, command = (task["Spec"]["ContainerSpec"].get(key) for key in ("Image", "Command"))
         failure = next(((code, error) for prefix, code, error in world.failing if image.startswith(prefix)), None)
         profile = profile_of(image)
-        # An image without a shell contains only its default program.
-        if command and not profile.shells and command[0] != profile.command[0]:
+        # An image without a shell contains only its default program, and the files of its configs.
+        files = [
+            each["File"]["Name"] for each in task["Spec"]["ContainerSpec"].get("Configs") or () if each.get("File")
+        ]
+        if command and not profile.shells and command[0] not in (profile.command[0], *files):
             failure = (127, f'starting container failed: exec: "{command[0]}": executable file not found in $PATH')
         elif command == ["sleep"]:  # replaces the image's program, which is what would fail
             failure = None

@@ -26,6 +26,8 @@ from backends.util.errors import ApiError, BackendError, Conflict, NotFound
 START_TIMEOUT = 30.0
 _POLL = 0.2
 _PROGRAM = "/dnet-tui-guard"
+#: The engine's error if the volume belongs to a plugin. A prune deletes only local volumes.
+_OTHER_DRIVER = "volume name must be unique"
 
 
 def can_run(node: Node) -> bool:
@@ -48,7 +50,8 @@ async def place(manager: Engine, owner: Service, node: Node, volume: str) -> Non
         raise BackendError(f"its guard, the service {spec['Name']}, has not started yet")
     if task.is_over:
         await remove(manager, guard)
-        raise BackendError(f"its guard did not start ({task.error or task.message})")
+        if _OTHER_DRIVER not in task.error:
+            raise BackendError(f"its guard did not start ({task.error or task.message})")
 
 
 async def _create(manager: Engine, collection: str, spec: dict[str, Any]) -> str:

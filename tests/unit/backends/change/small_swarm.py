@@ -33,6 +33,7 @@ from backends.demo.swarm.cluster import update_node
 from backends.engine.client import SdkEngine
 from backends.model import LOCK_LABEL, Kind
 from backends.model.api import Interest
+from backends.model.relay import HELPER
 from backends.nodes.volumes.data import NodeData
 from backends.state.feed.queries import PollRate
 from tests.fake import FakeServer
@@ -147,7 +148,8 @@ class SmallSwarm:
         return abandoned(folder_of(self.changer.journal))[0]
 
     async def until_tasks_are_seen(self):
-        for id, version in [(id, task["Version"]["Index"]) for id, task in self.world.tasks.items()]:
+        shown = (t for t in self.world.tasks.values() if HELPER not in t["Spec"]["ContainerSpec"].get("Labels", ()))
+        for id, version in [(task["ID"], task["Version"]["Index"]) for task in shown]:
             while id in self.world.tasks and getattr(self.cluster.snapshot.tasks.get(id), "version", 0) < version:
                 await asyncio.sleep(0.005)
 
@@ -264,9 +266,9 @@ class SmallSwarm:
 
     async def _try_plan(self, line):
         def is_current(kind, known):
-            return {id: each["Version"]["Index"] for id, each in self.world.table(kind).items()} == {
-                id: each.version for id, each in known.items()
-            }
+            guards = self.cluster.snapshot.guards
+            actual = {id: each["Version"]["Index"] for id, each in self.world.table(kind).items() if id not in guards}
+            return actual == {id: each.version for id, each in known.items()}
 
         while self.cluster.snapshot.is_manager and not (
             is_current("node", self.cluster.snapshot.nodes) and is_current("service", self.cluster.snapshot.services)

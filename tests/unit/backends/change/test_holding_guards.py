@@ -8,6 +8,8 @@ import copy
 import pytest
 
 from backends.change.run.interference import is_overridden, reimposed
+from backends.change.run.procedure import ProcedureRun
+from backends.change.service.convergence import Convergence, ConvergenceState
 from backends.change.stack.holding import held, with_constraints
 from backends.change.stack.stopping import stopped
 from backends.change.stack.surging import confined
@@ -380,3 +382,24 @@ async def test_an_undo_keeps_the_guard_of_a_drain(swarm):
     await swarm.kill(f"{MOVE} --from {HOME} --replace --skip-checks", "after stage")
     assert (await swarm.recover(undo=True)).ok
     assert (OTHER, "tables") in guarded(swarm)
+
+
+@pytest.mark.parametrize("line", [f"activate {HOME}", "backup db {}/db.tar"])
+async def test_a_verdict_on_tasks_that_are_gone_is_not_final(swarm, monkeypatch, line):
+    watch, stale = ProcedureRun._watch, [Convergence(ConvergenceState.FAILED, "No task of db is running.")]
+
+    async def late(self, goals):
+        statuses = await watch(self, goals)
+        for task in swarm.tasks():
+            if task["DesiredState"] != "running":
+                swarm.world.drop_task(task["ID"])
+        return [stale.pop()] if stale and goals else statuses
+
+    await swarm.create_db()
+    if line.startswith("activate"):
+        await swarm.do(f"drain --local-data wait {HOME}")
+    monkeypatch.setattr(ProcedureRun, "_watch", late)
+
+    await swarm.do(line.format(swarm.folder))
+
+    assert not stale

@@ -348,18 +348,3 @@ async def test_a_writable_mount_that_is_added_ends_the_surge_at_once(swarm, monk
     assert "web was changed meanwhile" in result.text
     assert swarm.messages.index("scaling web back") < swarm.messages.index("undoing the completed steps")
     assert (await swarm.spec("web"))["Mode"]["Replicated"]["Replicas"] == 1
-
-
-async def test_a_verdict_on_tasks_that_are_gone_is_not_final(swarm, monkeypatch):
-    wait, stale = ProcedureRun.wait, ["No task of db is running."]
-
-    async def late(self, ids, ended):
-        problems = await wait(self, ids, ended)
-        return dict.fromkeys(ids, stale.pop()) if stale else problems
-
-    assert (await swarm.run(DRAIN)).ok
-    for task in await swarm.cluster.engine.list(Kind.TASK, {"service": ["db"]}):
-        if not task.is_active:
-            swarm.world(lambda world, id=task.id: world.drop_task(id))
-    monkeypatch.setattr(ProcedureRun, "wait", late)
-    assert (await swarm.run(ACTIVATE)).ok

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import platform
+import re
 import shutil
 import subprocess
 
@@ -116,3 +117,20 @@ def test_the_first_program_changes_root_and_drops_the_environment(architecture, 
     assert run(tmp_path, "/busybox", "env") == (0, [])
     assert run(tmp_path, "/missing") == (entry.EXEC_FAILED, [])
     assert run(tmp_path / "missing", busybox, "echo", "outside") == (entry.EXEC_FAILED, [])
+
+
+@pytest.mark.parametrize("architecture", ["x86_64", "aarch64", "armv7l"])
+def test_the_program_of_a_guard_sleeps_in_one_system_call(architecture, tmp_path):
+    if not (emulator := shutil.which(f"qemu-{architecture.replace('v7l', '')}")):
+        pytest.skip("needs qemu-user")
+    program = tmp_path / "idle"
+    program.write_bytes(entry.idle_executable(architecture))
+    program.chmod(0o500)
+    with subprocess.Popen([emulator, "-strace", program], stderr=subprocess.PIPE, bufsize=0) as process:
+        call = b"".join(iter(lambda: process.stderr.read(1).strip(b")"), b""))
+        with pytest.raises(subprocess.TimeoutExpired):
+            process.wait(0.2)
+        process.kill()
+        result = process.stderr.read()
+    assert re.match(rb"\d+ (pause|ppoll)\(", call)
+    assert b"=" not in result

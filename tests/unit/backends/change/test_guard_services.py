@@ -1,0 +1,247 @@
+"""``stop`` on a node that cannot be reached, where a swarm service guards the volumes."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+from msgspec import structs
+
+from backends.change import guarding
+from backends.change.line import parse_line
+from backends.change.stack.export import compose_file
+from backends.change.stack.revisions import read_stack
+from backends.change.steps import Recorder
+from backends.model import STACK_LABEL, Node
+from backends.model.guard import GUARD_PREFIX, GUARD_SERVICE_LABEL
+from backends.nodes.volumes import guard_service
+from backends.util.errors import Unreachable
+from tests.unit.backends.change import small_swarm
+from tests.unit.backends.change.small_swarm import HOME, OLD, OTHER, TABLES
+from tests.unit.backends.change.test_holding_guards import guarded
+
+IN_STACK = f"--label {STACK_LABEL}=shop"
+unreached = small_swarm.swarm
+
+
+@pytest.fixture
+async def swarm(unreached, monkeypatch):
+    """``shop_db`` runs on ``HOME``. No node can be reached until ``swarm.has_access`` is set."""
+
+    async def engine(cluster, node_id, engine=guarding.engine_in_time):
+        if not unreached.has_access:
+            raise Unreachable("No key.")
+        return await engine(cluster, node_id)
+
+    unreached.has_access = False
+    for module in ("guarding", "run.changer"):
+        monkeypatch.setattr(f"backends.change.{module}.engine_in_time", engine)
+    unreached.write(OLD)
+    await unreached.create("shop_db", f"{IN_STACK} {TABLES}")
+    unreached.prefers = HOME
+    return unreached
+
+
+def own(swarm, kind="service"):
+    return [each for each in swarm.world.table(kind).values() if each["Spec"]["Name"].startswith(GUARD_PREFIX)]
+
+
+def holders(swarm):
+    """Returns the volumes of the guard services' running containers on ``HOME``."""
+    containers = swarm.world.hosts[HOME].containers.values()
+    running = (each for each in containers if each["State"]["Running"])
+    return sorted(each["Mounts"][0]["Name"] for each in running if GUARD_SERVICE_LABEL in each["Config"]["Labels"])
+
+
+def compose(swarm):
+    file = swarm.folder / "compose.yaml"
+    file.write_text(
+        "services: {db: {image: nginx, volumes: ['tables:/db'], deploy: {update_config: {monitor: 10ms}}}}\n"
+        "volumes: {tables: {external: true}}"
+    )
+    return file
+
+
+async def test_the_guard_runs_before_the_service_stops(swarm, monkeypatch):
+    seen, rollouts = [], swarm.server.scene.rollouts
+
+    def update(*args, update=rollouts.update, **options):
+        seen.append(holders(swarm))
+        return update(*args, **options)
+
+    monkeypatch.setattr(rollouts, "update", update)
+    assert "A prune" not in " ".join((await swarm.plan("stop shop")).plan.all_warnings)
+    assert not (await swarm.do("stop shop")).outcome.warnings
+    assert seen == [["tables"]]
+
+
+async def test_a_node_that_can_be_reached_gets_no_service(swarm):
+    swarm.has_access = True
+    await swarm.do("stop shop")
+    assert (guarded(swarm), own(swarm)) == ([(HOME, "tables")], [])
+
+
+async def test_the_guard_is_no_member_of_its_stack(swarm):
+    await swarm.do("stop shop")
+    await swarm.until_tasks_are_seen()
+    snapshot, engine = swarm.cluster.snapshot, swarm.cluster.engine
+
+    assert [service.name for service in snapshot.services.values()] == ["shop_db"]
+    assert not any(task.is_active for task in snapshot.tasks.values())
+    assert list((await read_stack(engine, "shop")).services) == ["shop_db"]
+    assert GUARD_PREFIX not in (await compose_file(Recorder(engine), "shop")).text
+    deploy = await swarm.plan(f"docker stack deploy --prune -c {compose(swarm)} shop")
+    assert not [step for step in deploy.compiled.writes if step.method == "DELETE"]
+    name = own(swarm)[0]["Spec"]["Name"]
+    assert "guards the volume tables" in (await swarm.plan(f"docker service rm {name}")).plan.errors[0].message
+
+
+@pytest.mark.parametrize(
+    "end",
+    [
+        "start shop",
+        "deploy -c {} shop",
+        "docker service scale shop_db=1",
+        "docker service rm shop_db",
+        "docker stack rm shop",
+    ],
+)
+async def test_the_guard_ends_when_the_service_starts_or_is_removed(swarm, end):
+    await swarm.do("stop shop")
+    await swarm.do(end.format(compose(swarm)))
+    assert (own(swarm), own(swarm, "config")) == ([], [])
+
+
+async def test_a_detached_start_keeps_the_guard_until_the_task_has_its_container(swarm, monkeypatch):
+    seen = []
+
+    async def remove(*args, remove=guard_service.remove):
+        seen.extend(bool(swarm.world.container_of(task)) for task in swarm.tasks("shop_db"))
+        await remove(*args)
+
+    await swarm.do("stop shop")
+    monkeypatch.setattr(guard_service, "remove", remove)
+    await swarm.do("docker service scale -d shop_db=1")
+    assert seen == [True]
+
+
+@pytest.mark.parametrize("line", ["docker service update --label-add a=b shop_db", "restart shop", "restart blog"])
+async def test_the_guard_stays_while_the_service_is_stopped(swarm, line):
+    await swarm.create("blog_web", f"--label {STACK_LABEL}=blog")
+    await swarm.do("stop shop")
+    await swarm.create("shop_web", IN_STACK)
+    await swarm.do(line)
+    assert holders(swarm) == ["tables"]
+
+
+@pytest.mark.parametrize(("stack", "stays"), [("shop", False), ("blog", True)])
+async def test_a_guard_that_the_docker_cli_has_left_ends_with_the_next_change_of_its_stack(swarm, stack, stays):
+    await swarm.do("stop shop")
+    swarm.remove("shop_db")
+    await swarm.create("web", f"--label {STACK_LABEL}={stack}")
+    await swarm.do(f"restart {stack}")
+    assert bool(own(swarm)) is stays
+
+
+async def test_a_second_stop_reuses_the_guard(swarm):
+    await swarm.do("stop shop")
+    swarm.scale("shop_db", 1)
+    assert not (await swarm.do("stop shop")).outcome.warnings
+    assert holders(swarm) == ["tables"]
+
+
+async def test_a_shared_config_stays_for_the_other_guard(swarm):
+    await swarm.create("shop_queue", f"{IN_STACK} --mount src=mail,dst=/mail")
+    await swarm.do("stop shop")
+    assert holders(swarm) == ["mail", "tables"]
+    await swarm.do("docker service rm shop_queue")
+    assert (holders(swarm), len(own(swarm, "config"))) == (["tables"], 1)
+
+
+async def test_a_stop_that_is_refused_leaves_no_guard(swarm):
+    prepared = await swarm.plan("stop shop")
+    swarm.scale("shop_db", 2)
+    assert not (await swarm.run(prepared)).ok
+    assert (own(swarm), own(swarm, "config")) == ([], [])
+
+
+async def test_a_guard_that_fails_is_removed_with_a_warning(swarm):
+    swarm.world.failing.append(("nginx", 1, "broken"))
+    (warning,) = (await swarm.do("stop shop")).outcome.warnings
+    assert warning.startswith(f"A prune on {HOME} could delete tables meanwhile: its guard did not start")
+    assert (own(swarm), own(swarm, "config"), swarm.replicas("shop_db")) == ([], [], 0)
+
+
+async def test_a_plugin_s_volume_gets_neither_a_guard_nor_a_warning(swarm):
+    swarm.world.failing.append(("nginx", 1, "driver 'ebs' already has volume 'tables': volume name must be unique"))
+    assert not (await swarm.do("stop shop")).outcome.warnings
+    assert not own(swarm)
+
+
+async def test_a_guard_that_is_slow_stays_with_a_warning(swarm, monkeypatch):
+    prepared = await swarm.plan("stop shop")
+    monkeypatch.setattr(guard_service, "START_TIMEOUT", 0)
+    monkeypatch.setattr(guard_service, "can_run", lambda _: True)
+    swarm.set_node(HOME, Availability="pause")
+    (warning,) = (await swarm.run(prepared)).outcome.warnings
+    assert "has not started yet" in warning
+    assert own(swarm)
+
+
+async def test_a_paused_node_takes_no_guard_so_the_plan_warns(swarm):
+    swarm.set_node(HOME, Availability="pause")
+    prepared = await swarm.plan("stop shop")
+    assert f"A prune on {HOME} could delete tables" in " ".join(prepared.plan.all_warnings)
+    assert (await swarm.do(prepared)).outcome.warnings
+    assert not own(swarm)
+
+
+@pytest.mark.parametrize("change", [{"state": "down"}, {"os": "windows"}, {"architecture": "s390x"}])
+def test_some_nodes_cannot_run_a_guard(change):
+    node = Node(id="a", state="ready", availability="active", os="linux", architecture="x86_64")
+    assert guard_service.can_run(node)
+    assert not guard_service.can_run(structs.replace(node, **change))
+
+
+async def test_a_drain_replaces_the_guard_service_until_it_runs_again(swarm, monkeypatch):
+    seen = []
+
+    async def release(*args, release=guarding.release):
+        seen.append(holders(swarm))
+        return await release(*args)
+
+    await swarm.do("stop shop")
+    swarm.has_access = True
+    prepared = await swarm.plan(f"drain {HOME}")
+    assert dict(prepared.plan.facts)["guards"].startswith("tables against a prune")
+    await swarm.do(prepared)
+    assert (holders(swarm), guarded(swarm)) == ([], [(HOME, "tables")])
+
+    monkeypatch.setattr(guarding, "release", release)
+    await swarm.do(f"activate {HOME}")
+
+    assert (seen, guarded(swarm)) == ([["tables"]], [])
+
+
+async def test_a_move_ends_the_guard_of_the_old_copy(swarm):
+    await swarm.do("stop shop")
+    swarm.has_access = True
+    await swarm.do(f"move shop_db {OTHER}")
+    assert (own(swarm), guarded(swarm)) == ([], [(OTHER, "tables")])
+
+
+async def test_a_backup_leaves_the_guard(swarm):
+    await swarm.do("stop shop")
+    swarm.has_access = True
+    await swarm.do(f"backup tables {swarm.folder}/db.tar")
+    assert holders(swarm) == ["tables"]
+
+
+async def test_the_guard_is_not_in_the_way_of_a_volume_s_removal(swarm):
+    await swarm.do("stop shop")
+    swarm.has_access = True
+    request = replace(parse_line("docker volume rm tables"), node=HOME)
+    changer = await swarm.changer.for_request(request)
+    result = await changer.apply(await changer.prepare(request, expected=()), lambda _: None, override=True)
+    assert result.ok, result.text
+    assert not own(swarm)
