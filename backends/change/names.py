@@ -155,9 +155,8 @@ def not_found(snapshot: Snapshot, kind: Kind, text: str, flag: str) -> Diagnosti
         hint = "stop the relay in the dnet-tui session that started it, or use the docker CLI"
         message = f"{kind} {text} belongs to a relay service (dnet-tui's temporary node access) and is removed with it."
         return error(message, flag, hint)
-    if kind is Kind.SERVICE and (guard := next((g for g in snapshot.guards.values() if g.name == text), None)):
-        message = f"service {text} guards the volume {guard.volume} of a stopped service against a prune."
-        return error(message, flag, f"start or remove the stack {guard.stack}, or use the docker CLI")
+    if kind is Kind.SERVICE and (guard := next((g for g in snapshot.guard_services.values() if g.name == text), None)):
+        return error(guard.purpose, flag, f"start or remove the stack {guard.stack}, or use the docker CLI")
     objects: Sequence[Findable] = tuple(getattr(snapshot, f"{kind}s").values())
     message, known = f"{kind} {text} not found", [item.name for item in objects]
     if kind is Kind.CONTAINER:

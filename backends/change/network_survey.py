@@ -16,7 +16,7 @@ from msgspec.structs import replace as changed
 
 from backends.model import Container, Image, Kind, Network, Node, Service, Snapshot, Task, Value, Volume
 from backends.model.api import Engine
-from backends.model.relay import is_relay
+from backends.model.relay import is_own
 from backends.nodes.cluster_api import Cluster
 from backends.state.health import skip_reason
 from backends.util.errors import BackendError
@@ -117,15 +117,13 @@ def _merged(snapshot: Snapshot, by_node: Mapping[str, Mapping[Kind, Sequence[Val
     for node_id, lists in by_node.items():
         is_primary = node_id == snapshot.node_id
         for network in lists.get(Kind.NETWORK, ()):
-            if isinstance(network, Network) and not is_relay(network.name, network.labels):
+            if isinstance(network, Network) and not is_own(network.name, network.labels):
                 _add(networks, network, is_primary)
         containers |= {c.id: c for c in lists.get(Kind.CONTAINER, ()) if isinstance(c, Container)}
         images |= {i.id: i for i in lists.get(Kind.IMAGE, ()) if isinstance(i, Image)}
         volumes |= {v.id: v for v in lists.get(Kind.VOLUME, ()) if isinstance(v, Volume)}
         if Kind.SERVICE in lists:
-            services = {
-                s.id: s for s in lists[Kind.SERVICE] if isinstance(s, Service) and not is_relay(s.name, s.labels)
-            }
+            services = {s.id: s for s in lists[Kind.SERVICE] if isinstance(s, Service) and not is_own(s.name, s.labels)}
         if Kind.TASK in lists:
             reported = {t.id: t for t in lists[Kind.TASK] if isinstance(t, Task)}
             tasks = {i: t for i, t in tasks.items() if t.is_over and i not in reported} | reported

@@ -193,6 +193,8 @@ class _Predictor:
             return [PredictedEffect(Action.CREATE, "service", new.name), *tasks.created(new, snapshot)]
         old = find_service(snapshot, name) or find_service(snapshot, str(body.get("Name", name)))
         if act == "remove":
+            if name in snapshot.guard_services:
+                return []  # the plan has a row for them
             if old is None:
                 return [PredictedEffect(Action.REMOVE, "service", name)]
             return [PredictedEffect(Action.REMOVE, "service", old.name, old.id), *tasks.removed(old, snapshot)]
@@ -346,7 +348,7 @@ class _Predictor:
                 self._node,
                 fields=(f"NetworkSettings.Networks.{network.name if network is not None else name}",),
             )
-        else:
+        elif not any(guard.config_id == name for guard in self._snapshot.guard_services.values()):
             existing = find(self._snapshot, kind, name)
             self._written_nodes.update(
                 self._snapshot.nodes if isinstance(existing, Network) and existing.ingress else ()

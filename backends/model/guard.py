@@ -30,6 +30,11 @@ class GuardService(Value, frozen=True, kw_only=True):
     volume: str = ""
     image: str = ""
     config_id: str = ""
+    created: float | None = None
+
+    @property
+    def purpose(self) -> str:
+        return f"{self.name} is an idle service that guards the volume {self.volume} of {self.stack} against a prune."
 
 
 def guard_name(*identity: str) -> str:
@@ -56,4 +61,5 @@ def as_guard(service: Service) -> GuardService:
         volume=next((mount.source for mount in service.mounts), ""),
         image=service.image,
         config_id=next(iter(service.config_ids), ""),
+        created=service.created,
     )

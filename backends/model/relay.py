@@ -11,6 +11,7 @@ from collections import deque
 from collections.abc import Mapping
 
 from backends.model.base import Value
+from backends.model.guard import is_guard
 
 #: Label on the temporary containers that dnet-tui runs on nodes, and on the images that it imports for them.
 HELPER = "dnet-tui.helper"
@@ -58,3 +59,8 @@ def is_relay(name: str, labels: Mapping[str, str]) -> bool:
     service.
     """
     return RUN_LABEL in labels and name.startswith(NAME_PREFIX)
+
+
+def is_own(name: str, labels: Mapping[str, str]) -> bool:
+    """Returns whether a service, network or config belongs to a relay service or a guard, and so is hidden."""
+    return is_relay(name, labels) or is_guard(name, labels)

@@ -153,7 +153,7 @@ class Snapshot:
     """
     relay_networks: Mapping[str, Network] = field(default_factory=_empty)
     """The temporary overlay networks of the services in ``relays``, by ID. They are left out of ``networks``."""
-    guards: Mapping[str, GuardService] = field(default_factory=_empty)
+    guard_services: Mapping[str, GuardService] = field(default_factory=_empty)
     """The guard services, by ID. Like the relay services, they and their tasks are left out of the lists."""
     relay_ids: frozenset[str] = frozenset()
     """IDs of the temporary containers and images that dnet-tui creates to reach nodes without SSH.

@@ -132,7 +132,7 @@ def shown_health(snapshot: Snapshot, now: float) -> Mapping[str, ServiceHealth]:
 
 
 def data_findings(s: Snapshot) -> tuple[Finding, ...]:
-    inputs = (s.services, s.tasks, s.volumes, s.nodes, s.listed_on, s.network_mounts)
+    inputs = (s.services, s.tasks, s.volumes, s.nodes, s.listed_on, s.network_mounts, s.guard_services)
     return _DATA.get(s, inputs, lambda: tuple(_data_findings(s)))
 
 

@@ -9,7 +9,7 @@ from collections import Counter
 from dataclasses import replace
 from functools import partial
 
-from backends.change import guarding
+from backends.change.guarding import hooks as guard_hooks
 from backends.change.line import parse_line
 from backends.change.plan import ConfirmationLevel
 from backends.change.request import OWN_PROGRAM, Request
@@ -79,7 +79,7 @@ class Trial:
         if prepared.compiled.procedure is None:
             outcome = await changer.submit(prepared, override=True, on_waiting=self._watch)
             if outcome.state is OutcomeState.DONE:  # as Changer.follow does
-                await guarding.after_change(prepared.compiled, prepared.snapshot, self.cluster)
+                await guard_hooks.after_change(prepared.compiled, prepared.snapshot, self.cluster)
         else:
             outcome = (await changer.apply(prepared, lambda _: None, on_accepted=self._watch)).outcome
         self.cluster.watch(CONTAINERS)

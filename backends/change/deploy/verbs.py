@@ -22,7 +22,7 @@ from backends.change.deploy.requests import (
     StackStop,
 )
 from backends.change.diagnostic import Diagnostic, error
-from backends.change.guarding import stop_facts, with_guard_warnings
+from backends.change.guarding.planning import stop_facts, with_guard_warnings
 from backends.change.names import check_name
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.request import SingleTargetRequest

@@ -98,7 +98,7 @@ def container_users(resource: Image | Volume, snapshot: Snapshot) -> tuple[str, 
     if not running and isinstance(resource, Image):
         if _is_used_by(snapshot.relays.values(), resource):
             running.append("dnet-tui's relay service (:unlink removes it)")
-        if _is_used_by(snapshot.guards.values(), resource):
+        if _is_used_by(snapshot.guard_services.values(), resource):
             running.append("the guard of a stopped service's volume")
     return listing(running), listing(stopped)
 

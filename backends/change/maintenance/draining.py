@@ -12,7 +12,7 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect
-from backends.change.guarding import guard_facts, volumes_to_drain, with_unguarded
+from backends.change.guarding.planning import guard_facts, volumes_to_drain, with_unguarded
 from backends.change.maintenance import planning, returning, steps
 from backends.change.maintenance.handling import Method, handlings
 from backends.change.maintenance.request_signs import read_signs

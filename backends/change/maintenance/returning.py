@@ -11,7 +11,8 @@ from typing import Any
 
 from msgspec.structs import replace as changed
 
-from backends.change import guarding
+from backends.change.guarding import placing as guards
+from backends.change.guarding.planning import volumes_in_use
 from backends.change.maintenance.dependents import has_crashed, possible_dependents
 from backends.change.maintenance.stalling import keeps_slots, stalled_replicas
 from backends.change.maintenance.steps import (
@@ -199,9 +200,9 @@ async def _release_guards(run: ProcedureRun[Any], node_id: str, snapshot: Snapsh
     """A service that stays confined keeps them until the next activation."""
     if any(CONFINED_LABEL in service.labels for id, service in snapshot.services.items() if id in failed):
         return
-    is_unreachable = not await guarding.release_drain(run.cluster, node_id)
-    if is_unreachable and node_id in guarding.volumes_in_use(snapshot.tasks.values(), snapshot):
-        run.warn(guarding.leftover_warning(guarding.DRAIN, snapshot.node_name(node_id)))
+    is_unreachable = not await guards.release_drain(run.cluster, node_id)
+    if is_unreachable and node_id in volumes_in_use(snapshot.tasks.values(), snapshot):
+        run.warn(guards.leftover_warning(guards.DRAIN, snapshot.node_name(node_id)))
 
 
 def _report_strays(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) -> None:

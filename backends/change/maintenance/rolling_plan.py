@@ -11,7 +11,7 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect, RiskLevel
-from backends.change.guarding import guard_facts, volumes_to_drain
+from backends.change.guarding.planning import guard_facts, volumes_to_drain
 from backends.change.maintenance import planning, rolling, standalone
 from backends.change.maintenance.handling import Handling, Method, handlings, with_surge_reason
 from backends.change.maintenance.overlays import check_overlays

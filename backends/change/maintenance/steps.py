@@ -11,7 +11,8 @@ from typing import Any, Self
 
 from msgspec.structs import replace as changed
 
-from backends.change import guarding
+from backends.change.guarding import placing as guards
+from backends.change.guarding.planning import volumes_to_drain
 from backends.change.maintenance.dependents import has_crashed, possible_dependents
 from backends.change.maintenance.extra_replicas import RequestSigns, spec_obstacle
 from backends.change.maintenance.handling import Handling, handlings, slow_stop_warning
@@ -345,8 +346,8 @@ async def _unless_blocked(
 
 async def _guard_volumes(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) -> None:
     tasks = await fetch_tasks(run.cluster.engine, snapshot, {"node": [node_id]})
-    volumes = guarding.volumes_to_drain(tasks.values(), [node_id], snapshot)
-    for text in await guarding.place(run.cluster, guarding.DRAIN, volumes):
+    volumes = volumes_to_drain(tasks.values(), [node_id], snapshot)
+    for text in await guards.place(run.cluster, guards.DRAIN, volumes):
         run.warn(text)
 
 

@@ -11,6 +11,7 @@ from backends.change.effects import Action, PredictedEffect, changed_fields
 from backends.change.predict import tasks
 from backends.change.predict.quorum import QuorumChange, is_manager, promoting
 from backends.model import Node, Snapshot
+from backends.model.guard import GUARD_SERVICE_LABEL
 from backends.model.relay import RUN_LABEL
 from backends.model.spec import Spec, as_object
 
@@ -75,7 +76,7 @@ def left(task_containers: list[Spec], snapshot: Snapshot) -> Iterator[PredictedE
     if node is not None and sum(map(is_manager, snapshot.nodes.values())) > snapshot.is_manager:
         yield from (replace(effect, container="") for effect in _vacated(node, snapshot))
     for container in task_containers:
-        if RUN_LABEL in as_object(container.get("Labels")):
+        if as_object(container.get("Labels")).keys() & {RUN_LABEL, GUARD_SERVICE_LABEL}:
             continue
         id, names = str(container.get("Id")), container.get("Names") or [""]
         removal = PredictedEffect(Action.REMOVE, "container", str(names[0]).removeprefix("/"), id, name)

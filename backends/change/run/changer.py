@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from types import MappingProxyType
@@ -17,7 +17,6 @@ from typing import Any
 
 from msgspec.structs import replace as changed
 
-from backends.change import guarding
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.cli.flag_error import did_you_mean as suggested
@@ -25,6 +24,7 @@ from backends.change.cli.flags import OptionSet
 from backends.change.cli.secrets import has_no_redactions
 from backends.change.deploy.requests import StackRollback
 from backends.change.diagnostic import format_diagnostic
+from backends.change.guarding import hooks as guard_hooks
 from backends.change.names import find_container, find_node, unlisted_nodes
 from backends.change.network.users import seen_from
 from backends.change.network_survey import survey
@@ -68,7 +68,7 @@ from backends.change.verb import PreflightCheck
 from backends.change.verbs import verb_of
 from backends.model import Key, Kind, LinkState, Node, Service, Snapshot, Value
 from backends.model.api import Engine, Filters
-from backends.model.relay import is_relay
+from backends.model.relay import is_own
 from backends.model.spec import as_object, nested
 from backends.nodes.cluster_api import Cluster
 from backends.state.feed.clock import Clock, SystemClock
@@ -247,7 +247,7 @@ class Changer:
             snapshot = replace(
                 snapshot,
                 nodes={node.id: node for node in nodes if isinstance(node, Node)},
-                services={s.id: s for s in services if isinstance(s, Service) and not is_relay(s.name, s.labels)},
+                services={s.id: s for s in services if isinstance(s, Service) and not is_own(s.name, s.labels)},
             )
         ids = affected_services(snapshot)
         return await _with_swarm_settings(await with_fresh_tasks(manager, snapshot, ids), manager) if ids else snapshot
@@ -436,7 +436,6 @@ class Changer:
                 return await replace(self, tracker=operation.part(0)).submit(
                     prepared, override=override, on_progress=on_progress, on_waiting=on_waiting
                 )
-        unguarded = await guarding.before_change(prepared.compiled, prepared.snapshot, self.cluster)
         engine = self.engine  # a failover must not move the remaining steps to another machine
         send_all = partial(
             send,
@@ -452,12 +451,10 @@ class Changer:
         )
         if prepared.compiled.stack is not None and prepared.changes:
             run = StackRun(prepared, prepared.compiled.stack, engine, self.cluster, self.clock, on_progress, on_waiting)
-            outcome = await run.run(partial(send_all, before_write=run.before_write))
+            send_in_order = partial(send_all, before_write=run.before_write)
+            outcome = await run.run(partial(self._send_guarded, prepared, send_in_order))
         else:
-            outcome = await send_all()
-        outcome = replace(outcome, warnings=(*outcome.warnings, *unguarded))
-        if outcome.state in (OutcomeState.REFUSED, OutcomeState.CONFLICT) and not outcome.done:
-            await guarding.after_refusal(prepared.compiled, prepared.snapshot, self.cluster)
+            outcome = await self._send_guarded(prepared, send_all)
         remember = verb_of(plan.request).on_success
         if remember is not None and outcome.state is OutcomeState.DONE:
             await remember(plan.request, engine, self.environment)
@@ -466,6 +463,14 @@ class Changer:
         if self.tracker is not None:
             self.tracker.sent(outcome)
         return outcome
+
+    async def _send_guarded(self, prepared: Prepared, send_all: Callable[[], Awaitable[Outcome]]) -> Outcome:
+        """Call it with a stack's lock held. Otherwise a refusal could remove the guards of another session's stop."""
+        warnings = await guard_hooks.before_change(prepared.compiled, prepared.snapshot, self.cluster)
+        outcome = await send_all()
+        if outcome.state in (OutcomeState.REFUSED, OutcomeState.CONFLICT) and not outcome.done:
+            warnings = await guard_hooks.after_refusal(prepared.compiled, prepared.snapshot, self.cluster)
+        return replace(outcome, warnings=(*outcome.warnings, *warnings))
 
     def _switched_since(self, prepared: Prepared) -> bool:
         """Returns whether dnet-tui has failed over to another manager since a command was prepared.
@@ -529,12 +534,13 @@ class Changer:
                 self._close(prepared, result)
         if result.status in (ChangeStatus.DONE, ChangeStatus.FAILING) and goals:
             await record_result(self.engine, outcome, succeeded=result.ok)
-        if outcome.state is OutcomeState.DONE:
-            await guarding.after_change(prepared.compiled, prepared.snapshot, self.cluster)
         final = await with_left_data(await with_causes(result, self.cluster), prepared, goals, self.cluster)
         final = with_unchecked_images(final, prepared.compiled)
         if final.message != result.message:
             self._close(prepared, final)
+        if outcome.state is OutcomeState.DONE:  # only now does the snapshot show whether data was left behind
+            warnings = await guard_hooks.after_change(prepared.compiled, prepared.snapshot, self.cluster)
+            final = replace(final, outcome=replace(final.outcome, warnings=(*final.outcome.warnings, *warnings)))
         return final
 
     async def apply(

@@ -14,12 +14,13 @@ from typing import Any, Generic, TypeVar
 
 import msgspec
 
-from backends.change import guarding
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand
 from backends.change.deploy.requests import WAIT_TIMEOUT
 from backends.change.diagnostic import format_diagnostic
 from backends.change.effects import PredictedEffect
+from backends.change.guarding import placing as guards
+from backends.change.guarding.planning import NodeVolumes
 from backends.change.predict.inspector import Inspector
 from backends.change.request import Request
 from backends.change.run.bound import Prepared
@@ -234,17 +235,17 @@ class ProcedureRun(Generic[S]):
     def warn(self, text: str) -> None:
         self._warnings.append(text)
 
-    async def guard(self, volumes: guarding.NodeVolumes, like: Spec | None = None) -> None:
+    async def guard(self, volumes: NodeVolumes, like: Spec | None = None) -> None:
         """Keeps a prune from deleting volumes until the procedure has ended. ``like`` creates a missing one.
 
         Only the nodes in ``state.guarded`` get guards, because only those are cleaned up.
         """
         planned = {id: names for id, names in volumes.items() if id in self.state.guarded}
-        self._warnings += await guarding.place(self.cluster, self.id, planned, like)
+        self._warnings += await guards.place(self.cluster, self.id, planned, like)
 
     async def _release_guards(self) -> None:
-        for node_id in await guarding.hand_over(self.cluster, self.id, {*self.state.guarded}, self.holds.written):
-            self.warn(guarding.leftover_warning(self.id, self.cluster.snapshot.node_name(node_id)))
+        for node_id in await guards.hand_over(self.cluster, self.id, {*self.state.guarded}, self.holds.written):
+            self.warn(guards.leftover_warning(self.id, self.cluster.snapshot.node_name(node_id)))
 
     async def confirm_locks(self) -> None:
         for lock in self._locks:
@@ -393,7 +394,10 @@ class ProcedureRun(Generic[S]):
         """The feed may still show only the deleted tasks of a service that was scaled down and up."""
         if not isinstance(goal, Watch) or status.progress is not ConvergenceState.FAILED:
             return False
-        tasks = await self.tasks(goal.service_id)
+        try:
+            tasks = await self.tasks(goal.service_id)
+        except BackendError:
+            return False
         return bool(tasks) and all(task.is_active and task.node_id for task in tasks)
 
     async def execute(self, *, undo: bool = False) -> ChangeResult:

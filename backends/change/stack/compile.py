@@ -562,7 +562,7 @@ async def remember_deploy(request: StackDeploy | StackRemove, engine: Lookup, en
                 save_deploy(env.state, swarm, name, None)
             return
         listed = await recorder.list(f"/services{query(filters=_of_stack(request.name))}")
-        specs = {service["Spec"]["Name"]: service["Spec"] for service in listed}
+        specs = {service["Spec"]["Name"]: service["Spec"] for service in listed if not is_guard_spec(service["Spec"])}
         if request.is_docker:  # the paths of ``dnet-tui deploy`` are already absolute
             paths = [types.STRINGS.show([path]) for path in compose_paths(request, env)]
             request = replace(request, options=request.options.with_values(request.flags, "compose-file", paths))

@@ -214,7 +214,7 @@ def remove(request: StackRemove, snapshot: Snapshot, compiled: Compiled | None =
     asides = tuple(text for _, text in facts)
     if revisions := sum(config.stack in request.names for config in snapshot.own_configs.values()):
         facts.append(("revisions", f"{revisions} removed with the stack, so it cannot be rolled back"))
-    if guarded := sorted({guard.volume for guard in snapshot.guards.values() if guard.stack in request.names}):
+    if guarded := sorted({guard.volume for guard in snapshot.guard_services.values() if guard.stack in request.names}):
         facts.append(("guards", f"removed with the stack, so a prune can delete {listing(guarded, 8)}"))
     volumes = sorted({m.source for service in services for m in service.mounts if m.type == "volume"} - {""})
     facts.append(

@@ -8,7 +8,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from backends.change.guarding import volumes_in_use
+from backends.change.guarding.planning import volumes_in_use
 from backends.change.run.identity import digest
 from backends.change.run.interference import scale_warning, started_elsewhere
 from backends.change.run.procedure import ProcedureRun

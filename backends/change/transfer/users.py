@@ -9,7 +9,7 @@ from pathlib import PurePosixPath
 
 from backends.change.cli.flag_error import refuse
 from backends.change.effects import Action, PredictedEffect, changed_fields
-from backends.change.guarding import guard_facts, volumes_in_use
+from backends.change.guarding.planning import guard_facts, volumes_in_use
 from backends.change.predict import volumes
 from backends.change.predict.inspector import Inspector
 from backends.change.prediction import predicted

@@ -28,7 +28,9 @@ if TYPE_CHECKING:
     from backends.history.recording.api import RecordedHistory
 
 #: Mappings whose keys are their objects' IDs. The views rely on that, so the stored keys are not used.
-_BY_ID = frozenset({*FIELDS.values(), "stacks", "own_configs", "relays", "relays_seen", "relay_networks", "guards"})
+_BY_ID = frozenset(
+    {*FIELDS.values(), "stacks", "own_configs", "relays", "relays_seen", "relay_networks", "guard_services"}
+)
 #: Milliseconds for which a sample of metrics or connections stays valid.
 SAMPLE_LIFE = 2 * THINNED_INTERVAL
 #: Maximum total size of the objects that one call returns, in bytes.

@@ -91,8 +91,9 @@ def plan(
 
 
 def held_images(snapshot: Snapshot) -> dict[str, str]:
-    """Returns the images of the services that a procedure holds, by the IDs of the nodes on which they will start."""
-    return {
+    """Returns images by node ID: those of guard services, and of the services that a procedure holds for that node."""
+    guarded = {each.node_id: each.image for each in snapshot.guard_services.values()}
+    return guarded | {
         node.id: each.image
         for each in snapshot.services.values()
         if HELD_LABEL in each.labels

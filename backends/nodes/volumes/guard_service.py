@@ -11,12 +11,11 @@ import asyncio
 import base64
 import contextlib
 import time
-from collections.abc import Callable, Sequence
 from typing import Any
 
-from backends.model import STACK_LABEL, Kind, Node, Service, Task
+from backends.model import STACK_LABEL, Node, Service, Task
 from backends.model.api import Engine, Json
-from backends.model.guard import GUARD_NODE_LABEL, GUARD_SERVICE_LABEL, GuardService, as_guard, guard_name, is_guard
+from backends.model.guard import GUARD_NODE_LABEL, GUARD_SERVICE_LABEL, GuardService, guard_name
 from backends.model.relay import HELPER
 from backends.nodes.relay import entry
 from backends.nodes.relay.leftovers import tasks_of
@@ -44,7 +43,11 @@ async def place(manager: Engine, owner: Service, node: Node, volume: str) -> Non
     config = _config_spec(owner.stack, node.architecture)
     config_id = await _create(manager, "configs", config)
     spec = _service_spec(owner, node.id, volume, config_id, config["Name"])
-    guard = GuardService(id=await _create(manager, "services", spec), config_id=config_id)
+    try:
+        guard = GuardService(id=await _create(manager, "services", spec), config_id=config_id)
+    except ApiError:
+        await _remove_config(manager, config_id)
+        raise
     task = await wait_for_start(manager, guard)
     if task is None:
         raise BackendError(f"its guard, the service {spec['Name']}, has not started yet")
@@ -105,46 +108,24 @@ def _service_spec(owner: Service, node_id: str, volume: str, config_id: str, con
 
 async def wait_for_start(manager: Engine, guard: GuardService) -> Task | None:
     """Returns the guard's running task, or one that has failed meanwhile, or ``None`` if that takes too long."""
+    deadline = time.monotonic() + START_TIMEOUT
     earlier = {task.id for task in await tasks_of(manager, [guard.id]) if task.is_over}
-
-    def outcome(tasks: Sequence[Task]) -> Task | None:
-        running = (task for task in tasks if task.is_up)
-        failed = (task for task in tasks if task.failed and task.id not in earlier)
-        return next(running, None) or next(failed, None)
-
-    return outcome(await _poll(manager, guard.id, lambda tasks: outcome(tasks) is not None, START_TIMEOUT))
-
-
-async def wait_for_owner(manager: Engine, guard: GuardService, timeout: float) -> None:
-    """Waits until each task of the guard's owner has its container, which then keeps the volume in use."""
-
-    def have_containers(tasks: Sequence[Task]) -> bool:
-        active = [task for task in tasks if task.is_active]
-        return bool(active) and all(task.container_id for task in active)
-
-    await _poll(manager, guard.owner, have_containers, timeout)
-
-
-async def _poll(
-    manager: Engine, service_id: str, is_done: Callable[[Sequence[Task]], bool], timeout: float
-) -> list[Task]:
-    deadline = time.monotonic() + timeout
-    tasks = await tasks_of(manager, [service_id])
-    while not is_done(tasks) and time.monotonic() < deadline:
+    while True:
+        tasks = await tasks_of(manager, [guard.id])
+        running = [task for task in tasks if task.is_up]
+        failed = [task for task in tasks if task.failed and task.id not in earlier]
+        if running or failed or time.monotonic() >= deadline:
+            return next(iter(running or failed), None)
         await asyncio.sleep(_POLL)
-        tasks = await tasks_of(manager, [service_id])
-    return tasks
-
-
-async def guards(manager: Engine) -> list[GuardService]:
-    """Lists the guard services, for a caller whose snapshot may not have the newest. Raises ``BackendError``."""
-    listed = await manager.list(Kind.SERVICE, {"label": [GUARD_SERVICE_LABEL]})
-    return [as_guard(each) for each in listed if isinstance(each, Service) and is_guard(each.name, each.labels)]
 
 
 async def remove(manager: Engine, guard: GuardService) -> None:
     """Removes a guard, and its config unless another guard uses that. Raises ``BackendError``."""
     with contextlib.suppress(NotFound):
         await manager.call("DELETE", f"/services/{guard.id}")
-    with contextlib.suppress(ApiError):
-        await manager.call("DELETE", f"/configs/{guard.config_id}")
+    await _remove_config(manager, guard.config_id)
+
+
+async def _remove_config(manager: Engine, id: str) -> None:
+    with contextlib.suppress(ApiError):  # another guard may use it
+        await manager.call("DELETE", f"/configs/{id}")

@@ -8,7 +8,7 @@ from backends.model import Service, Snapshot, Value
 from backends.state.data.marks import marked_nodes
 from backends.state.data.mounts import named_mounts
 from backends.state.data.stores import DataStore, Stray, follows_data, is_pinned_to, store
-from backends.state.data.uses import SERVICES, VOLUMES
+from backends.state.data.uses import GUARDS, SERVICES, VOLUMES
 from backends.state.grouping import Grouping, Memo
 from backends.state.relations import relations
 from backends.util.wording import listing
@@ -60,7 +60,7 @@ def data_problems(snapshot: Snapshot) -> tuple[DataProblem, ...]:
     s = snapshot
     return _ALL.get(
         s,
-        (s.services, s.tasks, s.volumes, s.nodes, s.listed_on, s.network_mounts),
+        (s.services, s.tasks, s.volumes, s.nodes, s.listed_on, s.network_mounts, s.guard_services),
         lambda: tuple(filter(None, (data_problem(service, s) for service in with_data(s)))),
     )
 
@@ -89,6 +89,7 @@ def _is_scattered(s: Snapshot, name: str) -> bool:
     """A cheap test that rules out the usual store, which only one node knows."""
     nodes = {task.node_id for id in SERVICES.ids(s, name) for task in relations(s).tasks_of(id)}
     nodes.update((volume.node_id for volume in VOLUMES.of(s, name)), (node.id for node in marked_nodes(s, name)))
+    nodes.update(guard.node_id for guard in GUARDS.of(s, name))
     return len(nodes) > 1
 
 
@@ -100,7 +101,8 @@ def _has_problem(s: Snapshot, name: str) -> bool:
 
     users = SERVICES.of(s, name)
     tasks = (relations(s).tasks_of(user.id) for user in users)
-    return _SUSPECT.get(s, (users, *tasks, VOLUMES.of(s, name), s.nodes, s.network_mounts), build, id=name)
+    evidence = (*tasks, VOLUMES.of(s, name), GUARDS.of(s, name))
+    return _SUSPECT.get(s, (users, *evidence, s.nodes, s.network_mounts), build, id=name)
 
 
 def _first_strays(data: DataStore, service: Service) -> Iterator[Stray]:

@@ -12,7 +12,7 @@ from backends.state.describe import base_action, describe, exit_code
 from backends.state.event_times import leader_of, stamped_by
 from backends.state.fold.draft import TOMBSTONE_TTL, SnapshotDraft
 from backends.state.fold.inputs import Dirty
-from backends.state.fold.relays import as_logged, is_relay_noise, put_own_object
+from backends.state.fold.own_objects import as_logged, is_relay_noise, put_own_object
 
 
 def fold_events(draft: SnapshotDraft, events: Sequence[Event], *, replay: bool = False) -> None:

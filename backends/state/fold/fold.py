@@ -34,7 +34,7 @@ from backends.state.fold.inputs import (
     SwarmReceived,
 )
 from backends.state.fold.listings import fold_listing, is_leftover
-from backends.state.fold.relays import forget_relays
+from backends.state.fold.own_objects import forget_own_objects
 from backends.util.wording import duration
 
 
@@ -187,7 +187,7 @@ def _forget_swarm(draft: SnapshotDraft) -> None:
     for id, network in list(draft.networks.items()):
         if network.is_swarm:
             draft.drop(Kind.NETWORK, id)
-    forget_relays(draft)
+    forget_own_objects(draft)
     if draft.field("tasks_of"):
         draft.map("tasks_of").clear()
     if (swarm := draft.field("swarm")) is not None:

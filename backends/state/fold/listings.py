@@ -17,7 +17,7 @@ from backends.model import Container, Event, EventSource, Key, Kind, Network, Se
 from backends.state.event_times import leader_of, stamped_by
 from backends.state.fold.draft import TOMBSTONE_TTL, SnapshotDraft
 from backends.state.fold.inputs import LOCAL_KINDS, Dirty, Listing
-from backends.state.fold.relays import set_relays_aside
+from backends.state.fold.own_objects import set_own_aside
 from backends.state.secrets import with_safe_error
 from backends.util.redaction import HIDDEN, RedactionCache
 from backends.util.redaction.values import FINGERPRINTS_LABEL
@@ -38,7 +38,7 @@ def fold_listing(draft: SnapshotDraft, listing: Listing) -> None:
         _tasks(draft, listing)
     else:
         relabelled = _with_new_fingerprints(draft, listing) if listing.kind is Kind.SERVICE else ()
-        _objects(draft, set_relays_aside(draft, listing))
+        _objects(draft, set_own_aside(draft, listing))
         for task in draft.tasks_of(relabelled) if relabelled else ():
             if (safe := _redacted(draft, task)) is not task:
                 draft.put(Kind.TASK, task.id, safe)

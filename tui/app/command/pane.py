@@ -13,6 +13,8 @@ from typing import TYPE_CHECKING, Any, Protocol
 from textual import events
 
 from backends.model import Key, Kind, Snapshot
+from backends.model.own_configs import is_own_config
+from backends.model.relay import is_own
 from backends.util.errors import BackendError
 from tui.actions.line.paths import is_local_engine, paths
 from tui.app.command.rows import MAX_COMPLETIONS, CommandLineState, first_shown, pane_rows, typed_row
@@ -487,5 +489,7 @@ class CompletionCache:
             objects: list[Any] = list(await ui.cluster.engine.list(kind))
         except BackendError:
             return  # a name can still be typed
+        if kind is Kind.CONFIG:
+            objects = [each for each in objects if not (is_own(each.name, each.labels) or is_own_config(each))]
         self._objects[kind] = MappingProxyType({thing.key.id: thing for thing in objects})
         on_loaded()

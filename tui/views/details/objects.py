@@ -175,6 +175,9 @@ def find(snapshot: Snapshot, name: str, kinds: Iterable[Kind]) -> Key | str:
     loading = snapshot.is_manager and not snapshot.services and Kind.SERVICE not in snapshot.listed
     if loading and Kind.SERVICE in ordered:
         return f"Cannot look up {name}: the services are not loaded yet."
+    guard = next((each for each in snapshot.guard_services.values() if each.name == name), None)
+    if guard is not None and Kind.SERVICE in ordered:
+        return guard.purpose
     near = [known for kind in ordered for known in ids_by_name(snapshot, kind)]
     if NODE_LOCAL.intersection(ordered) and unreached_nodes(snapshot):
         similar = nearest(name, near, cutoff=0.65)

@@ -11,8 +11,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from functools import partial
 
-from backends.change import guarding
 from backends.change.effects import Action, PredictedEffect
+from backends.change.guarding import placing as guards
 from backends.change.run.interference import reimposed
 from backends.change.run.outcome import id_of
 from backends.change.run.procedure import ProcedureRun, ProcedureState, Remaining
@@ -208,7 +208,7 @@ async def back(run: ProcedureRun[RestoreState]) -> str:
     for target in run.state.targets:
         try:
             if not target.existed:
-                await guarding.release(run.cluster, run.id, [target.place.node], only=target.place.name)
+                await guards.release(run.cluster, run.id, [target.place.node], only=target.place.name)
             await (await _data(run, target)).abort(_transfer(run, target), remove=not target.existed)
         except BackendError as error:
             problems.append(str(error))

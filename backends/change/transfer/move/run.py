@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import contextlib
 
-from backends.change import guarding
 from backends.change.effects import Action, PredictedEffect
+from backends.change.guarding import placing as guards
 from backends.change.run.procedure import ProcedureRun, Remaining, reach
 from backends.change.service.pinning import compose_line, pin_of
 from backends.change.stack.holding import holder, released
@@ -133,7 +133,7 @@ async def back(run: ProcedureRun[MoveState]) -> str:
     try:
         for store in state.copied:
             engine = (await reach(run.cluster, [state.destination], state.spare_image))[state.destination]
-            await guarding.release(run.cluster, run.id, [state.destination], only=store.name)
+            await guards.release(run.cluster, run.id, [state.destination], only=store.name)
             await NodeData(engine, store.name, there).abort(run.id, remove=not store.existed)
     except BackendError as error:
         raise BackendError(f"{done} A partial copy may remain on {there}: {error}", hint=error.hint) from error

@@ -266,7 +266,7 @@ class SmallSwarm:
 
     async def _try_plan(self, line):
         def is_current(kind, known):
-            guards = self.cluster.snapshot.guards
+            guards = self.cluster.snapshot.guard_services
             actual = {id: each["Version"]["Index"] for id, each in self.world.table(kind).items() if id not in guards}
             return actual == {id: each.version for id, each in known.items()}
 

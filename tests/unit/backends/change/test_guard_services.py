@@ -7,13 +7,17 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
-from backends.change import guarding
+from backends.change.guarding import placing as guards
 from backends.change.line import parse_line
+from backends.change.network_survey import survey
 from backends.change.stack.export import compose_file
+from backends.change.stack.lock import StackLock
 from backends.change.stack.revisions import read_stack
 from backends.change.steps import Recorder
-from backends.model import STACK_LABEL, Node
+from backends.model import STACK_LABEL, STOPPED_LABEL, Node
 from backends.model.guard import GUARD_PREFIX, GUARD_SERVICE_LABEL
+from backends.model.spec import image_of
+from backends.nodes.relay.planning import held_images
 from backends.nodes.volumes import guard_service
 from backends.util.errors import Unreachable
 from tests.unit.backends.change import small_swarm
@@ -28,15 +32,15 @@ unreached = small_swarm.swarm
 async def swarm(unreached, monkeypatch):
     """``shop_db`` runs on ``HOME``. No node can be reached until ``swarm.has_access`` is set."""
 
-    async def engine(cluster, node_id, engine=guarding.engine_in_time):
+    async def engine(cluster, node_id, engine=guards.engine_in_time):
         if not unreached.has_access:
             raise Unreachable("No key.")
         return await engine(cluster, node_id)
 
     unreached.has_access = False
-    for module in ("guarding", "run.changer"):
+    for module in ("guarding.placing", "guarding.hooks", "run.changer"):
         monkeypatch.setattr(f"backends.change.{module}.engine_in_time", engine)
-    unreached.write(OLD)
+    unreached.write(OLD, age=60)
     await unreached.create("shop_db", f"{IN_STACK} {TABLES}")
     unreached.prefers = HOME
     return unreached
@@ -88,6 +92,7 @@ async def test_the_guard_is_no_member_of_its_stack(swarm):
 
     assert [service.name for service in snapshot.services.values()] == ["shop_db"]
     assert not any(task.is_active for task in snapshot.tasks.values())
+    assert [service.name for service in (await survey(swarm.cluster)).snapshot.services.values()] == ["shop_db"]
     assert list((await read_stack(engine, "shop")).services) == ["shop_db"]
     assert GUARD_PREFIX not in (await compose_file(Recorder(engine), "shop")).text
     deploy = await swarm.plan(f"docker stack deploy --prune -c {compose(swarm)} shop")
@@ -206,9 +211,9 @@ def test_some_nodes_cannot_run_a_guard(change):
 async def test_a_drain_replaces_the_guard_service_until_it_runs_again(swarm, monkeypatch):
     seen = []
 
-    async def release(*args, release=guarding.release):
+    async def remove(*args, remove=guards.remove_containers):
         seen.append(holders(swarm))
-        return await release(*args)
+        return await remove(*args)
 
     await swarm.do("stop shop")
     swarm.has_access = True
@@ -217,7 +222,7 @@ async def test_a_drain_replaces_the_guard_service_until_it_runs_again(swarm, mon
     await swarm.do(prepared)
     assert (holders(swarm), guarded(swarm)) == ([], [(HOME, "tables")])
 
-    monkeypatch.setattr(guarding, "release", release)
+    monkeypatch.setattr(guards, "remove_containers", remove)
     await swarm.do(f"activate {HOME}")
 
     assert (seen, guarded(swarm)) == ([["tables"]], [])
@@ -245,3 +250,123 @@ async def test_the_guard_is_not_in_the_way_of_a_volume_s_removal(swarm):
     result = await changer.apply(await changer.prepare(request, expected=()), lambda _: None, override=True)
     assert result.ok, result.text
     assert not own(swarm)
+
+
+@pytest.mark.parametrize("has_access", [False, True])
+async def test_a_stop_that_comes_second_leaves_the_guard_of_the_first(swarm, has_access):
+    swarm.has_access = has_access
+    second = await swarm.plan("stop shop")
+    await swarm.do("stop shop")
+    swarm.edit("shop_db", lambda spec: spec["Labels"].update({STOPPED_LABEL: "2"}))
+    assert not (await swarm.run(second)).ok
+    assert len(own(swarm) + guarded(swarm)) == 1
+
+
+async def test_a_stop_touches_no_guard_while_another_session_has_the_lock(swarm, monkeypatch):
+    prepared, lock = await swarm.plan("stop shop"), StackLock(swarm.cluster.engine, "shop")
+    await lock.acquire()
+    (service,), node_id = swarm.cluster.snapshot.services.values(), swarm.world.find("node", HOME)["ID"]
+    await guard_service.place(swarm.cluster.engine, service, swarm.cluster.snapshot.nodes[node_id], "tables")
+    result = await swarm.run(prepared)
+    await lock.release()
+    assert not result.ok
+    assert holders(swarm) == ["tables"]
+
+
+@pytest.mark.parametrize("has_access", [False, True])
+async def test_a_service_that_does_not_start_keeps_its_guard(swarm, monkeypatch, has_access):
+    swarm.has_access = has_access
+    await swarm.do("stop shop")
+    monkeypatch.setattr("backends.change.guarding.hooks._START_TIMEOUT", 0.0)
+    result = await swarm.do("docker service update -d --replicas 1 --constraint-add node.labels.a==b shop_db")
+    assert "Any guards against a prune stay" in result.outcome.warnings[-1]
+    assert len(own(swarm) + guarded(swarm)) == 1
+
+
+async def test_the_guard_of_a_service_that_the_docker_cli_has_started_ends_with_a_change_of_its_stack(swarm):
+    await swarm.do(f"deploy -c {compose(swarm)} shop")
+    before = swarm.spec("shop_db")
+    await swarm.do("stop shop")
+    swarm.edit("shop_db", lambda spec: spec.update(before))
+    assert own(swarm)
+    await swarm.do(f"deploy -c {compose(swarm)} shop")
+    assert not own(swarm)
+
+
+async def test_an_update_of_a_service_that_was_scaled_up_by_hand_places_no_guard(swarm, monkeypatch):
+    await swarm.do("stop shop")
+    swarm.scale("shop_db", 1)
+    monkeypatch.delattr(guard_service, "place")
+    await swarm.do("docker service update --label-add a=b shop_db")
+    assert not own(swarm)
+
+
+async def test_the_container_of_a_drain_stays_if_the_guard_service_does_not_return(swarm):
+    await swarm.do("stop shop")
+    swarm.has_access = True
+    await swarm.do(f"drain {HOME}")
+    swarm.world.failing.append(("nginx", 1, "broken"))
+    await swarm.do(f"activate {HOME}")
+    assert guarded(swarm) == [(HOME, "tables")]
+
+
+async def test_a_service_that_is_refused_leaves_no_config(swarm):
+    swarm.server.faults.set("/services/create", "error", 1, "forbidden")
+    assert "forbidden" in (await swarm.do("stop shop")).outcome.warnings[0].lower()
+    assert not own(swarm, "config")
+
+
+async def test_a_guard_that_cannot_be_removed_is_named(swarm):
+    await swarm.do("stop shop")
+    (guard,) = own(swarm)
+    prepared = await swarm.plan("start shop")
+    swarm.server.faults.set(f"/services/{guard['ID']}", "error", 9, "forbidden")
+    assert f"docker service rm {guard['Spec']['Name']}" in (await swarm.do(prepared)).outcome.warnings[0]
+
+
+async def test_the_removal_of_the_stack_names_its_guards_in_one_row(swarm):
+    await swarm.do("stop shop")
+    prepared = await swarm.plan("docker stack rm shop")
+    assert dict(prepared.plan.facts)["guards"] == "removed with the stack, so a prune can delete tables"
+    assert [effect.name for effect in prepared.compiled.effects if effect.action == "remove"] == ["shop_db"]
+
+
+@pytest.mark.parametrize("has_access", [False, True])
+async def test_a_service_that_starts_on_another_node_keeps_the_guard_until_it_returns(swarm, monkeypatch, has_access):
+    async def read_nothing(*_, **__):
+        pass
+
+    swarm.has_access = has_access
+    if not has_access:
+        monkeypatch.setattr(swarm.cluster, "read_storage", read_nothing)
+    await swarm.do("stop shop")
+    swarm.prefers = OTHER
+
+    result = await swarm.run("start shop")
+
+    assert not result.ok
+    assert f"its data in volume tables behind on {HOME}" in result.text
+    assert len(own(swarm) + guarded(swarm)) == 1
+    await swarm.do(f"docker service update --constraint-add node.hostname=={HOME} shop_db")
+    assert own(swarm) + guarded(swarm) == []
+
+
+async def test_the_guard_tells_a_start_where_to_pin(swarm):
+    await swarm.do("stop shop")
+    swarm.prefers = OTHER
+    await swarm.do("start --pin-data shop")
+    assert swarm.nodes("shop_db") == [HOME]
+
+
+async def test_the_relay_service_can_use_the_image_of_a_guard(swarm):
+    await swarm.do("stop shop")
+    assert held_images(swarm.cluster.snapshot) == {
+        swarm.world.find("node", HOME)["ID"]: image_of(swarm.spec("shop_db"))
+    }
+
+
+async def test_a_service_that_has_no_running_task_gets_a_guard_too(swarm):
+    swarm.edit("shop_db", lambda spec: spec["TaskTemplate"].update(Placement={"Constraints": ["node.labels.a==b"]}))
+    assert not swarm.nodes("shop_db")
+    await swarm.do("stop shop")
+    assert holders(swarm) == ["tables"]

@@ -297,7 +297,7 @@ async def test_only_the_guard_of_what_is_started_or_removed_ends(swarm, monkeypa
         return [name for _, name in guarded(swarm)]
 
     # GIVEN two stopped services on the manager
-    monkeypatch.setattr("backends.change.guarding._START_TIMEOUT", 0.0)
+    monkeypatch.setattr("backends.change.guarding.hooks._START_TIMEOUT", 0.0)
     swarm.set_node(MANAGER, Availability="active")
     for name in ("mail", "spool"):
         swarm.write(OLD, MANAGER, name)
@@ -311,7 +311,7 @@ async def test_only_the_guard_of_what_is_started_or_removed_ends(swarm, monkeypa
 
 
 async def test_the_guard_of_a_drain_outlasts_a_new_label_of_its_node(swarm, monkeypatch):
-    monkeypatch.setattr("backends.change.guarding._START_TIMEOUT", 0.0)
+    monkeypatch.setattr("backends.change.guarding.hooks._START_TIMEOUT", 0.0)
     await swarm.create_db()
     await swarm.do(f"drain {HOME}")
     await swarm.do(f"docker node update --label-add rack=2 {HOME}")

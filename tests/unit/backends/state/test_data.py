@@ -13,6 +13,7 @@ from backends.diagnosis.why.left_data import diagnose_data
 from backends.history.timeline.folding import fold_timeline
 from backends.history.timeline.sources import Recorded, Sources
 from backends.model import Kind, Mode, MountSpec, Node, Service, Snapshot, Task, Volume
+from backends.model.service import RestartPolicy
 from backends.state.data.current import copies_of, possible_homes
 from backends.state.data.marks import marks
 from backends.state.data.problems import data_problems
@@ -86,6 +87,11 @@ def failing(snapshot: Snapshot) -> Snapshot:
     return replace(snapshot, tasks={**tasks, waiting.id: waiting})
 
 
+def with_false_start(snapshot: Snapshot) -> Snapshot:
+    return with_first_task(snapshot, **GAVE_UP, since=T + 2, updated=T + 2)
+
+
+THREE_TRIES = RestartPolicy(max_attempts=3)
 EVICTED, GAVE_UP = "assigned node no longer meets constraints", {"state": "failed", "exit_code": 1}
 #: The node with the data; with a question mark if that is only suspected.
 CASES = {
@@ -106,6 +112,9 @@ CASES = {
     "mark of an earlier service": (marked(swarm("a"), "b", -90), ""),
     "never started": (with_first_task(swarm("ab", volumes="ab"), state="failed", message="starting"), ""),
     "gave up at once": (with_first_task(swarm("ab", volumes="ab"), state="failed", exit_code=1, since=T + 2), ""),
+    "false start, then a task that a stop has deleted": (with_false_start(swarm("a.b", volumes="ab")), "a?"),
+    "false start, then Swarm gave up": (with_false_start(swarm("a.b", volumes="ab", restart=THREE_TRIES)), ""),
+    "false start, replaced at once": (with_false_start(swarm("ab", volumes="ab", step=5)), ""),
     "crashed": (with_first_task(swarm("ab", volumes="ab"), state="failed", exit_code=1), "a"),
     "node label removed": (with_first_task(swarm("ab", volumes="ab"), state="rejected", error=EVICTED), "a"),
     "gave up after the restart delay": (with_first_task(swarm("ab", created=T - 99), **GAVE_UP, since=T + 12), ""),
@@ -152,6 +161,11 @@ def test_data_counts_as_left_behind(name: str) -> None:
     assert "".join("".join(s.home for s in p.strays) + "?" * (not p.is_certain) for p in problems) == expected
     severities = [finding.severity for finding in findings(snapshot, NOW) if finding.check == "data"]
     assert severities == ["warn" if "?" in expected else "err"] * bool(expected)
+
+
+def test_a_false_start_does_not_hide_the_data_of_a_stopped_service() -> None:
+    stopped = with_false_start(swarm("a.", volumes="a", replicas=0, restart=THREE_TRIES))
+    assert store(stopped, "data").current == ("a",)
 
 
 def test_the_manager_alone_says_what_is_unknown() -> None:

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from backends.change import guarding
+from backends.change.guarding import placing as guards
 from backends.change.line import parse_line
 from backends.change.run.procedure import ProcedureRun
 from backends.change.transfer.backup import saving
@@ -217,7 +217,7 @@ async def test_a_stack_that_a_backup_has_stopped_does_not_count_as_stopped(swarm
 async def test_its_own_prune_removes_a_volume_that_only_the_guard_of_a_drain_keeps(swarm):
     source = await swarm.cluster.engine_at(swarm.server.world.find("node", SOURCE)["ID"])
     await source.call("POST", "/volumes/create", body={"Name": "unused"})
-    await guard.place(source, "unused", guarding.DRAIN)
+    await guard.place(source, "unused", guards.DRAIN)
     request = replace(parse_line("docker volume prune -a"), node=SOURCE)
     changer = await swarm.changer.for_request(request)
 

@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from backends.model import Config, Event, Key, Kind, Network, RelayService, Service
 from backends.model.guard import GUARD_PREFIX, GuardService, as_guard, is_guard
 from backends.model.own_configs import is_own_config, parse_own_name
-from backends.model.relay import HELPER, HUB_LABEL, NAME_PREFIX, NODE_LABEL, RUN_LABEL, USER_LABEL, is_relay
+from backends.model.relay import HELPER, HUB_LABEL, NAME_PREFIX, NODE_LABEL, RUN_LABEL, USER_LABEL, is_own
 from backends.state.fold.draft import SnapshotDraft
 from backends.state.fold.inputs import Listing
 
@@ -27,11 +27,16 @@ _KINDS = (Kind.SERVICE, Kind.NETWORK, Kind.CONFIG)
 _MAX_SEEN = 2000
 _OwnObject = RelayService | GuardService | Network | Config
 #: The ``Snapshot`` attribute that holds each type of own object. The configs of relays and guards are not kept.
-_FIELD_OF_TYPE = {RelayService: "relays", GuardService: "guards", Network: "relay_networks", Config: "own_configs"}
-_FIELDS = {Kind.SERVICE: ("relays", "guards"), Kind.NETWORK: ("relay_networks",), Kind.CONFIG: ("own_configs",)}
+_FIELD_OF_TYPE = {
+    RelayService: "relays",
+    GuardService: "guard_services",
+    Network: "relay_networks",
+    Config: "own_configs",
+}
+_FIELDS = {Kind.SERVICE: ("relays", "guard_services"), Kind.NETWORK: ("relay_networks",), Kind.CONFIG: ("own_configs",)}
 
 
-def set_relays_aside(draft: SnapshotDraft, listing: Listing) -> Listing:
+def set_own_aside(draft: SnapshotDraft, listing: Listing) -> Listing:
     """Filters dnet-tui's internal services, networks and configs out of ``listing``, a list of objects from the engine.
 
     Returns the filtered listing, which is what the user sees. The internal objects are stored separately in ``draft``,
@@ -41,7 +46,7 @@ def set_relays_aside(draft: SnapshotDraft, listing: Listing) -> Listing:
     if kind not in _KINDS:
         return listing
     items = cast(Sequence[Service | Network | Config], listing.items)
-    relays = {item.id: item for item in items if is_relay(item.name, item.labels) or is_guard(item.name, item.labels)}
+    relays = {item.id: item for item in items if is_own(item.name, item.labels)}
     kept = relays
     if kind is Kind.CONFIG:
         kept = {item.id: item for item in items if isinstance(item, Config) and is_own_config(item)}
@@ -113,7 +118,7 @@ def put_own_object(draft: SnapshotDraft, key: Key, value: _OwnObject | None) -> 
     return True
 
 
-def forget_relays(draft: SnapshotDraft) -> None:
+def forget_own_objects(draft: SnapshotDraft) -> None:
     for kind in _KINDS:
         for id in _stored_ids(draft, kind):
             put_own_object(draft, Key(kind, id), None)
