@@ -228,6 +228,8 @@ class Compiled:
     """Those ``warnings`` of a deploy that are about images without a digest."""
     unguarded: tuple[str, ...] = ()
     """IDs of the nodes that must be reached to keep a prune from deleting the volumes of what this stops."""
+    guarded_by_services: tuple[str, ...] = ()
+    """IDs of the nodes that cannot be reached, but on which guard services will protect those volumes."""
     procedure: Any = None
     """The first ``ProcedureState`` of a procedure, whose ``steps`` only describe what its verb will send."""
     pins: tuple[Pin, ...] = ()

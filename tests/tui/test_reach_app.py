@@ -448,26 +448,18 @@ async def test_a_change_finds_its_container_on_a_node_that_is_reached_later() ->
         await until(pilot, app, "-H ssh://worker-3 kill")
 
 
+@pytest.mark.parametrize("line", ["stop shop", "drain --local-data wait worker-3"])
 @pytest.mark.parametrize("agrees", [True, False])
-async def test_the_relay_is_offered_for_a_volume_that_needs_a_guard(agrees: bool) -> None:
+async def test_the_relay_is_offered_for_a_volume_that_needs_a_guard(line: str, agrees: bool) -> None:
     cluster = DemoCluster(DemoTransport("demo"), SdkEngine, without_ssh=WITHOUT_SSH)
     app = make_app(cluster=cluster, view="nodes", demo=True)
     async with app.run_test(size=(160, 48)) as pilot:
         await until(pilot, app, f"{TITLE} 1 node")
-        app.workspace.change("dnet-tui drain --local-data wait worker-3", targets=())
+        app.workspace.change(f"dnet-tui {line}", targets=())
         await until(pilot, app, CONSENT, "guard the volumes against a prune")
         await pilot.press("y" if agrees else "escape")
         screen = await until(pilot, app, "with an idle container")
         assert ("A prune on worker-3 could delete" in screen) is not agrees
-
-
-async def test_a_stop_needs_no_relay_to_guard_a_volume() -> None:
-    cluster = DemoCluster(DemoTransport("demo"), SdkEngine, without_ssh=WITHOUT_SSH)
-    app = make_app(cluster=cluster, view="nodes", demo=True)
-    async with app.run_test(size=(160, 48)) as pilot:
-        await until(pilot, app, f"{TITLE} 1 node")
-        app.workspace.change("dnet-tui stop shop", targets=())
-        assert "A prune on" not in await until(pilot, app, "against a prune until dnet-tui start")
 
 
 async def test_a_forward_says_that_its_node_is_disconnected() -> None:

@@ -45,7 +45,7 @@ def guard_objects(lab: Lab) -> list[str]:
 
 def test_a_stopped_stack_keeps_its_data_without_access_to_its_node(tmp_path: Path) -> None:
     with swarm("manager1", "worker1", seed=True) as lab:
-        # GIVEN a MariaDB, and a service whose image has no sleep
+        # GIVEN a MariaDB, and a service whose image has no sleep, which only the worker may run
         (file := tmp_path / "compose.yaml").write_text(_COMPOSE)
         succeed(lab, "deploy", "--yes", "--resolve-image=never", "-c", str(file), "shop")
         sql(lab, "CREATE DATABASE shop; CREATE TABLE shop.orders SELECT seq FROM shop.seq_1_to_1000")

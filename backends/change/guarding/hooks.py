@@ -16,7 +16,7 @@ from backends.change.guarding.placing import (
     remove_containers,
     remove_services,
 )
-from backends.change.guarding.planning import being_stopped
+from backends.change.guarding.planning import being_stopped, nodes_for_services
 from backends.change.predict.inspector import engine_in_time
 from backends.change.stack.stopping import is_stopped
 from backends.change.steps import Compiled
@@ -36,6 +36,8 @@ from backends.util.wording import listing
 #: Seconds for a task that has just been started to get its container.
 _START_TIMEOUT = 15.0
 _POLL = 0.2
+#: Seconds to remove the guards of a stop that is cancelled before its first write.
+_EXIT_TIMEOUT = 3.0
 
 
 async def before_change(compiled: Compiled, snapshot: Snapshot, cluster: Cluster) -> list[str]:
@@ -46,13 +48,22 @@ async def before_change(compiled: Compiled, snapshot: Snapshot, cluster: Cluster
         return await _free(cluster, snapshot.node_id, free)
     if unused := _deleted(compiled, "volumes"):  # a prune spares the volumes that a service mounts
         await remove_containers(cluster, [snapshot.node_id], lambda owner, volume: owner == DRAIN and volume in unused)
+    served = nodes_for_services(compiled, snapshot)
     placing = (
-        place_for_stop(cluster, snapshot.services[id], snapshot.nodes[node_id], names)
+        place_for_stop(
+            cluster, snapshot.services[id], snapshot.nodes[node_id], names, may_use_services=node_id in served
+        )
         for id, volumes in being_stopped(compiled, snapshot).items()
         for node_id, names in volumes.items()
         if node_id in snapshot.nodes
     )
-    return [text for warnings in await asyncio.gather(*placing) for text in warnings]
+    try:
+        return [text for warnings in await asyncio.gather(*placing) for text in warnings]
+    except asyncio.CancelledError:
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(_EXIT_TIMEOUT):
+                await after_refusal(compiled, snapshot, cluster)
+        raise
 
 
 async def _free(cluster: Cluster, node_id: str, volumes: Collection[str]) -> list[str]:
@@ -81,10 +92,11 @@ async def after_refusal(compiled: Compiled, snapshot: Snapshot, cluster: Cluster
         return []
     services = [each for each in listed if isinstance(each, Service)]
     running = owners.keys() - {each.id for each in services if each.is_stopped}
+    guards = (as_guard(each) for each in services if is_guard(each.name, each.labels))
+    warnings = await remove_services(cluster, (each for each in guards if each.owner in running))
     for id in running:
         await release(cluster, id, owners[id])
-    guards = (as_guard(each) for each in services if is_guard(each.name, each.labels))
-    return await remove_services(cluster, (each for each in guards if each.owner in running))
+    return warnings
 
 
 async def after_change(compiled: Compiled, before: Snapshot, cluster: Cluster) -> list[str]:

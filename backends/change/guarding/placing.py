@@ -40,7 +40,9 @@ async def _place_containers(
     return ""
 
 
-async def place_for_stop(cluster: Cluster, owner: Service, node: Node, volumes: Collection[str]) -> list[str]:
+async def place_for_stop(
+    cluster: Cluster, owner: Service, node: Node, volumes: Collection[str], *, may_use_services: bool
+) -> list[str]:
     """Guards volumes with containers, or else with services. Returns warnings."""
 
     async def place_service(volume: str) -> str:
@@ -51,7 +53,7 @@ async def place_for_stop(cluster: Cluster, owner: Service, node: Node, volumes: 
         return ""
 
     warnings = [await _place_containers(cluster, owner.id, node.id, volumes)]
-    if any(warnings) and guard_service.can_run(node):
+    if any(warnings) and may_use_services:
         warnings = await asyncio.gather(*map(place_service, sorted(volumes)))
     return [text for text in warnings if text]
 

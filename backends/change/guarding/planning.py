@@ -7,11 +7,14 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 
 from backends.change.predict.inspector import Inspector
+from backends.change.service.pinning import constraints_of, pin_of
 from backends.change.stack.stopping import is_stopped
 from backends.change.steps import Compiled
 from backends.model import STOPPED_LABEL, Service, Snapshot, Task
+from backends.model.guard import GUARD_PREFIX
 from backends.model.spec import as_object, nested
 from backends.nodes.volumes import guard_service
+from backends.state.constraints import matching_nodes
 from backends.state.data.mounts import store_name
 from backends.state.data.stores import store, stores_at_risk
 from backends.state.relations import relations
@@ -19,6 +22,7 @@ from backends.util.wording import listing
 
 #: The volumes of each node, by its ID.
 NodeVolumes = Mapping[str, Collection[str]]
+_USE_RELAY = "Without SSH, it needs the relay service (--via-swarm)"
 
 
 def volumes_in_use(tasks: Iterable[Task], snapshot: Snapshot) -> dict[str, set[str]]:
@@ -77,21 +81,66 @@ def unguarded_warning(volumes: Iterable[str], node: str, why: str) -> str:
     return f"A prune on {node} could delete {listing(sorted(volumes), 8)} meanwhile: {why.rstrip('.')}."
 
 
+def nodes_for_services(compiled: Compiled, snapshot: Snapshot) -> set[str]:
+    """Returns the IDs of the nodes on which a stop may use guard services.
+
+    Swarm prefers the node with the fewest tasks, guards included. They would drive a service away from its data, so a
+    node gets none if such a service is free to start elsewhere.
+    """
+    specs = {each.id: as_object(each.after) for each in compiled.targets}
+    node_ids = {id for id, node in snapshot.nodes.items() if guard_service.can_run(node)}
+    for id, volumes in being_stopped(compiled, snapshot).items():
+        service = snapshot.services[id]
+        if service.mode.is_global or not stores_at_risk(service, snapshot):
+            continue
+        homes = {*volumes, *(task.node_id for task in relations(snapshot).tasks_of(id) if task.is_active)}
+        allowed = matching_nodes(snapshot.nodes.values(), constraints_of(specs[id]))
+        if any(node.id not in homes for node in allowed):
+            node_ids -= homes
+    return node_ids
+
+
+async def _unreachable(node_ids: Collection[str], inspector: Inspector) -> list[str]:
+    listed = await asyncio.gather(*map(inspector.volumes, node_ids))
+    return [id for id, known in zip(node_ids, listed, strict=True) if known is None]
+
+
+def _with_warnings(compiled: Compiled, volumes: NodeVolumes, snapshot: Snapshot, remedy: str) -> Compiled:
+    why = f"the node cannot be reached. {remedy}"
+    warnings = (unguarded_warning(names, snapshot.node_name(id), why) for id, names in volumes.items())
+    return replace(compiled, warnings=(*warnings, *compiled.warnings), unguarded=(*compiled.unguarded, *volumes))
+
+
 async def with_unguarded(compiled: Compiled, volumes: NodeVolumes, inspector: Inspector) -> Compiled:
-    """Adds to a plan the nodes on which ``volumes`` cannot get a guard, and a warning for each."""
-    listed = await asyncio.gather(*map(inspector.volumes, volumes))
-    ids = tuple(id for id, known in zip(volumes, listed, strict=True) if known is None)
-    why = "the node cannot be reached. Without SSH, use the relay service (--via-swarm)"
-    warnings = (unguarded_warning(volumes[id], inspector.snapshot.node_name(id), why) for id in ids)
-    return replace(compiled, warnings=(*warnings, *compiled.warnings), unguarded=ids)
+    """Adds to a plan the nodes on which ``volumes`` cannot get a guard container, and a warning for each."""
+    unguarded = {id: volumes[id] for id in await _unreachable(volumes, inspector)}
+    return _with_warnings(compiled, unguarded, inspector.snapshot, _USE_RELAY)
 
 
 async def with_guard_warnings(compiled: Compiled, inspector: Inspector) -> Compiled:
     """Like ``with_unguarded``, for a change that stops services. A guard service needs no access to its node."""
     snapshot = inspector.snapshot
-    volumes = _stopped_volumes(compiled, snapshot)
-    served = {id for id, node in snapshot.nodes.items() if guard_service.can_run(node)}
-    return await with_unguarded(compiled, {id: volumes[id] for id in volumes if id not in served}, inspector)
+    volumes, served = _stopped_volumes(compiled, snapshot), nodes_for_services(compiled, snapshot)
+    for id in await _unreachable(volumes, inspector):
+        if id in served:
+            compiled = replace(compiled, guarded_by_services=(*compiled.guarded_by_services, id))
+        elif id in snapshot.nodes and guard_service.can_run(snapshot.nodes[id]):
+            remedy = f"{_USE_RELAY}, or pin the services that have data there (--pin-data)"
+            compiled = _with_warnings(compiled, {id: volumes[id]}, snapshot, remedy)
+        else:
+            compiled = _with_warnings(compiled, {id: volumes[id]}, snapshot, _USE_RELAY)
+    return compiled
+
+
+async def with_drained_guards(compiled: Compiled, inspector: Inspector) -> Compiled:
+    """Warns of the guard services that a plain ``docker node update`` stops."""
+    snapshot, warnings = inspector.snapshot, []
+    for target in compiled.targets:
+        volumes = {each.volume for each in snapshot.guard_services.values() if each.node_id == target.id}
+        if volumes and nested(target.after, "Availability") == "drain":
+            why = "the drain stops their guard service. dnet-tui drain can replace it"
+            warnings.append(unguarded_warning(volumes, snapshot.node_name(target.id), why))
+    return replace(compiled, warnings=(*warnings, *compiled.warnings))
 
 
 def _names(volumes: NodeVolumes) -> str:
@@ -107,6 +156,17 @@ def guard_facts(volumes: NodeVolumes, until: str = "") -> tuple[tuple[str, str],
 
 def stop_facts(compiled: Compiled, snapshot: Snapshot) -> tuple[tuple[str, str], ...]:
     """Like ``guard_facts``, for a change that stops services."""
-    names = _names(_stopped_volumes(compiled, snapshot))
-    how = "with an idle container, or an idle service where a node cannot be reached"
-    return (("guards", f"{names} against a prune until dnet-tui start, {how}"),) if names else ()
+    volumes = {id: names for id, names in _stopped_volumes(compiled, snapshot).items() if id not in compiled.unguarded}
+    by_services = {id: names for id, names in volumes.items() if id in compiled.guarded_by_services}
+    by_containers = {id: names for id, names in volumes.items() if id not in by_services}
+    parts = []
+    if by_containers:
+        parts.append(f"{_names(by_containers)} with an idle container")
+    if by_services:
+        parts.append(f"{_names(by_services)} with an idle service and config ({GUARD_PREFIX}*)")
+    if not parts:
+        return ()
+    text = f"against a prune until dnet-tui start: {'; '.join(parts)}"
+    if by_services and any(pin_of(as_object(each.after)) for each in compiled.targets):
+        text += ". A plain docker stack deploy drops pins, and then prefers other nodes: put them in the Compose file"
+    return (("guards", text),)

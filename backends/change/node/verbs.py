@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from backends.change.cli.flags import OptionSet, Source
+from backends.change.guarding.planning import with_drained_guards
 from backends.change.node import check, compile, plan
 from backends.change.node.requests import NodeDemote, NodePromote, NodeRemove, NodeUpdate
 from backends.change.plan_summary import UNDO_REJOIN
@@ -45,6 +46,7 @@ VERBS = (
         plan.update,
         _NODE,
         check=check.update,
+        preflight=with_drained_guards,
         undo=plan.undo_update,
         needs=_TASKS,
         is_watched=lambda request: "role" in request.options or _is_drain(request),

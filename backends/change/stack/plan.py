@@ -15,6 +15,7 @@ from backends.change.service.edit import network_names
 from backends.change.service.plan import task_count
 from backends.change.service.requests import ServiceRemove, ServiceRollback
 from backends.change.stack.requests import StackDeploy, StackRemove
+from backends.change.stack.stopping import is_stopped
 from backends.change.stack_change import StackChange
 from backends.change.steps import ApiCall, Compiled, SpecChange
 from backends.model import Service, Snapshot
@@ -64,6 +65,9 @@ def summary(
     waits = [f"{_name(step)} for {listing(step.waits_for)}" for step in compiled.writes if step.waits_for]
     facts += [("waits", f"{'; '.join(waits)}; stops if a dependency fails")] if waits else []
     facts += stack.facts
+    starting = {t.id for t in compiled.targets if t.kind == "service" and not is_stopped(as_object(t.after))}
+    if guarded := sorted({guard.volume for guard in snapshot.guard_services.values() if guard.owner in starting}):
+        facts.append(("guards", f"removed from {listing(guarded, 8)}, once in use again"))
     if request.options.flag("rollback-on-failure") and not stack.takes_over:
         then = f"rolls back to revision {stack.undo}" if stack.undo else "stops; there is no revision to roll back to"
         facts.append(("on failure", then))

@@ -137,7 +137,7 @@ def is_relay_noise(draft: SnapshotDraft, event: Event) -> bool:
     if event.type == "container":
         if HELPER in attributes and event.action.startswith("exec_"):
             return True  # every command sent through the relay service runs as an exec in a helper container
-        ours = HELPER in attributes and (RUN_LABEL in attributes or event.name.startswith(NAME_PREFIX))
+        ours = HELPER in attributes and (RUN_LABEL in attributes or event.name.startswith((NAME_PREFIX, GUARD_PREFIX)))
     elif event.type == "image":
         ours = HELPER in attributes or event.id in ids
     else:

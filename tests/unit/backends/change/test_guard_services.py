@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from dataclasses import replace
 
 import pytest
@@ -25,12 +26,13 @@ from tests.unit.backends.change.small_swarm import HOME, OLD, OTHER, TABLES
 from tests.unit.backends.change.test_holding_guards import guarded
 
 IN_STACK = f"--label {STACK_LABEL}=shop"
+AT_HOME = f"--constraint node.hostname=={HOME}"
 unreached = small_swarm.swarm
 
 
 @pytest.fixture
 async def swarm(unreached, monkeypatch):
-    """``shop_db`` runs on ``HOME``. No node can be reached until ``swarm.has_access`` is set."""
+    """``shop_db`` is constrained to ``HOME``. No node can be reached until ``swarm.has_access`` is set."""
 
     async def engine(cluster, node_id, engine=guards.engine_in_time):
         if not unreached.has_access:
@@ -41,7 +43,7 @@ async def swarm(unreached, monkeypatch):
     for module in ("guarding.placing", "guarding.hooks", "run.changer"):
         monkeypatch.setattr(f"backends.change.{module}.engine_in_time", engine)
     unreached.write(OLD, age=60)
-    await unreached.create("shop_db", f"{IN_STACK} {TABLES}")
+    await unreached.create("shop_db", f"{IN_STACK} {TABLES} {AT_HOME}")
     unreached.prefers = HOME
     return unreached
 
@@ -57,10 +59,15 @@ def holders(swarm):
     return sorted(each["Mounts"][0]["Name"] for each in running if GUARD_SERVICE_LABEL in each["Config"]["Labels"])
 
 
+def free(swarm):
+    swarm.edit("shop_db", lambda spec: spec["TaskTemplate"].update(Placement={}))
+
+
 def compose(swarm):
     file = swarm.folder / "compose.yaml"
     file.write_text(
-        "services: {db: {image: nginx, volumes: ['tables:/db'], deploy: {update_config: {monitor: 10ms}}}}\n"
+        "services: {db: {image: nginx, volumes: ['tables:/db'], deploy: {update_config: {monitor: 10ms},\n"
+        f"  placement: {{constraints: [node.hostname=={HOME}]}}}}}}}}\n"
         "volumes: {tables: {external: true}}"
     )
     return file
@@ -156,7 +163,7 @@ async def test_a_second_stop_reuses_the_guard(swarm):
 
 
 async def test_a_shared_config_stays_for_the_other_guard(swarm):
-    await swarm.create("shop_queue", f"{IN_STACK} --mount src=mail,dst=/mail")
+    await swarm.create("shop_queue", f"{IN_STACK} --mount src=mail,dst=/mail {AT_HOME}")
     await swarm.do("stop shop")
     assert holders(swarm) == ["mail", "tables"]
     await swarm.do("docker service rm shop_queue")
@@ -186,7 +193,6 @@ async def test_a_plugin_s_volume_gets_neither_a_guard_nor_a_warning(swarm):
 async def test_a_guard_that_is_slow_stays_with_a_warning(swarm, monkeypatch):
     prepared = await swarm.plan("stop shop")
     monkeypatch.setattr(guard_service, "START_TIMEOUT", 0)
-    monkeypatch.setattr(guard_service, "can_run", lambda _: True)
     swarm.set_node(HOME, Availability="pause")
     (warning,) = (await swarm.run(prepared)).outcome.warnings
     assert "has not started yet" in warning
@@ -231,6 +237,7 @@ async def test_a_drain_replaces_the_guard_service_until_it_runs_again(swarm, mon
 async def test_a_move_ends_the_guard_of_the_old_copy(swarm):
     await swarm.do("stop shop")
     swarm.has_access = True
+    free(swarm)
     await swarm.do(f"move shop_db {OTHER}")
     assert (own(swarm), guarded(swarm)) == ([], [(OTHER, "tables")])
 
@@ -340,6 +347,7 @@ async def test_a_service_that_starts_on_another_node_keeps_the_guard_until_it_re
     if not has_access:
         monkeypatch.setattr(swarm.cluster, "read_storage", read_nothing)
     await swarm.do("stop shop")
+    free(swarm)
     swarm.prefers = OTHER
 
     result = await swarm.run("start shop")
@@ -353,6 +361,7 @@ async def test_a_service_that_starts_on_another_node_keeps_the_guard_until_it_re
 
 async def test_the_guard_tells_a_start_where_to_pin(swarm):
     await swarm.do("stop shop")
+    free(swarm)
     swarm.prefers = OTHER
     await swarm.do("start --pin-data shop")
     assert swarm.nodes("shop_db") == [HOME]
@@ -370,3 +379,55 @@ async def test_a_service_that_has_no_running_task_gets_a_guard_too(swarm):
     assert not swarm.nodes("shop_db")
     await swarm.do("stop shop")
     assert holders(swarm) == ["tables"]
+
+
+@pytest.mark.parametrize("mount", ["src=mail,dst=/mail", "type=bind,src=/srv/mail,dst=/mail"])
+async def test_no_guard_service_drives_a_free_service_away_from_its_data(swarm, mount):
+    swarm.write(OLD, name="/srv/mail")
+    await swarm.create("shop_queue", f"{IN_STACK} --mount {mount}")
+    prepared = await swarm.plan("stop shop")
+    (warning,) = (text for text in prepared.plan.all_warnings if text.startswith(f"A prune on {HOME}"))
+    assert "--pin-data" in warning
+    assert "guards" not in dict(prepared.plan.facts)
+    assert (await swarm.do(prepared)).outcome.warnings
+    assert not own(swarm)
+
+
+@pytest.mark.parametrize(
+    ("flags", "volumes"),
+    [("", ["tables"]), ("--mode global --mount src=mail,dst=/mail", ["mail", "tables"])],
+    ids=["no data", "global"],
+)
+async def test_a_service_that_cannot_lose_its_data_prevents_no_guard(swarm, flags, volumes):
+    await swarm.create("shop_queue", f"{IN_STACK} {flags}")
+    await swarm.do("stop shop")
+    assert holders(swarm) == volumes
+
+
+async def test_a_pin_allows_a_guard_service_and_the_plan_says_what_drops_it(swarm):
+    free(swarm)
+    prepared = await swarm.plan("stop --pin-data shop")
+    row = dict(prepared.plan.facts)["guards"]
+    assert "tables with an idle service" in row
+    assert "A plain docker stack deploy drops pins" in row
+    assert not (await swarm.do(prepared)).outcome.warnings
+    assert holders(swarm) == ["tables"]
+    assert dict((await swarm.plan("start shop")).plan.facts)["guards"] == "removed from tables, once in use again"
+
+
+@pytest.mark.parametrize(("availability", "warns"), [("drain", True), ("pause", False)])
+async def test_a_plain_drain_warns_of_the_guard_that_it_stops(swarm, availability, warns):
+    await swarm.do("stop shop")
+    prepared = await swarm.plan(f"docker node update --availability {availability} {HOME}")
+    assert (f"A prune on {HOME} could delete tables" in " ".join(prepared.plan.all_warnings)) is warns
+
+
+async def test_a_stop_that_is_cancelled_before_its_first_write_leaves_no_guard(swarm, monkeypatch):
+    async def interrupt(*_):
+        stopping.cancel()
+        await asyncio.Event().wait()
+
+    monkeypatch.setattr(guard_service, "wait_for_start", interrupt)
+    stopping = asyncio.ensure_future(swarm.changer.submit(await swarm.plan("stop shop")))
+    await asyncio.wait([stopping])
+    assert (own(swarm), own(swarm, "config"), swarm.replicas("shop_db")) == ([], [], 1)
