@@ -12,7 +12,7 @@ from typing import Any
 from msgspec.structs import replace as changed
 
 from backends.change.guarding import placing as guards
-from backends.change.guarding.planning import volumes_in_use
+from backends.change.guarding.planning import volumes_to_drain
 from backends.change.maintenance.dependents import has_crashed, possible_dependents
 from backends.change.maintenance.stalling import keeps_slots, stalled_replicas
 from backends.change.maintenance.steps import (
@@ -28,6 +28,7 @@ from backends.change.maintenance.steps import (
 from backends.change.predict.tasks import will_restart
 from backends.change.run.interference import started_elsewhere
 from backends.change.run.procedure import ProcedureRun
+from backends.change.run.watch import NodeWatch
 from backends.change.stack.surging import extra_of, own_spec, surged, temporary_limit
 from backends.model import Mode, Node, Service, Snapshot
 from backends.model.base import CONFINED_LABEL, MAINTENANCE_LABEL, SURGE_LABEL
@@ -200,8 +201,11 @@ async def _release_guards(run: ProcedureRun[Any], node_id: str, snapshot: Snapsh
     """A service that stays confined keeps them until the next activation."""
     if any(CONFINED_LABEL in service.labels for id, service in snapshot.services.items() if id in failed):
         return
+    node, seen = snapshot.nodes.get(node_id), run.cluster.snapshot.nodes.get(node_id)
+    if node and seen and seen.availability != node.availability:  # the relay service does not try a drained node
+        await run.follow([NodeWatch(node.id, node.name, seen.version)])
     is_unreachable = not await guards.release_drain(run.cluster, node_id)
-    if is_unreachable and node_id in volumes_in_use(snapshot.tasks.values(), snapshot):
+    if is_unreachable and volumes_to_drain(snapshot.tasks.values(), [node_id], snapshot):
         run.warn(guards.leftover_warning(guards.DRAIN, snapshot.node_name(node_id)))
 
 

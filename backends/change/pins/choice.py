@@ -236,7 +236,8 @@ async def _new_home(
     new_stacks = {each.stack for each in group if each.stack} - {each.stack for each in snapshot.services.values()}
     ran_before = used & written or any(v.labels.get(STACK_LABEL) in new_stacks for v in snapshot.volumes.values())
     if unchecked and (ran_before or any(map(inspector.is_silent, unknown))):
-        raise _UnknownHome(f"no task shows where the data is, and it may be on {listing(unchecked)}")
+        possible = sorted(map(snapshot.node_name, unknown))
+        raise _UnknownHome(f"no task shows where the data is, and it may be on {listing(possible)}")
     return node, unchecked
 
 
