@@ -431,3 +431,19 @@ async def test_a_stop_that_is_cancelled_before_its_first_write_leaves_no_guard(s
     stopping = asyncio.ensure_future(swarm.changer.submit(await swarm.plan("stop shop")))
     await asyncio.wait([stopping])
     assert (own(swarm), own(swarm, "config"), swarm.replicas("shop_db")) == ([], [], 1)
+
+
+async def test_an_activation_lets_the_feed_catch_up_before_it_connects_to_the_node(swarm, monkeypatch):
+    async def through_relay(cluster, node_id, engine=guards.engine_in_time):
+        if cluster.snapshot.nodes[node_id].availability == "drain":
+            raise Unreachable("The node is drained.")
+        return await engine(cluster, node_id)
+
+    swarm.has_access = True
+    await swarm.do(f"drain --local-data wait {HOME}")
+    swarm.remove("shop_db")
+    prepared = await swarm.plan(f"activate {HOME}")
+    monkeypatch.setattr(guards, "engine_in_time", through_relay)
+    monkeypatch.setattr("backends.state.feed.schedule.DEBOUNCE", 0.5)
+    await swarm.do(prepared)
+    assert not guarded(swarm)
