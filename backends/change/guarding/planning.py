@@ -14,7 +14,7 @@ from backends.model import STOPPED_LABEL, Service, Snapshot, Task
 from backends.model.guard import GUARD_PREFIX
 from backends.model.spec import as_object, nested
 from backends.nodes.volumes import guard_service
-from backends.state.constraints import matching_nodes
+from backends.state.constraints import matching_nodes, without_stop
 from backends.state.data.mounts import store_name
 from backends.state.data.stores import store, stores_at_risk
 from backends.state.relations import relations
@@ -94,7 +94,7 @@ def nodes_for_services(compiled: Compiled, snapshot: Snapshot) -> set[str]:
         if service.mode.is_global or not stores_at_risk(service, snapshot):
             continue
         homes = {*volumes, *(task.node_id for task in relations(snapshot).tasks_of(id) if task.is_active)}
-        allowed = matching_nodes(snapshot.nodes.values(), constraints_of(specs[id]))
+        allowed = matching_nodes(snapshot.nodes.values(), without_stop(constraints_of(specs[id])))
         if any(node.id not in homes for node in allowed):
             node_ids -= homes
     return node_ids

@@ -328,7 +328,8 @@ def _compact(service: Service, h: ServiceHealth, ctx: RenderContext, cells: int)
     if line_width(one_row("replicas", spaced(*slots))) > cells:
         slots = [row[:-1] for row in slots]  # node names matter more than addresses
     unread = listed_tasks(service, ctx.snapshot) is None
-    rows += (one_row("replicas", _loading(ctx) if unread else spaced(*slots), cells=cells), *reason)
+    listed = spaced(*slots) if slots else line(("none", "muted"))
+    rows += (one_row("replicas", _loading(ctx) if unread else listed, cells=cells), *reason)
     if stores := data_of(service, ctx.snapshot):
         data = max(stores, key=lambda data: (bool(data.strays), data.at_risk))
         where = "shared" if data.sharing == "shared" else copies_line(data, ctx.snapshot)

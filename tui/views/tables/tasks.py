@@ -360,7 +360,7 @@ TASKS: TableSpec[TaskRow] = TableSpec(
     cli_columns="id name node state desired since container+ image+ error",
     detail=lambda r, ctx, cells: task_detail(r.task, ctx, cells),
     detail_rows=5,
-    empty=("No tasks in this swarm yet.", "Create a service to run tasks."),
+    empty=("No tasks in this swarm.", "Create or start a service to run tasks."),
     needs=frozenset({Kind.TASK, Kind.SERVICE, Kind.NODE}),
 )
 

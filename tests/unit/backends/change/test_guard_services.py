@@ -9,14 +9,15 @@ import pytest
 from msgspec import structs
 
 from backends.change.guarding import placing as guards
+from backends.change.guarding.planning import being_stopped
 from backends.change.line import parse_line
 from backends.change.network_survey import survey
 from backends.change.stack.export import compose_file
 from backends.change.stack.lock import StackLock
 from backends.change.stack.revisions import read_stack
 from backends.change.steps import Recorder
-from backends.model import STACK_LABEL, STOPPED_LABEL, Node
-from backends.model.guard import GUARD_PREFIX, GUARD_SERVICE_LABEL
+from backends.model import STACK_LABEL, STOPPED_LABEL, Node, Task
+from backends.model.guard import GUARD_PREFIX, GUARD_SERVICE_LABEL, GuardService
 from backends.model.spec import image_of
 from backends.nodes.relay.planning import held_images
 from backends.nodes.volumes import guard_service
@@ -61,6 +62,13 @@ def holders(swarm):
 
 def free(swarm):
     swarm.edit("shop_db", lambda spec: spec["TaskTemplate"].update(Placement={}))
+
+
+async def remove_volume(swarm, node, name):
+    request = replace(parse_line(f"docker volume rm {name}"), node=node)
+    changer = await swarm.changer.for_request(request)
+    result = await changer.apply(await changer.prepare(request, expected=()), lambda _: None, override=True)
+    assert result.ok, result.text
 
 
 def compose(swarm):
@@ -252,10 +260,7 @@ async def test_a_backup_leaves_the_guard(swarm):
 async def test_the_guard_is_not_in_the_way_of_a_volume_s_removal(swarm):
     await swarm.do("stop shop")
     swarm.has_access = True
-    request = replace(parse_line("docker volume rm tables"), node=HOME)
-    changer = await swarm.changer.for_request(request)
-    result = await changer.apply(await changer.prepare(request, expected=()), lambda _: None, override=True)
-    assert result.ok, result.text
+    await remove_volume(swarm, HOME, "tables")
     assert not own(swarm)
 
 
@@ -447,3 +452,65 @@ async def test_an_activation_lets_the_feed_catch_up_before_it_connects_to_the_no
     monkeypatch.setattr("backends.state.feed.schedule.DEBOUNCE", 0.5)
     await swarm.do(prepared)
     assert not guarded(swarm)
+
+
+async def test_a_guard_can_neither_write_nor_hold_a_plugin_s_volume(swarm):
+    await swarm.do("stop shop")
+    (mount,) = own(swarm)[0]["Spec"]["TaskTemplate"]["ContainerSpec"]["Mounts"]
+    assert mount["ReadOnly"]
+    assert mount["VolumeOptions"]["DriverConfig"] == {"Name": "local"}
+
+
+async def test_an_earlier_failure_of_a_guard_is_not_taken_for_a_new_one(swarm, monkeypatch):
+    failed = Task(id="old", state="failed")
+    listings = iter([[failed], [failed], [failed, Task(id="new", state="running", desired_state="running")]])
+
+    async def tasks_of(*_):
+        return next(listings)
+
+    monkeypatch.setattr(guard_service, "tasks_of", tasks_of)
+    assert (await guard_service.wait_for_start(swarm.cluster.engine, GuardService(id="guard"))).id == "new"
+
+
+@pytest.mark.parametrize(("node", "volume"), [(HOME, "spare"), (OTHER, "tables")])
+async def test_the_removal_of_another_volume_leaves_the_guard(swarm, node, volume):
+    swarm.write(OLD, node, volume)
+    await swarm.do("stop shop")
+    swarm.has_access = True
+    await remove_volume(swarm, node, volume)
+    assert own(swarm)
+
+
+@pytest.mark.parametrize("is_stopped", [True, False])
+async def test_a_procedure_ends_only_the_guards_of_the_services_that_it_has_started_or_moved(swarm, is_stopped):
+    await swarm.do("stop shop")
+    swarm.has_access = True
+    swarm.scale("shop_db", 0 if is_stopped else 1)
+    written = [swarm.world.find("service", "shop_db")["ID"]] if is_stopped else []
+    await guards.hand_over(swarm.cluster, "record", [swarm.world.find("node", HOME)["ID"]], written)
+    assert own(swarm)
+
+
+async def test_a_guard_stays_if_the_tasks_of_its_service_cannot_be_read(swarm, monkeypatch):
+    async def fail(*_):
+        raise Unreachable("The manager is gone.")
+
+    await swarm.do("stop shop")
+    monkeypatch.setattr("backends.change.guarding.hooks.fetch_service_tasks", fail)
+    await swarm.do("start shop")
+    assert own(swarm)
+
+
+async def test_an_update_of_a_stopped_service_plans_no_second_guard(swarm):
+    await swarm.do("stop shop")
+    prepared = await swarm.plan("docker service update --label-add a=b shop_db")
+    assert not being_stopped(prepared.compiled, prepared.snapshot)
+
+
+async def test_an_old_copy_gets_no_guard(swarm):
+    for node in (OTHER, HOME):
+        placement = {"Constraints": [f"node.hostname=={node}"]}
+        swarm.edit("shop_db", lambda spec, placement=placement: spec["TaskTemplate"].update(Placement=placement))
+    prepared = await swarm.plan("stop shop")
+    (volumes,) = being_stopped(prepared.compiled, prepared.snapshot).values()
+    assert [*map(prepared.snapshot.node_name, volumes)] == [HOME]

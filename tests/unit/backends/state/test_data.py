@@ -168,6 +168,12 @@ def test_a_false_start_does_not_hide_the_data_of_a_stopped_service() -> None:
     assert store(stopped, "data").current == ("a",)
 
 
+def test_no_false_start_before_a_deleted_task_counts() -> None:
+    snapshot = with_false_start(swarm("aa.", volumes="a", step=5, replicas=0))
+    second = changed(snapshot.tasks["db1.1"], **GAVE_UP, since=T + 6, updated=T + 6)
+    assert store(replace(snapshot, tasks={**snapshot.tasks, second.id: second}), "data").current == ("a",)
+
+
 def test_the_manager_alone_says_what_is_unknown() -> None:
     data = store(swarm("ab"), "data")
     assert [(copy.exists, data.state_of(copy)) for copy in data.copies] == [(None, "left behind"), (True, "in use")]

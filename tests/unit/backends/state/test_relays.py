@@ -15,10 +15,13 @@ from backends.change.network_survey import _merged
 from backends.change.predict import swarm
 from backends.change.predict.drain import drain
 from backends.model import EMPTY, Changes, Config, Event, Image, Kind, RelayService, Service, Snapshot
+from backends.model.guard import GuardService, guard_name
 from backends.model.relay import HELPER, HUB_LABEL, NODE_LABEL, RUN_LABEL, USER_LABEL
 from backends.model.wire import storage, task
+from backends.state.fold.draft import SnapshotDraft
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import EngineEvents, Listing, NetworkInspected, Scope
+from backends.state.fold.own_objects import as_logged
 from backends.state.store import EventRing
 from tests.unit.backends.change.world import NOW, by_id, network, world
 from tui.views.details.events import event_key, event_text
@@ -195,3 +198,16 @@ def test_a_borrowed_image_is_in_use_on_its_node(node_id: str, refused: dict[str,
 def test_a_command_is_told_whose_object_it_names(kind: Kind, name: str) -> None:
     assert ["belongs to a relay service" in one.message for one in unknown([name], linked(), kind)] == [True]
     assert ["not found" in one.message for one in unknown(["dnet-tui-relay-zz"], linked(), kind)] == [True]
+
+
+def test_the_image_of_a_guard_service_is_in_use() -> None:
+    image = Image(image_id="sha256:9", node_id="mgr", tags=("old:1",))
+    guard = GuardService(id="g", node_id="mgr", image="old:1")
+    snapshot = replace(world(images=by_id(image)), guard_services=by_id(guard))
+    assert "guard" in image_removal(["old:1"], snapshot).refused["old:1"]
+
+
+@pytest.mark.parametrize("kind", ["service", "config"])
+def test_the_events_of_a_guard_are_not_logged(kind: str) -> None:
+    event = Event(time=0.0, type=kind, action="create", id="g", name=guard_name("db"), scope="swarm")
+    assert as_logged(SnapshotDraft(linked()), event) is None
