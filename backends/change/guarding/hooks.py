@@ -119,7 +119,8 @@ async def after_change(compiled: Compiled, before: Snapshot, cluster: Cluster) -
     guards = before.guard_services.values()
     owners.update(each.owner for each in guards if each.stack == stack and each.owner not in before.services)
     warnings = await remove_services(cluster, (each for each in guards if each.owner in owners))
-    if kept := [service.name for service in starting if service not in ended]:
+    were_stopped = {each.owner for each in guards} | {each.id for each in starting if STOPPED_LABEL in each.labels}
+    if kept := [service.name for service in starting if service.id in were_stopped - owners]:
         warnings.append(f"Any guards against a prune stay until all tasks of {listing(kept)} run on their data.")
     return warnings
 
