@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Mapping
+from typing import Any
 
 from backends.model.base import Value
 from backends.model.service import Service
-from backends.model.spec import Spec, as_object
 
 #: Label on a guard container. Its value is the guard's owner.
 GUARD_LABEL = "dnet-tui.guard"
@@ -37,18 +36,13 @@ class GuardService(Value, frozen=True, kw_only=True):
         return f"{self.name} is an idle service that guards the volume {self.volume} of {self.stack} against a prune."
 
 
-def guard_name(*identity: str) -> str:
-    """Returns a hash, so that a script's ``docker ps -f name=shop_db`` does not match the guard."""
-    return GUARD_PREFIX + hashlib.sha256("\0".join(identity).encode()).hexdigest()[:12]
-
-
 def is_guard(name: str, labels: Mapping[str, object]) -> bool:
     """Returns whether a service or config belongs to a guard."""
     return GUARD_SERVICE_LABEL in labels and name.startswith(GUARD_PREFIX)
 
 
-def is_guard_spec(spec: Spec) -> bool:
-    return is_guard(str(spec.get("Name")), as_object(spec.get("Labels")))
+def is_guard_spec(spec: Mapping[str, Any]) -> bool:
+    return is_guard(str(spec.get("Name")), spec.get("Labels") or {})
 
 
 def as_guard(service: Service) -> GuardService:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import hashlib
 import json
 import time
 from collections.abc import Mapping
@@ -15,11 +16,16 @@ from typing import Any
 
 from backends.engine.paths import segment
 from backends.model.api import Engine, Json
-from backends.model.guard import GUARD_LABEL, GUARD_SERVICE_LABEL, guard_name
+from backends.model.guard import GUARD_LABEL, GUARD_PREFIX, GUARD_SERVICE_LABEL
 from backends.nodes.probe import helper
 from backends.util.errors import ApiError, Conflict, NotFound
 
 _POLL = 0.3
+
+
+def guard_name(*identity: str) -> str:
+    """Returns a hash, so that a script's ``docker ps -f name=shop_db`` does not match the guard."""
+    return GUARD_PREFIX + hashlib.sha256("\0".join(identity).encode()).hexdigest()[:12]
 
 
 async def place(engine: Engine, volume: str, owner: str, like: Mapping[str, Any] | None = None) -> None:

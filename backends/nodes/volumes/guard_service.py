@@ -15,10 +15,11 @@ from typing import Any
 
 from backends.model import STACK_LABEL, Node, Service, Task
 from backends.model.api import Engine, Json
-from backends.model.guard import GUARD_NODE_LABEL, GUARD_SERVICE_LABEL, GuardService, guard_name
+from backends.model.guard import GUARD_NODE_LABEL, GUARD_SERVICE_LABEL, GuardService
 from backends.model.relay import HELPER
 from backends.nodes.relay import entry
 from backends.nodes.relay.leftovers import tasks_of
+from backends.nodes.volumes.guard import guard_name
 from backends.util.errors import ApiError, BackendError, Conflict, NotFound
 
 #: Seconds for a guard's task to start. Unless its image has a digest, the node first contacts the registry.

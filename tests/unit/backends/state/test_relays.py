@@ -15,9 +15,10 @@ from backends.change.network_survey import _merged
 from backends.change.predict import swarm
 from backends.change.predict.drain import drain
 from backends.model import EMPTY, Changes, Config, Event, Image, Kind, RelayService, Service, Snapshot
-from backends.model.guard import GuardService, guard_name
+from backends.model.guard import GuardService
 from backends.model.relay import HELPER, HUB_LABEL, NODE_LABEL, RUN_LABEL, USER_LABEL
 from backends.model.wire import storage, task
+from backends.nodes.volumes.guard import guard_name
 from backends.state.fold.draft import SnapshotDraft
 from backends.state.fold.fold import fold
 from backends.state.fold.inputs import EngineEvents, Listing, NetworkInspected, Scope

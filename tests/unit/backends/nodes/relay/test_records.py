@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from backends.model import Node, Service
+from backends.model import Node, Service, Snapshot
 from backends.model.access.relay_service import RelayPolicy, RelayRecord, Route, ViaSwarm
 from backends.model.base import HELD_LABEL, STOPPED_CONSTRAINT
 from backends.nodes.relay.planning import RouteFailed
@@ -33,7 +33,7 @@ async def test_a_connection_is_recorded_only_after_the_login(monkeypatch: pytest
 async def test_the_spare_image_comes_last_and_is_announced(configured: str) -> None:
     # GIVEN a node without tasks
     node = Node(id="n1", hostname="w1", state="ready", availability="active", os="linux", architecture="x86_64")
-    cluster = Mock(snapshot=Mock(nodes={"n1": node}, services={}), engine=Mock(list=AsyncMock(return_value=[])))
+    cluster = Mock(snapshot=Snapshot(nodes={"n1": node}), engine=Mock(list=AsyncMock(return_value=[])))
     warnings: list[str] = []
     record = journal_recorder(Mock(), "", Mock(), warnings.append)
     provider = RelayProvider(
@@ -52,7 +52,7 @@ async def test_the_image_of_a_held_service_is_used_only_on_its_node() -> None:
     db = Service(
         id="s", name="db", image="db", labels={HELD_LABEL: "x"}, constraints=("node.id==n1", STOPPED_CONSTRAINT)
     )
-    cluster = Mock(snapshot=Mock(nodes=nodes, services={"s": db}), engine=Mock(list=AsyncMock(return_value=[])))
+    cluster = Mock(snapshot=Snapshot(nodes=nodes, services={"s": db}), engine=Mock(list=AsyncMock(return_value=[])))
     provider = RelayProvider(cluster, Mock(), Mock(), RelayPolicy(mode=ViaSwarm.ALWAYS))
     # WHEN their images are chosen THEN the second node gets none
     assert await provider.image_for("n1") == "db"
