@@ -113,6 +113,11 @@ class RestartPolicy(Value, frozen=True, kw_only=True):
     max_attempts: int = 0
     window: float = 0.0
 
+    @property
+    def may_give_up(self) -> bool:
+        """True if Swarm may leave a failed task without a replacement."""
+        return self.condition == "none" or self.max_attempts > 0
+
 
 class RolloutConfig(Value, frozen=True, kw_only=True):
     """Settings of an update or rollback. Delays are in seconds; a ``parallelism`` of 0 updates all tasks at once."""

@@ -295,7 +295,7 @@ class _SlotRules(Struct):
         if (settled is not None and self.now >= settled) or service.is_job or service.is_updating:
             return _FINE
         is_scheduled_run = is_periodic(service) and not task.is_delayed
-        if is_scheduled_run or service.restart.condition == "none" or service.restart.max_attempts:
+        if is_scheduled_run or service.restart.may_give_up:
             return _FINE
         if not (task.is_delayed or (task.holds_resources and created > (service.updated or created) + SETTLING)):
             return _FINE

@@ -136,14 +136,16 @@ def _ending_owners(compiled: Compiled, before: Snapshot) -> tuple[list[Service],
     stack = compiled.stack.name if compiled.stack is not None else None
     starting, removed = [], []
     for service in before.services.values():
-        if service.id not in served and not _may_have_containers(service, before):
+        is_deleted = not deleted.isdisjoint((service.id, service.name))
+        is_changed = is_deleted or service.id in updated
+        if service.id not in served and not (is_changed and _may_have_containers(service, before)):
             continue
-        if not deleted.isdisjoint((service.id, service.name)):
+        if is_deleted:
             removed.append(service)
         elif service.id in updated:
             if not is_stopped(updated[service.id]):
                 starting.append(service)
-        elif service.id in served and service.stack == stack and not service.is_stopped and service.replicas != 0:
+        elif service.stack == stack and not service.is_stopped and service.replicas != 0:
             starting.append(service)
     return starting, removed
 

@@ -263,14 +263,13 @@ async def _withdraw_stalled(run: ProcedureRun[Any], service: Service) -> None:
 
 async def _withdraw(run: ProcedureRun[Any], service: Service, count: int) -> None:
     run.try_save(written=(*run.state.written, service.id))
-    may_give_up = not will_restart(service) or service.restart.max_attempts > 0
     extra = extra_of((await run.service(service.id)).get("Spec", {}))
     withdraw, deadline = partial(surged, extra=extra - count), run.clock.monotonic() + _SCALE_TIMEOUT
     await run.update_service(service.id, withdraw)
     while run.clock.monotonic() < deadline:
         tasks = await run.tasks(service.id)
         active = [task for task in tasks if task.is_active]
-        if not active and tasks and may_give_up:
+        if not active and tasks and service.restart.may_give_up:
             # A task that is not restarted keeps its slot, and each write removes only the newest one.
             await run.update_service(service.id, withdraw, always=True)
         elif all(task.node_id for task in active):

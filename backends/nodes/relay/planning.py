@@ -75,7 +75,7 @@ def plan(
     candidates are ``relay_image``, then the images of the node's tasks. Candidates that are in ``prefer`` come before
     the rest. ``spare`` is the last resort.
     """
-    if problem := _problem(node):
+    if problem := node_problem(node):
         return RelayPlan(node.id, problem=problem[0], hint=problem[1])
     own = [task for task in tasks if task.node_id == node.id and task.image and task.container_id]
     running = {task.image for task in own if task.state == "running"}
@@ -105,7 +105,8 @@ def _is_pinned(image: str) -> bool:
     return image.startswith("sha256:") or "@sha256:" in image
 
 
-def _problem(node: Node) -> tuple[str, str] | None:
+def node_problem(node: Node) -> tuple[str, str] | None:
+    """Returns the reason and a hint if a node cannot run a task with a program from ``entry`` now."""
     if node.state != "ready":
         return "is down", "dnet-tui connects to it once it is ready again."
     if node.os != "linux":

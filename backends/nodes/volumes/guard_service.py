@@ -19,6 +19,7 @@ from backends.model.guard import GUARD_NODE_LABEL, GUARD_SERVICE_LABEL, GuardSer
 from backends.model.relay import HELPER
 from backends.nodes.relay import entry
 from backends.nodes.relay.leftovers import tasks_of
+from backends.nodes.relay.planning import node_problem
 from backends.nodes.volumes.guard import guard_name
 from backends.util.errors import ApiError, BackendError, Conflict, NotFound
 
@@ -32,8 +33,7 @@ _OTHER_DRIVER = "volume name must be unique"
 
 def can_run(node: Node) -> bool:
     """Returns whether a guard service would start on the node now."""
-    accepts_tasks = node.state == "ready" and node.availability == "active"
-    return accepts_tasks and node.os == "linux" and node.architecture in entry.MACHINES
+    return node_problem(node) is None
 
 
 async def place(manager: Engine, owner: Service, node: Node, volume: str) -> None:

@@ -89,8 +89,7 @@ def _before_gaps(service: Service, newest_first: Sequence[Task]) -> set[str]:
     Scaling down deletes a replica's running task, but keeps its earlier ones. If Swarm may have given up on the
     replica, a pause between its tasks proves nothing.
     """
-    may_give_up = service.restart.condition == "none" or service.restart.max_attempts > 0
-    if may_give_up and service.replicas != 0:
+    if service.restart.may_give_up and service.replicas != 0:
         return set()
     ids, successors = set[str](), dict[tuple[int, str], Task]()
     for task in newest_first:
