@@ -236,6 +236,16 @@ async def test_alarm_command_gets_the_alarm_on_stdin(tmp_path: Path) -> None:
         assert s.app.main.toast.text == "Alarm command page.sh failed: exit 7: no line"
 
 
+async def test_a_missing_command_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    # GIVEN a folder of PATH that cannot be searched
+    (tmp_path / "loop").symlink_to("loop")
+    monkeypatch.setenv("PATH", str(tmp_path / "loop"))
+    async with stage(command=("page",)) as s:
+        await s.fire_alarm()
+        await until(s.pilot, lambda: bool(s.watch.state.failures))
+        assert s.app.main.toast.text == "Alarm command page failed: not found"
+
+
 async def test_a_command_that_hangs_is_killed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tui.app.alarms.COMMAND_TIMEOUT", 0.2)
     async with stage(command=("/bin/sleep", "1000")) as s:

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING
 from backends.model import Changes, Key, Kind, LinkState
 from backends.model.api import Interest
 from backends.state.alarms import CHANNELS, Alarm, Alarms, advance
-from backends.util import folders
+from backends.util import folders, programs
 from backends.util.wording import listing
 from tui.config.saving import mute_alarm
 from tui.terminal.notice import notification_sequence
@@ -185,7 +185,7 @@ class AlarmWatcher:
                         start_new_session=True,
                     )
                 except OSError as error:
-                    failure = error.strerror or str(error)
+                    failure = "not found" if programs.is_missing(program, error) else error.strerror or str(error)
                 else:
                     try:
                         async with asyncio.timeout(COMMAND_TIMEOUT):

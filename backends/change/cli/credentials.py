@@ -19,7 +19,7 @@ from pathlib import Path
 from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.cli.image_reference import registry_of
 from backends.engine import docker_config
-from backends.util import folders
+from backends.util import folders, programs
 from backends.util.quoting import command_line
 
 #: Docker Hub's key in ``auths``.
@@ -107,11 +107,11 @@ def _from_helper(name: str, server: str) -> Mapping[str, str]:
         done = subprocess.run(
             [program, "get"], input=server.encode(), capture_output=True, timeout=_HELPER_TIMEOUT, check=False
         )
-    except FileNotFoundError:
-        raise helper_error(program, server, "is not installed") from None
-    except (OSError, subprocess.TimeoutExpired) as error:
-        reason = getattr(error, "strerror", "") or f"did not respond within {_HELPER_TIMEOUT:g} s"
-        raise helper_error(program, server, f"cannot be used: {reason}") from error
+    except OSError as error:
+        problem = "is not installed" if programs.is_missing(program, error) else f"cannot be used: {error.strerror}"
+        raise helper_error(program, server, problem) from error
+    except subprocess.TimeoutExpired as error:
+        raise helper_error(program, server, f"cannot be used: did not respond within {_HELPER_TIMEOUT:g} s") from error
     output = (done.stdout.strip() or done.stderr.strip()).decode("utf-8", "replace")
     if done.returncode:
         if _NOT_FOUND in output.lower():

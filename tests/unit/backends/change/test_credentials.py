@@ -125,6 +125,23 @@ async def test_unreadable_credentials_are_an_error(
 
 
 @pytest.mark.parametrize(
+    ("helper", "problem"), [("", "is not installed"), ("true", "cannot be used: Permission denied")]
+)
+def test_an_unusable_folder_of_the_path_does_not_hide_that_a_helper_is_missing(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, helper: str, problem: str
+) -> None:
+    # GIVEN a folder that cannot be searched, one that even root cannot, and perhaps a helper that is not executable
+    _configure(tmp_path, monkeypatch, {"credsStore": "kept"}, helper)
+    for file in tmp_path.glob("docker-credential-*"):
+        file.chmod(0o644)
+    (tmp_path / "private").mkdir(mode=0)
+    (tmp_path / "loop").symlink_to("loop")
+    monkeypatch.setenv("PATH", f"{tmp_path}:{tmp_path}/private:{tmp_path}/loop")
+    with pytest.raises(BadCommand, match=problem):
+        registry_auth("reg.example/web")
+
+
+@pytest.mark.parametrize(
     ("config", "helper", "user"),
     [
         ({}, _KEPT, "kept"),
