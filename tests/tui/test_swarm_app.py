@@ -16,6 +16,7 @@ from backends.demo.ip_routes import DemoRoutes
 from backends.demo.joining import FakeHostConnector
 from backends.engine.client import SdkEngine
 from backends.engine.contexts import EndpointSpec
+from backends.model import Kind
 from backends.model.access.questions import Question, QuestionKind
 from backends.nodes.transport.base import transport_for
 from tests.fake import FakeServer
@@ -290,9 +291,12 @@ async def test_enter_on_a_quorum_problem_shows_the_nodes() -> None:
         workspace.cluster.refresh()
         await s.pilot.press("1")
         await s.see("would break quorum")
-        for _ in range(9):
-            if workspace.page.targets[0].kind.value != "swarm":
+        await s.until(lambda: Kind.SWARM in {key.kind for key in workspace.page.reported}, "the problem's row")
+        await s.pilot.press("home")
+        for _ in range(workspace.page.table.total):
+            if [key.kind for key in workspace.page.targets] != [Kind.SWARM]:
                 await s.pilot.press("down")
+        assert [key.kind for key in workspace.page.targets] == [Kind.SWARM]
         await s.pilot.press("enter")
         await s.see("[Nodes]")
 

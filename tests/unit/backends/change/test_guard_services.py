@@ -22,6 +22,7 @@ from backends.model.spec import image_of
 from backends.nodes.relay.planning import held_images
 from backends.nodes.volumes import guard_service
 from backends.util.errors import Unreachable
+from tests.needs import needs_compose
 from tests.unit.backends.change import small_swarm
 from tests.unit.backends.change.small_swarm import HOME, OLD, OTHER, TABLES
 from tests.unit.backends.change.test_holding_guards import guarded
@@ -120,7 +121,7 @@ async def test_the_guard_is_no_member_of_its_stack(swarm):
     "end",
     [
         "start shop",
-        "deploy -c {} shop",
+        pytest.param("deploy -c {} shop", marks=needs_compose),
         "docker service scale shop_db=1",
         "docker service rm shop_db",
         "docker stack rm shop",
@@ -295,6 +296,7 @@ async def test_a_service_that_does_not_start_keeps_its_guard(swarm, monkeypatch,
     assert len(own(swarm) + guarded(swarm)) == 1
 
 
+@needs_compose
 async def test_the_guard_of_a_service_that_the_docker_cli_has_started_ends_with_a_change_of_its_stack(swarm):
     await swarm.do(f"deploy -c {compose(swarm)} shop")
     before = swarm.spec("shop_db")
