@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import hashlib
-import json
 from typing import Any
+
+import msgspec
 
 Obj = dict[str, Any]
 _BASE36 = "0123456789abcdefghijklmnopqrstuvwxyz"
@@ -53,4 +54,4 @@ def equivalent(first: object, second: object) -> bool:
 
 def encode(value: object) -> bytes:
     """Encodes JSON as Go does: without whitespace, and without escaping non-ASCII characters."""
-    return json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode()
+    return msgspec.json.encode(value)

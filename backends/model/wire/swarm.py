@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
+
 from backends.model import Swarm
 from backends.model.wire import rfc3339
 from backends.model.wire.common import Version, seconds
@@ -51,6 +53,7 @@ class _SwarmWire(Wire):
 _SWARM = ObjectDecoder(_SwarmWire)
 
 
+@lru_cache(maxsize=4)
 def _expires(pem: str) -> float | None:
     """Returns the root certificate's expiry time; ``None`` if it cannot be parsed."""
     if not pem:
