@@ -5,23 +5,21 @@ BIN    := $(VENV)/bin
 STAMP  := $(VENV)/.installed
 DEV    := $(VENV)/.installed-dev
 # With bytecode, pytest's workers and the programs that tests start do not compile the same files again.
-run_tests = PYTHONDONTWRITEBYTECODE= $(1)/bin/python -m pytest --maxfail=20 -rfE --junitxml=$(REPORTS)/$(2).xml
-REPORTS := build/test-reports
+run_tests = PYTHONDONTWRITEBYTECODE= $(1)/bin/python -m pytest --maxfail=20 -rfE $(if $(RESULTS),--results $(RESULTS)/$(2).jsonl)
 # The Python of the walks and lab tests. CI chooses the version that the packages bundle.
 LAB_PYTHON ?= $(PYTHON)
 LAB_VENV := $(if $(filter $(PYTHON),$(LAB_PYTHON)),$(VENV),.venv-$(notdir $(LAB_PYTHON)))
-LABS   ?= 4
+# Lab tests spend most of their time waiting for Swarm, so there are more labs than cores. Without root, all are skipped.
+LABS   ?= $(if $(filter 0,$(shell id -u)),6,0)
 QUICK  := $(addprefix tests/unit/backends/,state diagnosis/capture diagnosis/dns diagnosis/trace) \
           $(addprefix tests/unit/tui/,actions forms text views/details views/tables)
 LAB_SUITES := tests/differential tests/walk tests/contract tests/lab tests/package
-# With the slow tests, this file is too long for one worker.
-WHY_WALK := $(if $(DNET_SLOW),tests/walk/test_why_walk.py)
 SUITES := tests/hygiene tests/unit tests/tui tests/fidelity $(filter-out tests/walk,$(LAB_SUITES))
 # Rebuild the virtual environment if its Python was removed or replaced by another version.
 $(shell $(BIN)/python -c 'import msgspec' 2>/dev/null || rm -f $(STAMP) $(DEV))
 
 .NOTPARALLEL:
-.PHONY: run demo quick test test-all test-simulated test-lab newest lock check lint types bench lab dist image test-dist docs screenshots clean help
+.PHONY: run demo quick test test-all test-rest test-simulated test-lab newest lock check lint types bench lab dist image test-dist docs screenshots clean help
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -36,23 +34,27 @@ quick: check ## run the linters, type checks and the unit tests that need no eng
 	$(call run_tests,$(VENV),quick) -n 2 $(QUICK)
 
 test: ## run the checks and all but the slow tests, and list what was skipped; DNET_LAB=require fails without a real Swarm
-	@rm -rf $(REPORTS)
-	@$(MAKE) --no-print-directory --keep-going test-simulated test-lab; status=$$?; \
-	  [ ! -d $(REPORTS) ] || $(BIN)/python -m tests.summary $(REPORTS)/*.xml; exit $$status
+	@rm -rf build/test-results/last
+	@$(MAKE) --no-print-directory test-rest RESULTS=build/test-results/last
 
-test-all: ## install what the tests need, build the packages, and run every test (needs root; about four hours on 2 cores)
+test-all: ## install what the tests need, build the packages, and run every test that has not yet passed on this source (needs root)
 	sh tests/lab/packages.sh all
-	@$(MAKE) --no-print-directory dist
-	@DNET_LAB=require DNET_SLOW=1 $(MAKE) --no-print-directory test
+	@id=$$(sh scripts/source-id.sh $(PYTHON) $(LAB_PYTHON)) && \
+	  $(MAKE) --no-print-directory dist/.source-$$id && \
+	  DNET_LAB=require DNET_SLOW=1 $(MAKE) --no-print-directory test-rest RESULTS=build/test-results/$$id
 
-# Tests spend part of their time waiting, so there are more workers than cores.
+# Runs the tests that the folder RESULTS does not list as passed, and sums up.
+test-rest:
+	@$(MAKE) --no-print-directory --keep-going test-simulated test-lab; status=$$?; \
+	  [ ! -d $(RESULTS) ] || $(BIN)/python -m tests.summary $(RESULTS)/*.jsonl; exit $$status
+
+# Some tests wait for other processes, so there are more workers than cores.
 test-simulated: check ## run the linters, type checks and all tests that need no real Swarm
 	$(call run_tests,$(VENV),simulated) -n 4 --dist worksteal -m "not lab" $(SUITES) $(ARGS)
 
 test-lab: ## run the walks, and the tests on real Swarms, one per worker (needs root); ARGS="--shuffle 7" changes their order
 	@$(MAKE) --silent VENV=$(LAB_VENV) PYTHON=$(LAB_PYTHON) $(LAB_VENV)/.installed-dev
-	$(call run_tests,$(LAB_VENV),lab) -n $(LABS) --dist loadfile --no-loadscope-reorder -m "lab and not alone" $(LAB_SUITES) $(WHY_WALK:%=--deselect %) $(ARGS); status=$$?; \
-	  $(if $(WHY_WALK),$(call run_tests,$(LAB_VENV),why) -n 6 --dist worksteal $(WHY_WALK) $(ARGS) || [ $$? = 5 ] || status=1;) \
+	$(call run_tests,$(LAB_VENV),lab) -n $(LABS) --dist loadgroup --no-loadscope-reorder -m "lab and not alone" $(LAB_SUITES) $(ARGS); status=$$?; \
 	  $(call run_tests,$(LAB_VENV),walks) -m "alone or not lab" tests/walk $(ARGS) $(if $(ARGS),|| [ $$? = 5 ]) && exit $$status
 
 newest: ## run the tests with the newest dependency versions that pyproject.toml allows, instead of the locked ones
@@ -101,6 +103,11 @@ screenshots: $(DEV) ## regenerate screenshots/ by running dnet-tui on the demo c
 
 clean: ## remove dist/, the virtual environments and caches
 	rm -rf build dist $(VENV) .venv-* .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
+
+# Marks the source that dist/ was built from. Each build empties that folder.
+dist/.source-%:
+	@$(MAKE) --no-print-directory dist
+	@touch $@
 
 $(STAMP): requirements.txt scripts/venv.sh
 	@sh scripts/venv.sh $(PYTHON) $(VENV) requirements.txt

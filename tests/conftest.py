@@ -7,7 +7,6 @@ import fcntl
 import gc
 import logging
 import os
-import random
 import signal
 import tempfile
 from collections.abc import Generator
@@ -16,19 +15,13 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
-pytest_plugins = ["tests.evidence.plugin", "tests.lab.fixtures", "tests.timeouts"]
-
-#: Lab tests that run first, so that no worker is left alone with one of them at the end.
-_SLOWEST = [
-    f"test_{name}"
-    for name in (
-        *("fixes_walk", "packet_faults_walk", "url_walk", "relay_service_endings_lab", "firewall_fixes_lab"),
-        *("relay_service_firewalls_lab", "timeline_faults_lab", "recording_lab", "deb_tutorial", "image", "roots"),
-        *("plans", "trace_walk", "change_walk", "headless_ssh_walk", "rollout_walk", "swarm_walk", "flows_walk"),
-        *("lab", "ssh_contract", "copies_lab", "ssh_lab", "logs_lab", "swarm_far_lab"),
-        *("relay_service_lab", "relay_service_commands_lab", "one_shot_walk"),
-        *("deploy_walk", "tutorial_walk", "timeline_lab"),
-    )
+pytest_plugins = [
+    "tests.fast_forward",  # first, since it replaces the clocks that other modules import
+    "tests.evidence.plugin",
+    "tests.lab.fixtures",
+    "tests.lab.schedule",
+    "tests.results",
+    "tests.timeouts",
 ]
 
 
@@ -44,10 +37,6 @@ def pytest_configure() -> None:
     for number in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM):
         if signal.getsignal(number) is signal.SIG_IGN:
             signal.signal(number, lambda *_: None)
-
-
-def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--shuffle", type=int, metavar="SEED", help="run the test files in a random order")
 
 
 def pytest_sessionstart() -> None:
@@ -66,14 +55,6 @@ def pytest_make_collect_report(collector: pytest.Collector) -> Generator[None, o
         return (yield)
 
 
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    if (seed := config.getoption("shuffle")) is not None:
-        items.sort(key=lambda item: random.Random(f"{seed} {item.path.name}").random())
-    else:
-        rank = {name: index - len(_SLOWEST) for index, name in enumerate(_SLOWEST)}
-        items.sort(key=lambda item: rank.get(item.path.stem, 0) if item.get_closest_marker("lab") else 0)
-
-
 def pytest_itemcollected(item: pytest.Item) -> None:
     if item.get_closest_marker("slow") and not os.environ.get("DNET_SLOW"):
         item.add_marker(pytest.mark.skip(reason="slow; DNET_SLOW=1 includes them"))
@@ -82,7 +63,7 @@ def pytest_itemcollected(item: pytest.Item) -> None:
 def pytest_collection_finish() -> None:
     """Keeps the garbage collector from scanning thousands of collected tests again and again."""
     gc.freeze()
-    gc.set_threshold(5000)
+    gc.set_threshold(50_000)
     gc.enable()
 
 

@@ -1,4 +1,4 @@
-"""The last lines of ``make test``: ``python -m tests.summary REPORT.xml...`` sums up pytest's JUnit reports."""
+"""The last lines of ``make test``: ``python -m tests.summary FILE...`` sums up the files of ``--results``."""
 
 from __future__ import annotations
 
@@ -6,23 +6,25 @@ import sys
 import textwrap
 from collections import Counter, defaultdict
 from collections.abc import Iterable
-from xml.etree import ElementTree
+from pathlib import Path
+
+from tests.results import read_results
 
 _FILES_SHOWN = 4
 _HOW = """To run them: `sudo make test-all` installs the missing programs, and runs the lab,
 slow and package tests too. What it cannot provide is named in the reason."""
 
 
-def summary(reports: Iterable[str]) -> str:
-    """Lists the failed tests, and the skipped ones by reason."""
+def summary(paths: Iterable[Path]) -> str:
+    """Lists the skipped tests by reason, and the command of each failed test."""
     passed, failed, skipped = 0, [], defaultdict(Counter)
-    for report in reports:
-        for case in ElementTree.parse(report).iter("testcase"):
-            file = (case.get("classname") or case.get("name")).rpartition(".")[2]
-            if case.find("failure") is not None or case.find("error") is not None:
-                failed.append(f"FAILED {file}: {case.get('name')}")
-            elif (skip := case.find("skipped")) is not None:
-                skipped[skip.get("message")][file] += 1
+    for path in paths:
+        for result in read_results(path):
+            if result.outcome == "failed":
+                failed.append(f"FAILED: {result.detail}")
+            elif result.outcome == "skipped":
+                file = Path(result.test.partition("::")[0]).stem
+                skipped[result.detail][file] += 1
             else:
                 passed += 1
     lines = []
@@ -36,4 +38,4 @@ def summary(reports: Iterable[str]) -> str:
 
 
 if __name__ == "__main__":
-    print(f"\n{summary(sys.argv[1:])}")
+    print(f"\n{summary(map(Path, sys.argv[1:]))}")

@@ -34,7 +34,7 @@ from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX
 from tests.lab.registry import ADDRESS, registry
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.batch(1)]
 
 _WAITING = {
     "Name": "waiting",

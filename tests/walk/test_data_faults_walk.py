@@ -22,7 +22,7 @@ from tests.lab.lab import Lab
 from tests.lab.node import LabNode
 from tests.walk.data_lab import DISK, finish, running, start, succeed, swarm
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.batch(6)]
 
 _ENGINE_DISK, _WITNESS, _FILE = "/var/lib/docker", "/dev/shm", f"{DISK}/backup.tar"
 _FILL = """for d in /a /b; do cd $d; head -c 15000000 /dev/urandom >big; echo 1 >generation; touch log

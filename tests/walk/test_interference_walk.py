@@ -20,7 +20,7 @@ from tests.walk.interference.draw import WORKERS, Draw, draw
 from tests.walk.interference.oracle import harms
 from tests.walk.interference.stack import LOCAL, Stack
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.batch(12)]
 
 #: A prune during a backup, SIGKILL during a move, and a deploy during a maintenance.
 _IN_CI = (30, 42, 87)

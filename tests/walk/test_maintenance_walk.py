@@ -19,7 +19,7 @@ from tests.lab.lab import Lab
 from tests.walk.data_lab import DISK, finish, running, start, succeed, swarm
 from tests.walk.test_data_faults_walk import access
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.batch(12)]
 
 #: What dnet-tui prints as it reaches each step.
 _STEPS = (

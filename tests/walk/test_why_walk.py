@@ -11,7 +11,7 @@ from tests.lab.fixtures import require_lab
 from tests.walk import service_faults
 from tests.walk.why_lab import FaultLab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.batch(25)]
 
 FAULTS = {
     f"{module.name}-{name}": fault

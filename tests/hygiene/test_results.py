@@ -1,0 +1,137 @@
+"""A run of the tests can be continued, and ends by saying what failed and what it did not run."""
+
+import shutil
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.results import read_results
+from tests.summary import summary
+
+ROOT = Path(__file__).parents[2]
+_TESTS = """
+import os, pathlib, pytest
+
+@pytest.fixture(autouse=True)
+def log(request):
+    with open("log", "a") as file:
+        print(request.node.name, file=file)
+
+@pytest.fixture
+def broken_teardown():
+    yield
+    raise OSError
+
+def test_passes(): pass
+def test_cannot_end(broken_teardown): pass
+def test_skips(): pytest.skip("needs root")
+
+@pytest.mark.skip(reason="needs tmux")
+@pytest.mark.parametrize("n", [1, 2])
+def test_marked(n): pass
+
+@pytest.mark.parametrize("text", ["it's $(x) [a::b]"])
+def test_fails(text): assert 0
+
+def test_interrupted():
+    if pathlib.Path("signal").exists():
+        os.kill(os.getpid(), int(pathlib.Path("signal").read_text()))
+"""
+
+
+@pytest.fixture
+def run(tmp_path, monkeypatch):
+    (tmp_path / "test_a.py").write_text(_TESTS)
+    (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = -p tests.results\n")
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+
+    def run(*options):
+        Path("log").write_text("")
+        command = [sys.executable, "-m", "pytest", "--results", "results", *options]
+        return subprocess.run(command, capture_output=True, text=True)
+
+    return run
+
+
+def started():
+    return [name.partition("[")[0] for name in Path("log").read_text().splitlines()]
+
+
+def test_skips_and_failures_of_several_runs_are_summed_up(run):
+    run()
+    lines = [line.strip() for line in summary([Path("results")] * 2).splitlines()]
+    assert lines[:4] == ["4 skipped: needs tmux", "test_a", "2 skipped: needs root", "test_a"]
+    assert "make test-all" in lines[4]
+    assert lines[-3].startswith("FAILED: ")
+    assert lines[-3].endswith(" -m pytest test_a.py::test_cannot_end")
+    assert lines[-1] == "4 passed, 4 failed, 6 skipped"
+
+
+def test_the_printed_command_runs_the_failed_test_alone(run, monkeypatch):
+    monkeypatch.setenv("DNET_SEEDS", "1 2")
+    lines = run("-p", "xdist", "-n", "1").stdout.splitlines()
+    (command,) = (line for line in lines if line.startswith("DNET_") and "test_fails" in line)
+    assert "DNET_SEEDS='1 2' " in command
+    Path("log").write_text("")
+    subprocess.run(command, shell=True, capture_output=True)
+    assert started() == ["test_fails"]
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
+def test_an_interrupted_run_continues_with_what_has_not_passed(run, number):
+    # GIVEN a run that was interrupted in its last test, and in the middle of a line
+    Path("signal").write_text(str(int(number)))
+    run()
+    Path("signal").unlink()
+    Path("results").write_text(Path("results").read_text() + '["test_a.py::test_interrupted", "pas')
+    # WHEN it is repeated THEN only the test that passed is left out, and each has one result
+    assert "Not run again: 1 " in run().stdout
+    assert started() == ["test_cannot_end", "test_skips", "test_fails", "test_interrupted"]
+    assert summary([Path("results")]).endswith("2 passed, 2 failed, 3 skipped")
+
+
+def test_a_run_with_nothing_left_succeeds(run):
+    assert [run("-k", "test_passes").returncode for _ in range(2)] == [0, 0]
+    assert started() == []
+
+
+def test_a_crashed_worker_fails_its_test_and_is_replaced(run):
+    Path("signal").write_text(str(int(signal.SIGKILL)))
+    Path("test_b.py").write_text("def test_later(): pass")
+    run("-p", "xdist", "-n", "1")
+    outcomes = {result.test: result.outcome for result in read_results(Path("results"))}
+    assert (outcomes["test_a.py::test_interrupted"], outcomes["test_b.py::test_later"]) == ("failed", "passed")
+
+
+def test_a_file_that_cannot_be_collected_is_a_failure(run):
+    Path("test_a.py").write_text("raise OSError")
+    run()
+    assert summary([Path("results")]).endswith("test_a.py\n0 passed, 1 failed, 0 skipped")
+
+
+def test_results_count_only_for_the_same_source_and_settings(tmp_path, monkeypatch):
+    for name in ("backends", "tui", "tests", "scripts", "docs", "screenshots"):
+        (tmp_path / name).mkdir()
+    for name in ("Makefile", "a.md", "a.py", "a.toml", "requirements.txt"):
+        (tmp_path / name).touch()
+    script = shutil.copy(ROOT / "scripts/source-id.sh", tmp_path / "scripts")
+
+    def source_id(python="python3"):
+        return subprocess.run(["sh", script, python], capture_output=True, check=True).stdout
+
+    first = source_id()
+    for name in ("nohup.out", "tui/a.pyc"):
+        (tmp_path / name).touch()
+    assert source_id() == first
+    others = [source_id("python3.13")]
+    (tmp_path / "tui/a.py").touch()
+    others.append(source_id())
+    (tmp_path / "tui/a.py").write_text("pass")
+    others.append(source_id())
+    monkeypatch.setenv("DNET_LAB_MANAGER", "old")
+    others.append(source_id())
+    assert len({first, *others}) == 5

@@ -1,0 +1,50 @@
+"""A pytest plugin that shares the lab tests among the workers of ``--dist loadgroup``.
+
+A worker takes a whole file, because the file's tests share a swarm. It takes only a part of a file that is marked
+``batch``. It always runs a file's tests in their order, so the last one may leave the swarm damaged.
+"""
+
+from __future__ import annotations
+
+import random
+from collections import Counter
+
+import pytest
+
+#: These files run first, so that no worker is left alone with one of them at the end. Those with a swarm of their own
+#: come before those with the shared one, which would use CPU time while it waits for the next file.
+_SLOWEST = [
+    f"test_{name}"
+    for name in (
+        *("plans", "fixes_walk", "url_walk", "relay_service_endings_lab", "packet_faults_walk", "firewall_fixes_lab"),
+        *("relay_service_firewalls_lab", "timeline_faults_lab", "deb_tutorial", "image", "roots"),
+        *("data_faults_walk", "interference_walk", "maintenance_walk", "why_walk"),
+        *("trace_walk", "relay_service_lab", "relay_service_commands_lab", "swarm_walk", "tutorial_walk"),
+        *("recording_lab", "one_state_lab", "registry_logins_lab", "takeover_walk", "left_data_lab"),
+        *("rollout_walk", "lab", "change_walk", "logs_lab", "timeline_lab", "ssh_lab", "copies_lab", "one_off_lab"),
+    )
+]
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--shuffle", type=int, metavar="SEED", help="run the test files in a random order")
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if (seed := config.getoption("shuffle")) is not None:
+        items.sort(key=lambda item: random.Random(f"{seed} {item.path.name}").random())
+    else:
+        rank = {name: index - len(_SLOWEST) for index, name in enumerate(_SLOWEST)}
+        items.sort(key=lambda item: rank.get(item.path.stem, 0) if item.get_closest_marker("lab") else 0)
+    if config.getoption("loadgroup", default=False):
+        _assign_groups(items)
+
+
+def _assign_groups(items: list[pytest.Item]) -> None:
+    earlier = Counter()
+    for item in items:
+        batch = item.get_closest_marker("batch")
+        number = earlier[item.path] // batch.args[0] if batch else 0
+        item.add_marker(pytest.mark.xdist_group(f"{item.path.parent.name}-{item.path.stem}-{number}"))
+        if not item.get_closest_marker("skip"):
+            earlier[item.path] += 1

@@ -1,0 +1,26 @@
+"""The workers share the lab tests by file, or by batch."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+_TESTS = """
+import pytest
+
+{mark}
+
+@pytest.mark.parametrize("n", [0, pytest.param(1, marks=pytest.mark.skip), *range(2, 9)])
+def test_case(n, worker_id, request):
+    with open(f"{{request.path.stem}}.{{worker_id}}", "a") as file:
+        print(n, end="", file=file)
+"""
+
+
+def test_only_a_marked_file_is_split(tmp_path: Path, monkeypatch):
+    (tmp_path / "test_a.py").write_text(_TESTS.format(mark="pytestmark = pytest.mark.batch(4)"))
+    (tmp_path / "test_b.py").write_text(_TESTS.format(mark=""))
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    options = ["-p", "xdist", "-p", "tests.lab.schedule", "-n", "2", "--dist", "loadgroup", "--no-loadscope-reorder"]
+    subprocess.run([sys.executable, "-m", "pytest", *options], cwd=tmp_path, capture_output=True, check=True)
+    cases = {name: sorted(path.read_text() for path in tmp_path.glob(f"test_{name}.gw*")) for name in "ab"}
+    assert cases == {"a": ["0234", "5678"], "b": ["02345678"]}
