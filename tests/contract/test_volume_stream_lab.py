@@ -30,6 +30,7 @@ from tests.lab.lab import Lab
 from tests.lab.node import LabNode
 from tests.lab.ssh import login, sockets_in
 
+pytestmark = pytest.mark.lab
 slow = pytest.mark.slow
 over_ssh = pytest.mark.parametrize("ends", ["ssh"], indirect=True)
 both_ways = pytest.mark.parametrize("ends", ["socket", "ssh"], indirect=True)

@@ -22,9 +22,20 @@ from tests.lab.baseline import Baseline
 from tests.lab.lab import Lab
 from tests.lab.spec import LabSpec, plain_engines
 
+#: Whether the running test has the mark ``lab``.
+_is_marked = True
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    global _is_marked
+    _is_marked = item.get_closest_marker("lab") is not None
+
 
 def require_lab() -> None:
     """Skip, or fail where the lab is required, if it cannot run here."""
+    if not _is_marked:
+        pytest.fail("mark this test with pytest.mark.lab, or its clock will run ahead of the lab", pytrace=False)
     reason = requirements.why_not()
     if reason is None:
         return

@@ -20,7 +20,14 @@ _SLOWEST = [
         *("relay_service_firewalls_lab", "timeline_faults_lab", "deb_tutorial", "image", "roots"),
         *("data_faults_walk", "interference_walk", "maintenance_walk", "why_walk"),
         *("trace_walk", "relay_service_lab", "relay_service_commands_lab", "swarm_walk", "tutorial_walk"),
-        *("recording_lab", "one_state_lab", "registry_logins_lab", "takeover_walk", "left_data_lab"),
+        *(
+            "recording_lab",
+            "one_state_lab",
+            "volume_stream_lab",
+            "registry_logins_lab",
+            "takeover_walk",
+            "left_data_lab",
+        ),
         *("rollout_walk", "lab", "change_walk", "logs_lab", "timeline_lab", "ssh_lab", "copies_lab", "one_off_lab"),
     )
 ]

@@ -4,6 +4,10 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
+from tests.lab.fixtures import require_lab
+
 _TESTS = """
 import pytest
 
@@ -14,6 +18,11 @@ def test_case(n, worker_id, request):
     with open(f"{{request.path.stem}}.{{worker_id}}", "a") as file:
         print(n, end="", file=file)
 """
+
+
+def test_the_lab_refuses_a_test_without_its_mark():
+    with pytest.raises(pytest.fail.Exception, match="mark this test"):
+        require_lab()
 
 
 def test_only_a_marked_file_is_split(tmp_path: Path, monkeypatch):

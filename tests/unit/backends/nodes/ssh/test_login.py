@@ -344,12 +344,14 @@ def agent() -> Iterator[str]:
     """A running ssh-agent's socket."""
     if not shutil.which("ssh-agent"):
         pytest.skip("no ssh-agent here")
-    started = subprocess.run(["ssh-agent", "-s"], capture_output=True, text=True, check=True).stdout
-    values = dict(part.strip().split("=", 1) for part in started.split(";") if "=" in part)
-    try:
-        yield values["SSH_AUTH_SOCK"]
-    finally:
-        os.kill(int(values["SSH_AGENT_PID"]), 15)
+    # In the foreground, so that it stays a child process, and the test's clock waits for it.
+    with subprocess.Popen(
+        ["ssh-agent", "-sD"], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
+    ) as process:
+        try:
+            yield process.stdout.readline().removeprefix("SSH_AUTH_SOCK=").partition(";")[0]
+        finally:
+            process.terminate()
 
 
 def add(agent: str, path: str) -> None:
