@@ -14,6 +14,8 @@ GUARD_LABEL = "dnet-tui.guard"
 GUARD_SERVICE_LABEL = f"{GUARD_LABEL}.service"
 #: Label on a guard service. Its value is the ID of the volume's node.
 GUARD_NODE_LABEL = f"{GUARD_LABEL}.node"
+#: Label on a guard service whose volume was not in use at the stop. Its value is the last use, in Unix seconds.
+GUARD_USED_LABEL = f"{GUARD_LABEL}.used"
 GUARD_PREFIX = "dnet-tui-guard-"
 
 
@@ -29,7 +31,10 @@ class GuardService(Value, frozen=True, kw_only=True):
     volume: str = ""
     image: str = ""
     config_id: str = ""
-    created: float | None = None
+    placed: float | None = None
+    """When the latest stop has started it, or found it running."""
+    last_used: float | None = None
+    """When the stopped service last used the volume."""
 
     @property
     def purpose(self) -> str:
@@ -46,6 +51,7 @@ def is_guard_spec(spec: Mapping[str, Any]) -> bool:
 
 
 def as_guard(service: Service) -> GuardService:
+    used = service.labels.get(GUARD_USED_LABEL, "")
     return GuardService(
         id=service.id,
         name=service.name,
@@ -55,5 +61,6 @@ def as_guard(service: Service) -> GuardService:
         volume=next((mount.source for mount in service.mounts), ""),
         image=service.image,
         config_id=next(iter(service.config_ids), ""),
-        created=service.created,
+        placed=service.updated,
+        last_used=float(used) if used.isdecimal() else service.updated,
     )

@@ -20,6 +20,7 @@ from backends.state.ports import PublishedAt
 from backends.state.relations import FEW_NETWORKS, Relations, relations
 from backends.state.service_health import ServiceHealth, stop_reason
 from backends.state.severity import Severity
+from backends.util.quoting import command_line
 from backends.util.wording import count_of, duration, listing, plural, short_image, size
 
 #: Key of the problems found by the doctor. Opening it shows the doctor page.
@@ -88,11 +89,24 @@ def findings(snapshot: Snapshot, now: float) -> tuple[Finding, ...]:
 
     slow = _SLOW.get(
         s,
-        (health, s.services, s.engine, s.nodes, overlays, s.swarm, s.tasks, s.killed, s.diagnoses, locks),
+        (
+            health,
+            s.services,
+            s.engine,
+            s.nodes,
+            overlays,
+            s.swarm,
+            s.tasks,
+            s.killed,
+            s.diagnoses,
+            locks,
+            s.guard_services,
+        ),
         lambda: (
             *_swarm_findings(snapshot, now),
             *of_services(),
             *_hold_findings(snapshot, now),
+            *_guard_findings(snapshot, now),
             *_stale_port_findings(snapshot),
             *_oom_findings(snapshot, health, now),
             *_node_findings(snapshot),
@@ -328,6 +342,23 @@ def _hold_findings(s: Snapshot, now: float) -> Iterator[Finding]:
             text = f"run dnet-tui recover: {stop_reason(service)}, which was interrupted"
             key, since = service.key, service.updated
             yield Finding("replicas", key, service.name, "err", "stuck", text, "", since, ("why", "open"), brief=text)
+
+
+def _guard_findings(s: Snapshot, now: float) -> Iterator[Finding]:
+    """Yields the guard services that a start with the docker CLI has left, if they can drive their service away."""
+    if not s.guard_services:
+        return
+    from backends.state.data.advice import can_leave_data
+
+    for guard in s.guard_services.values():
+        service = s.services.get(guard.owner)
+        if service is None or _is_fresh(guard.placed, s, now) or _is_fresh(service.updated, s, now):
+            continue
+        is_back = any(task.is_up and task.node_id == guard.node_id for task in relations(s).tasks_of(service.id))
+        if is_back and can_leave_data(service, s):
+            text = f"a leftover guard on {s.node_name(guard.node_id)} makes Swarm prefer nodes without its data"
+            text += f"; run {command_line('docker service rm', guard.name)}"
+            yield Finding("data", service.key, service.name, "warn", "degraded", text, suggestions=("open",))
 
 
 def _oom_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: float) -> Iterator[Finding]:

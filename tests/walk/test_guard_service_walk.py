@@ -43,6 +43,10 @@ def guard_objects(lab: Lab) -> list[str]:
     return [name for listed in listings for name in listed.split() if name.startswith("dnet-tui-guard-")]
 
 
+def guard_containers(lab: Lab) -> list[str]:
+    return sorted(lab.nodes["worker1"].docker("ps", "-q", "--filter=name=dnet-tui-guard-").split())
+
+
 def test_a_stopped_stack_keeps_its_data_without_access_to_its_node(tmp_path: Path) -> None:
     with swarm("manager1", "worker1", seed=True) as lab:
         # GIVEN a MariaDB, and a service whose image has no sleep, which only the worker may run
@@ -59,8 +63,14 @@ def test_a_stopped_stack_keeps_its_data_without_access_to_its_node(tmp_path: Pat
         succeed(lab, "start", "--yes", "shop")
         assert sql(lab, "SELECT COUNT(*) FROM shop.orders").strip() == "1000"
         assert guard_objects(lab) == []
-        # WHEN the docker CLI removes the stopped stack THEN nothing keeps its volumes
+        # WHEN the docker CLI starts it, and it is stopped again THEN the same guards go on running
         succeed(lab, "stop", "--yes", "shop")
+        guards = guard_containers(lab)
+        lab.manager.docker("stack", "deploy", "--resolve-image=never", "-c", str(file), "shop")
+        wait_for(lambda: bool(lab.nodes["worker1"].containers_of("shop_db")), "the database", 60)
+        assert "A prune on" not in succeed(lab, "stop", "--yes", "shop")
+        assert guard_containers(lab) == guards != []
+        # WHEN the docker CLI removes the stopped stack THEN nothing keeps its volumes
         lab.manager.docker("stack", "rm", "shop")
         assert guard_objects(lab) == []
         wait_for(lambda: not pruned(lab), "the removal of the volumes", 60)

@@ -15,6 +15,7 @@ from backends.nodes.cluster_api import Cluster
 from backends.nodes.volumes import guard, guard_service
 from backends.state.constraints import matching_nodes, without_stop
 from backends.state.data.mounts import named_mounts
+from backends.state.data.stores import store
 from backends.util.errors import BackendError
 from backends.util.quoting import command_line
 
@@ -46,8 +47,10 @@ async def place_for_stop(
     """Guards volumes with containers, or else with services. Returns warnings."""
 
     async def place_service(volume: str) -> str:
+        copy = store(cluster.snapshot, volume).copy_on(node.id)
+        last_used = copy.last_use.end if copy and copy.last_use else None
         try:
-            await guard_service.place(cluster.engine, owner, node, volume)
+            await guard_service.place(cluster.engine, owner, node, volume, last_used)
         except BackendError as error:
             return unguarded_warning([volume], node.name, str(error))
         return ""

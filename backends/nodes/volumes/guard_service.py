@@ -15,7 +15,7 @@ from typing import Any
 
 from backends.model import STACK_LABEL, Node, Service, Task
 from backends.model.api import Engine, Json
-from backends.model.guard import GUARD_NODE_LABEL, GUARD_SERVICE_LABEL, GuardService
+from backends.model.guard import GUARD_NODE_LABEL, GUARD_SERVICE_LABEL, GUARD_USED_LABEL, GuardService
 from backends.model.relay import HELPER
 from backends.nodes.relay import entry
 from backends.nodes.relay.leftovers import tasks_of
@@ -36,14 +36,17 @@ def can_run(node: Node) -> bool:
     return node_problem(node) is None
 
 
-async def place(manager: Engine, owner: Service, node: Node, volume: str) -> None:
+async def place(manager: Engine, owner: Service, node: Node, volume: str, last_used: float | None) -> None:
     """Starts the guard of one of a service's volumes, unless it runs already. Raises ``BackendError``.
 
-    A guard whose task fails is removed. One that is only slow is kept.
+    A guard whose task fails is removed. One that is only slow is kept. ``last_used`` is ``None`` for a volume that
+    is still in use.
     """
     config = _config_spec(owner.stack, node.architecture)
     config_id = await _create(manager, "configs", config)
     spec = _service_spec(owner, node.id, volume, config_id, config["Name"])
+    if last_used is not None:
+        spec["Labels"][GUARD_USED_LABEL] = str(int(last_used))
     try:
         guard = GuardService(id=await _create(manager, "services", spec), config_id=config_id)
     except ApiError:
@@ -59,12 +62,20 @@ async def place(manager: Engine, owner: Service, node: Node, volume: str) -> Non
 
 
 async def _create(manager: Engine, collection: str, spec: dict[str, Any]) -> str:
-    """Returns the ID of the new object, or of the one that has its name already."""
+    """Returns the ID of the new object, or of the one that has its name already. A service gets the new labels."""
     try:
         created: Any = await manager.call("POST", f"/{collection}/create", body=spec)
     except Conflict:
         created = await manager.call("GET", f"/{collection}/{spec['Name']}")
+        if collection == "services":
+            await _set_labels(manager, created, spec["Labels"])
     return str(created["ID"])
+
+
+async def _set_labels(manager: Engine, service: dict[str, Any], labels: dict[str, Any]) -> None:
+    path, version = f"/services/{service['ID']}/update", str(service["Version"]["Index"])
+    with contextlib.suppress(ApiError):  # it guards the volume all the same
+        await manager.call("POST", path, params={"version": version}, body={**service["Spec"], "Labels": labels})
 
 
 def _config_spec(stack: str, architecture: str) -> dict[str, Any]:

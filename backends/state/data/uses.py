@@ -126,7 +126,7 @@ def _by_guards(snapshot: Snapshot, name: str) -> Iterator[DataUse]:
             continue
         slots = (0,) if service.mode.is_global else range(1, (service.replicas or 1) + 1)
         mounted = [(slot, m) for slot in slots for m in service.mounts if store_name(m, service, slot, node) == name]
-        stopped = guard.created or 0.0
+        stopped = guard.last_used or 0.0
         if mounted:
             yield DataUse(
                 key=service.key,

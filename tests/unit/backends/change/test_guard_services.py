@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from dataclasses import replace
 
 import pytest
@@ -16,11 +17,14 @@ from backends.change.stack.export import compose_file
 from backends.change.stack.lock import StackLock
 from backends.change.stack.revisions import read_stack
 from backends.change.steps import Recorder
-from backends.model import STACK_LABEL, STOPPED_LABEL, Node, Task
-from backends.model.guard import GUARD_PREFIX, GUARD_SERVICE_LABEL, GuardService
+from backends.model import STACK_LABEL, STOPPED_LABEL, Kind, Node, Task
+from backends.model.guard import GUARD_PREFIX, GUARD_SERVICE_LABEL, GuardService, as_guard
 from backends.model.spec import image_of
 from backends.nodes.relay.planning import held_images
 from backends.nodes.volumes import guard_service
+from backends.state.data.stores import store
+from backends.state.findings import findings
+from backends.state.waiting import wait_until
 from backends.util.errors import Unreachable
 from tests.needs import needs_compose
 from tests.unit.backends.change import small_swarm
@@ -279,7 +283,7 @@ async def test_a_stop_touches_no_guard_while_another_session_has_the_lock(swarm,
     prepared, lock = await swarm.plan("stop shop"), StackLock(swarm.cluster.engine, "shop")
     await lock.acquire()
     (service,), node_id = swarm.cluster.snapshot.services.values(), swarm.world.find("node", HOME)["ID"]
-    await guard_service.place(swarm.cluster.engine, service, swarm.cluster.snapshot.nodes[node_id], "tables")
+    await guard_service.place(swarm.cluster.engine, service, swarm.cluster.snapshot.nodes[node_id], "tables", None)
     result = await swarm.run(prepared)
     await lock.release()
     assert not result.ok
@@ -372,6 +376,89 @@ async def test_the_guard_tells_a_start_where_to_pin(swarm):
     swarm.prefers = OTHER
     await swarm.do("start --pin-data shop")
     assert swarm.nodes("shop_db") == [HOME]
+
+
+def constrain(swarm, node):
+    swarm.edit(
+        "shop_db", lambda spec: spec["TaskTemplate"].update(Placement={"Constraints": [f"node.hostname=={node}"]})
+    )
+
+
+async def settled(swarm):
+    """Returns the snapshot once it has the guards, the stack's service and its tasks as they are now."""
+    cluster = swarm.cluster
+    listed = await cluster.engine.list(Kind.SERVICE)
+    guards = {each.id: as_guard(each) for each in listed if each.name.startswith(GUARD_PREFIX)}
+    (db,) = (each for each in listed if each.name == "shop_db")
+    tasks = {task["ID"] for task in swarm.tasks("shop_db")}
+    await swarm.until_tasks_are_seen()
+    assert await wait_until(cluster, lambda: dict(cluster.snapshot.guard_services) == guards, 60)
+    assert await wait_until(cluster, lambda: cluster.snapshot.services[db.id].version == db.version, 60)
+    assert await wait_until(cluster, lambda: cluster.snapshot.tasks.keys() == tasks, 60)
+    return cluster.snapshot
+
+
+async def current_copies(swarm):
+    snapshot = await settled(swarm)
+    return [snapshot.node_name(id) for id in store(snapshot, "tables").current]
+
+
+@pytest.mark.parametrize("was_guarded", [False, True])
+async def test_the_guard_of_a_copy_left_behind_does_not_make_it_the_newest(swarm, monkeypatch, was_guarded):
+    async def place(manager, owner, node, *args, place=guard_service.place):
+        await asyncio.sleep(1 if node.name == HOME else 0)
+        await place(manager, owner, node, *args)
+
+    # GIVEN a service that has left its first copy, perhaps after a stop whose guards the docker CLI did not remove
+    constrain(swarm, OTHER)
+    await asyncio.sleep(20)
+    if was_guarded:
+        running = swarm.spec("shop_db")
+        await swarm.do("stop shop")
+        swarm.edit("shop_db", lambda spec: spec.update(running))
+    # WHEN it is stopped, and the first copy gets its guard last
+    monkeypatch.setattr(guard_service, "place", place)
+    await swarm.do("stop shop")
+    # THEN the second copy is still the one that was written last
+    assert len(own(swarm)) == 2
+    assert await current_copies(swarm) == [OTHER]
+
+
+async def test_a_guard_that_is_used_again_tells_of_the_later_run(swarm):
+    # GIVEN a guard on HOME, and a later one on OTHER
+    for node in (HOME, OTHER):
+        running = swarm.spec("shop_db")
+        constrain(swarm, node)
+        await asyncio.sleep(20)
+        await swarm.do("stop shop")
+        swarm.edit("shop_db", lambda spec, running=running: spec.update(running))
+    # WHEN the service is stopped after a run on HOME THEN that copy is the one that was written last
+    await asyncio.sleep(20)
+    assert swarm.nodes("shop_db") == [HOME]
+    await swarm.do("stop shop")
+    assert await current_copies(swarm) == [HOME]
+
+
+async def test_a_guard_that_could_drive_a_running_service_away_is_a_finding(swarm):
+    async def messages(later):
+        found = findings(await settled(swarm), time.time() + later)
+        return [each.message for each in found if GUARD_PREFIX in each.message]
+
+    running = swarm.spec("shop_db")
+    await swarm.do("stop shop")
+    assert not await messages(600)
+    # WHEN the docker CLI starts it THEN its guard does no harm while it is constrained
+    swarm.edit("shop_db", lambda spec: spec.update(running))
+    assert not await messages(600)
+    # WHEN it may run elsewhere THEN the guard is reported, once no stop or start can be about to remove it
+    free(swarm)
+    assert not await messages(0)
+    (message,) = await messages(600)
+    assert message.endswith(f"run docker service rm {own(swarm)[0]['Spec']['Name']}")
+    # WHEN it has left THEN the guard is needed
+    constrain(swarm, OTHER)
+    free(swarm)
+    assert not await messages(600)
 
 
 async def test_the_relay_service_can_use_the_image_of_a_guard(swarm):
