@@ -73,6 +73,7 @@ def _session_lab() -> Iterator[tuple[Lab, Baseline]]:
 def _lab_as_it_was_made(request: pytest.FixtureRequest) -> None:
     """Repairs the shared lab's nodes and its sample before each test."""
     if "lab" in request.fixturenames:
+        require_lab()  # the session's fixture checks only the first test
         shared: Lab = request.getfixturevalue("lab")
         shared.settle()
 

@@ -1,5 +1,6 @@
 """The workers share the lab tests by file, or by batch."""
 
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -23,6 +24,17 @@ def test_case(n, worker_id, request):
 def test_the_lab_refuses_a_test_without_its_mark():
     with pytest.raises(pytest.fail.Exception, match="mark this test"):
         require_lab()
+
+
+@pytest.mark.parametrize(
+    ("pattern", "variables"), [("def test_", "SUITES|LAB_SUITES"), (r"mark\.lab\b", "LAB_SUITES"), (r"mark\.alone", "")]
+)
+def test_each_test_is_in_a_folder_where_make_looks_for_it(pattern, variables):
+    root = Path(__file__).parents[2]
+    lines = re.findall(rf"^(?:{variables}) :=(.*)", (root / "Makefile").read_text(), re.MULTILINE)
+    folders = {"walk", *re.findall(r"tests/(\w+)", " ".join(lines))}
+    files = [path for path in (root / "tests").rglob("test_*.py") if re.search(pattern, path.read_text())]
+    assert [path for path in files if path.relative_to(root / "tests").parts[0] not in folders] == []
 
 
 def test_only_a_marked_file_is_split(tmp_path: Path, monkeypatch):
