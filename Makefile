@@ -4,8 +4,10 @@ VENV   := .venv
 BIN    := $(VENV)/bin
 STAMP  := $(VENV)/.installed
 DEV    := $(VENV)/.installed-dev
+# Only `test` and `test-all` set it, not the environment.
+RESULTS :=
 # With bytecode, pytest's workers and the programs that tests start do not compile the same files again.
-run_tests = PYTHONDONTWRITEBYTECODE= $(1)/bin/python -m pytest --maxfail=20 -rfE $(if $(RESULTS),--results $(RESULTS)/$(2).jsonl)
+run_tests = PYTHONDONTWRITEBYTECODE= $(1)/bin/python -m pytest --maxfail=20 --max-worker-restart=3 -rfE $(if $(RESULTS),--results $(RESULTS)/$(2).jsonl)
 # The Python of the walks and lab tests. CI chooses the version that the packages bundle.
 LAB_PYTHON ?= $(PYTHON)
 LAB_VENV := $(if $(filter $(PYTHON),$(LAB_PYTHON)),$(VENV),.venv-$(notdir $(LAB_PYTHON)))
@@ -19,7 +21,7 @@ SUITES := tests/hygiene tests/unit tests/tui tests/fidelity $(filter-out tests/w
 $(shell $(BIN)/python -c 'import msgspec' 2>/dev/null || rm -f $(STAMP) $(DEV))
 
 .NOTPARALLEL:
-.PHONY: run demo quick test test-all test-rest test-simulated test-lab newest lock check lint types bench lab dist image test-dist docs screenshots clean help
+.PHONY: run demo quick test test-all test-remaining test-simulated test-lab newest lock check lint types bench lab dist image test-dist docs screenshots clean help
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -35,18 +37,19 @@ quick: check ## run the linters, type checks and the unit tests that need no eng
 
 test: ## run the checks and all but the slow tests, and list what was skipped; DNET_LAB=require fails without a real Swarm
 	@rm -rf build/test-results/last
-	@$(MAKE) --no-print-directory test-rest RESULTS=build/test-results/last
+	@$(MAKE) --no-print-directory test-remaining RESULTS=build/test-results/last
 
 test-all: ## install what the tests need, build the packages, and run every test that has not yet passed on this source (needs root)
 	sh tests/lab/packages.sh all
-	@id=$$(sh scripts/source-id.sh $(PYTHON) $(LAB_PYTHON)) && \
+	@id=$$(sh scripts/source-id.sh $(PYTHON) $(LAB_PYTHON) $(ARGS)) && \
 	  $(MAKE) --no-print-directory dist/.source-$$id && \
-	  DNET_LAB=require DNET_SLOW=1 $(MAKE) --no-print-directory test-rest RESULTS=build/test-results/$$id
+	  DNET_LAB=require DNET_SLOW=1 $(MAKE) --no-print-directory test-remaining RESULTS=build/test-results/$$id
 
 # Runs the tests that the folder RESULTS does not list as passed, and sums up.
-test-rest:
+test-remaining:
 	@$(MAKE) --no-print-directory --keep-going test-simulated test-lab; status=$$?; \
-	  [ ! -d $(RESULTS) ] || $(BIN)/python -m tests.summary $(RESULTS)/*.jsonl; exit $$status
+	  [ ! -d $(RESULTS) ] || $(BIN)/python -m tests.summary $(RESULTS)/*.jsonl; \
+	  [ $$status = 0 ] || echo "Some tests may not have run: a failed check stops a suite, as do 20 failed tests."; exit $$status
 
 # Some tests wait for other processes, so there are more workers than cores.
 test-simulated: check ## run the linters, type checks and all tests that need no real Swarm

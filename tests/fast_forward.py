@@ -1,10 +1,12 @@
 """A pytest plugin that skips the time in which a test only waits for a timer.
 
-When the test's event loop waits, all other threads sleep, and no child process exists, nothing can happen before the
-next timer. The clocks of ``time`` then jump to it. Work still takes its real time, so events keep their order.
+When the test's event loop waits, all other threads sleep, and no child process exists, ``time.monotonic`` and
+``time.time`` jump towards the next asyncio timer. Work still takes its real time, and these timers keep their order.
+``time.time`` is set back after each test.
 
-``time.sleep``, the timeouts of locks and sockets, file times and other processes stay in real time. A test that
-depends on them is marked ``real_time``. Lab tests always run in real time, as does every test without ``/proc``.
+``time.sleep``, the timeouts of locks and sockets, ``datetime.now``, ``time.perf_counter``, file times and other
+processes stay in real time, so a timer can overtake them. A test that depends on them is marked ``real_time``. Lab
+tests always run in real time, as does every test without ``/proc``.
 """
 
 from __future__ import annotations
@@ -16,7 +18,7 @@ import os
 import selectors
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from typing import Any
 
 import pytest
@@ -117,6 +119,14 @@ selectors.DefaultSelector.select = lambda selector, timeout=None: CLOCK.select(s
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--real-time", action="store_true", help="wait for timers instead of skipping to them")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    report = yield
+    if report.failed and CLOCK.skipped:
+        report.sections.append(("clock", f"{CLOCK.skipped:.1f} s of waiting were skipped. --real-time turns that off."))
+    return report
 
 
 @pytest.hookimpl(wrapper=True)

@@ -1,12 +1,14 @@
 """A pytest plugin that saves each test's result as it ends, and says how to run a failed test alone.
 
-With ``--results FILE``, the tests that FILE lists as passed are not run again.
+With ``--results FILE``, the tests that FILE lists as passed are not run again. The exception is a file with a failed
+test, which an earlier test may have caused: it runs whole, unless ``batch`` declares its tests independent.
 """
 
 from __future__ import annotations
 
 import json
 import os
+import re
 import shlex
 import sys
 from collections.abc import Iterable
@@ -15,12 +17,16 @@ from typing import Any, NamedTuple
 
 import pytest
 
-_PASSED_BEFORE = pytest.StashKey[list[str]]()
+#: The last outcome of each test in earlier runs.
+_OUTCOMES = pytest.StashKey[dict[str, str]]()
+#: xdist leaves the group in the name of a test whose worker has crashed.
+_GROUP = re.compile(r"@[\w-]+$")
 
 
 class Result(NamedTuple):
     test: str
     outcome: str
+    """``passed``, ``skipped``, ``failed``, or ``retried`` for a failure in an earlier run."""
     detail: str = ""
     """Why it was skipped, or the command that runs it alone if it failed."""
 
@@ -29,6 +35,10 @@ def read_results(path: Path) -> list[Result]:
     """Ignores a last line that an interruption has cut off."""
     lines = path.read_text().split("\n")[:-1] if path.exists() else []
     return [Result(*json.loads(line)) for line in lines]
+
+
+def _file_of(test: str) -> str:
+    return test.partition("::")[0]
 
 
 def _as_lines(results: Iterable[Result]) -> str:
@@ -41,10 +51,13 @@ def _pytest_command(config: pytest.Config) -> str:
     python = Path(sys.executable)
     if python.is_relative_to(config.rootpath):
         python = python.relative_to(config.rootpath)
-    return " ".join([*settings, shlex.join([str(python), "-m", "pytest"])])
+    options = ["--real-time"] if config.getoption("real_time", default=False) else []
+    if (timeout := config.getoption("timeout", default=None)) is not None:
+        options.append(f"--timeout={timeout:g}")
+    return " ".join([*settings, shlex.join([str(python), "-m", "pytest", *options])])
 
 
-class Recorder:
+class ResultWriter:
     """Runs in the process that gets all reports: with xdist, the controller."""
 
     def __init__(self, config: pytest.Config, path: Path | None) -> None:
@@ -59,7 +72,7 @@ class Recorder:
             self.pytest_runtest_logreport(report)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport | pytest.CollectReport) -> None:
-        test = report.nodeid
+        test = _GROUP.sub("", report.nodeid)
         if test in self._commands:
             return
         if report.failed:
@@ -79,20 +92,20 @@ class Recorder:
                 file.write(_as_lines([result]))
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
-        if passed := self._config.stash[_PASSED_BEFORE]:
-            terminalreporter.write_line(f"Not run again: {len(passed)} that {self._path} lists as passed.")
+        if self._config.stash[_OUTCOMES]:
+            terminalreporter.write_line(f"This run continued the one in {self._path}.")
         if self._commands:
             terminalreporter.section("to run a failed test alone")
             terminalreporter.write_line("\n".join(self._commands.values()))
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
-        if session.exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED and self._config.stash[_PASSED_BEFORE]:
+        if session.exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED and self._config.stash[_OUTCOMES]:
             session.exitstatus = pytest.ExitCode.OK
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_configure_node(self, node: Any) -> None:
         """A worker that replaces a crashed one must collect the same tests, although the file has grown."""
-        node.workerinput["passed_before"] = self._config.stash[_PASSED_BEFORE]
+        node.workerinput["outcomes"] = self._config.stash[_OUTCOMES]
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -101,19 +114,30 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     if hasattr(config, "workerinput"):
-        config.stash[_PASSED_BEFORE] = config.workerinput["passed_before"]
+        config.stash[_OUTCOMES] = config.workerinput["outcomes"]
         return
-    passed = []
+    kept = []
     if path := config.getoption("results"):
         path = path.absolute()  # tests change the directory
-        passed = [result for result in read_results(path) if result.outcome == "passed"]
+        for result in read_results(path):
+            if result.outcome == "failed":
+                kept.append(result._replace(outcome="retried"))
+            elif result.outcome != "skipped":
+                kept.append(result)
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_text(_as_lines(passed))
-    config.stash[_PASSED_BEFORE] = [result.test for result in passed]
-    config.pluginmanager.register(Recorder(config, path))
+        path.write_text(_as_lines(kept))
+    config.stash[_OUTCOMES] = {result.test: result.outcome for result in kept}
+    config.pluginmanager.register(ResultWriter(config, path))
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    passed = set(config.stash[_PASSED_BEFORE])
-    items[:] = [item for item in items if item.nodeid not in passed]
+    outcomes = config.stash[_OUTCOMES]
+    failed_files = {_file_of(item.nodeid) for item in items if outcomes.get(item.nodeid) == "retried"}
+
+    def must_run(item: pytest.Item) -> bool:
+        if _file_of(item.nodeid) in failed_files and not item.get_closest_marker("batch"):
+            return True
+        return outcomes.get(item.nodeid) != "passed"
+
+    items[:] = filter(must_run, items)

@@ -17,16 +17,21 @@ slow and package tests too. What it cannot provide is named in the reason."""
 
 def summary(paths: Iterable[Path]) -> str:
     """Lists the skipped tests by reason, and the command of each failed test."""
-    passed, failed, skipped = 0, [], defaultdict(Counter)
+    passed, failed, flaky, skipped = 0, [], [], defaultdict(Counter)
     for path in paths:
-        for result in read_results(path):
+        results = read_results(path)
+        retried = {result.test: result.detail for result in results if result.outcome == "retried"}
+        latest = {result.test: result for result in results}
+        for result in latest.values():
             if result.outcome == "failed":
                 failed.append(f"FAILED: {result.detail}")
             elif result.outcome == "skipped":
                 file = Path(result.test.partition("::")[0]).stem
                 skipped[result.detail][file] += 1
-            else:
+            elif result.outcome == "passed":
                 passed += 1
+                if result.test in retried:
+                    flaky.append(f"Passed after an earlier failure: {retried[result.test]}")
     lines = []
     for reason, files in sorted(skipped.items(), key=lambda item: -item[1].total()):
         names = ", ".join(name for name, _ in files.most_common(_FILES_SHOWN))
@@ -34,7 +39,7 @@ def summary(paths: Iterable[Path]) -> str:
             names += f" and {len(files) - _FILES_SHOWN} more"
         lines += [f"{files.total():5} skipped: {reason}", textwrap.indent(textwrap.fill(names, 72), " " * 8)]
     total = f"{passed} passed, {len(failed)} failed, {sum(files.total() for files in skipped.values())} skipped"
-    return "\n".join([*lines, *([_HOW] if skipped else []), *failed, total])
+    return "\n".join([*lines, *([_HOW] if skipped else []), *flaky, *failed, total])
 
 
 if __name__ == "__main__":

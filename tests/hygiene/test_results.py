@@ -85,13 +85,26 @@ def test_the_printed_command_runs_the_failed_test_alone(run, monkeypatch):
 def test_an_interrupted_run_continues_with_what_has_not_passed(run, number):
     # GIVEN a run that was interrupted in its last test, and in the middle of a line
     Path("signal").write_text(str(int(number)))
-    run()
+    run("-k", "passes or skips or interrupted")
     Path("signal").unlink()
     Path("results").write_text(Path("results").read_text() + '["test_a.py::test_interrupted", "pas')
     # WHEN it is repeated THEN only the test that passed is left out, and each has one result
-    assert "Not run again: 1 " in run().stdout
+    assert "This run continued" in run().stdout
     assert started() == ["test_cannot_end", "test_skips", "test_fails", "test_interrupted"]
     assert summary([Path("results")]).endswith("2 passed, 2 failed, 3 skipped")
+
+
+@pytest.mark.parametrize("is_batch", [False, True])
+def test_a_failure_that_an_earlier_test_caused_is_not_hidden(run, is_batch):
+    # GIVEN a test that fails only after another one
+    mark = "import pytest; pytestmark = pytest.mark.batch(2)" if is_batch else ""
+    Path("test_a.py").write_text(f"{mark}\nx = []\ndef test_first(): x.append(1)\ndef test_second(): assert not x")
+    run()
+    # WHEN the run is continued THEN it fails again, unless the file claims that its tests are independent
+    assert run().returncode == (0 if is_batch else 1)
+    *_, line, total = summary([Path("results")]).splitlines()
+    assert line.startswith("Passed after an earlier failure: " if is_batch else "FAILED: ")
+    assert total.startswith("2 passed, 0 failed" if is_batch else "1 passed, 1 failed")
 
 
 def test_a_run_with_nothing_left_succeeds(run):
@@ -107,6 +120,14 @@ def test_a_crashed_worker_fails_its_test_and_is_replaced(run):
     assert (outcomes["test_a.py::test_interrupted"], outcomes["test_b.py::test_later"]) == ("failed", "passed")
 
 
+def test_the_command_of_a_crashed_test_has_no_group(run):
+    Path("signal").write_text(str(int(signal.SIGKILL)))
+    options = ("-p", "tests.lab.schedule", "-n", "1", "--dist", "loadgroup", "--max-worker-restart", "0")
+    run("-p", "xdist", *options, "-k", "interrupted")
+    (result,) = read_results(Path("results"))
+    assert result.detail.endswith(" test_a.py::test_interrupted")
+
+
 def test_a_file_that_cannot_be_collected_is_a_failure(run):
     Path("test_a.py").write_text("raise OSError")
     run()
@@ -116,7 +137,7 @@ def test_a_file_that_cannot_be_collected_is_a_failure(run):
 def test_results_count_only_for_the_same_source_and_settings(tmp_path, monkeypatch):
     for name in ("backends", "tui", "tests", "scripts", "docs", "screenshots"):
         (tmp_path / name).mkdir()
-    for name in ("Makefile", "a.md", "a.py", "a.toml", "requirements.txt"):
+    for name in ("Makefile", "LICENSE", "a.md", "a.py", "a.toml", "requirements.txt"):
         (tmp_path / name).touch()
     script = shutil.copy(ROOT / "scripts/source-id.sh", tmp_path / "scripts")
 

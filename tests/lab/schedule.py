@@ -48,10 +48,10 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 
 def _assign_groups(items: list[pytest.Item]) -> None:
-    earlier = Counter()
+    tests_seen = Counter()
     for item in items:
         batch = item.get_closest_marker("batch")
-        number = earlier[item.path] // batch.args[0] if batch else 0
+        number = tests_seen[item.path] // batch.args[0] if batch else 0
         item.add_marker(pytest.mark.xdist_group(f"{item.path.parent.name}-{item.path.stem}-{number}"))
         if not item.get_closest_marker("skip"):
-            earlier[item.path] += 1
+            tests_seen[item.path] += 1
