@@ -4,8 +4,8 @@
 set -eu
 cd "$(dirname "$0")/.."
 {
-  find backends tui tests scripts docs screenshots Makefile LICENSE ./*.md ./*.py ./*.toml requirements*.txt \
-    -type f ! -name '*.pyc' -exec sha256sum {} +
+  find .ci .github backends tui tests scripts docs screenshots Makefile LICENSE ./*.md ./*.py ./*.toml \
+    requirements*.txt -type f ! -name '*.pyc' -exec sha256sum {} +
   env | grep -e ^DNET_ -e ^PYTEST_ADDOPTS= || true
   echo "$@"
 } | LC_ALL=C sort | sha256sum | cut -c-12

@@ -1,11 +1,12 @@
 """A pytest plugin that saves each test's result as it ends, and says how to run a failed test alone.
 
-With ``--results FILE``, the tests that FILE lists as passed are not run again. The exception is a file with a failed
-test, which an earlier test may have caused: it runs whole, unless ``batch`` declares its tests independent.
+With ``--results FILE``, the tests that FILE lists as passed are not run again. One test can make a later one fail, so
+a test file that failed or was interrupted runs whole, unless ``batch`` declares its tests independent.
 """
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import re
@@ -19,8 +20,6 @@ import pytest
 
 #: The last outcome of each test in earlier runs.
 _OUTCOMES = pytest.StashKey[dict[str, str]]()
-#: xdist leaves the group in the name of a test whose worker has crashed.
-_GROUP = re.compile(r"@[\w-]+$")
 
 
 class Result(NamedTuple):
@@ -32,13 +31,17 @@ class Result(NamedTuple):
 
 
 def read_results(path: Path) -> list[Result]:
-    """Ignores a last line that an interruption has cut off."""
-    lines = path.read_text().split("\n")[:-1] if path.exists() else []
-    return [Result(*json.loads(line)) for line in lines]
+    """Ignores a line that an interruption or a power loss has damaged."""
+    results = []
+    for line in path.read_bytes().splitlines() if path.exists() else []:
+        with contextlib.suppress(ValueError):
+            results.append(Result(*json.loads(line)))
+    return results
 
 
-def _file_of(test: str) -> str:
-    return test.partition("::")[0]
+def _without_group(test: str) -> str:
+    """Removes the suffix that ``--dist loadgroup`` adds."""
+    return re.sub(r"@[\w-]+$", "", test)
 
 
 def _as_lines(results: Iterable[Result]) -> str:
@@ -66,13 +69,14 @@ class ResultWriter:
         self._commands: dict[str, str] = {}
         """The commands of the failed tests."""
         self._skip_reasons: dict[str, str] = {}
+        self._has_lost_worker = False
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         if not report.passed:
             self.pytest_runtest_logreport(report)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport | pytest.CollectReport) -> None:
-        test = _GROUP.sub("", report.nodeid)
+        test = _without_group(report.nodeid)
         if test in self._commands:
             return
         if report.failed:
@@ -99,8 +103,14 @@ class ResultWriter:
             terminalreporter.write_line("\n".join(self._commands.values()))
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
-        if session.exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED and self._config.stash[_OUTCOMES]:
+        is_empty = session.exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED
+        if is_empty and self._config.stash[_OUTCOMES] and not self._has_lost_worker:
             session.exitstatus = pytest.ExitCode.OK
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_testnodedown(self, error: object) -> None:
+        if error:
+            self._has_lost_worker = True
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_configure_node(self, node: Any) -> None:
@@ -120,24 +130,22 @@ def pytest_configure(config: pytest.Config) -> None:
     if path := config.getoption("results"):
         path = path.absolute()  # tests change the directory
         for result in read_results(path):
-            if result.outcome == "failed":
-                kept.append(result._replace(outcome="retried"))
-            elif result.outcome != "skipped":
-                kept.append(result)
+            if "::" in result.test:  # the files themselves are collected again
+                kept.append(result._replace(outcome="retried") if result.outcome == "failed" else result)
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(_as_lines(kept))
     config.stash[_OUTCOMES] = {result.test: result.outcome for result in kept}
     config.pluginmanager.register(ResultWriter(config, path))
 
 
-@pytest.hookimpl(tryfirst=True)
+@pytest.hookimpl(trylast=True)  # after -k and -m
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    outcomes = config.stash[_OUTCOMES]
-    failed_files = {_file_of(item.nodeid) for item in items if outcomes.get(item.nodeid) == "retried"}
+    outcomes = {item: config.stash[_OUTCOMES].get(_without_group(item.nodeid)) for item in items}
+    unfinished = {item.path for item in items if outcomes[item] not in ("passed", "skipped")}
 
     def must_run(item: pytest.Item) -> bool:
-        if _file_of(item.nodeid) in failed_files and not item.get_closest_marker("batch"):
+        if item.path in unfinished and not item.get_closest_marker("batch"):
             return True
-        return outcomes.get(item.nodeid) != "passed"
+        return outcomes[item] != "passed"
 
     items[:] = filter(must_run, items)

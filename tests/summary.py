@@ -23,15 +23,16 @@ def summary(paths: Iterable[Path]) -> str:
         retried = {result.test: result.detail for result in results if result.outcome == "retried"}
         latest = {result.test: result for result in results}
         for result in latest.values():
-            if result.outcome == "failed":
+            if result.outcome in ("failed", "retried"):
                 failed.append(f"FAILED: {result.detail}")
-            elif result.outcome == "skipped":
+                continue
+            if result.test in retried:
+                flaky.append(f"{result.outcome.capitalize()} after an earlier failure: {retried[result.test]}")
+            if result.outcome == "skipped":
                 file = Path(result.test.partition("::")[0]).stem
                 skipped[result.detail][file] += 1
-            elif result.outcome == "passed":
+            else:
                 passed += 1
-                if result.test in retried:
-                    flaky.append(f"Passed after an earlier failure: {retried[result.test]}")
     lines = []
     for reason, files in sorted(skipped.items(), key=lambda item: -item[1].total()):
         names = ", ".join(name for name, _ in files.most_common(_FILES_SHOWN))

@@ -83,15 +83,17 @@ def test_the_printed_command_runs_the_failed_test_alone(run, monkeypatch):
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
 def test_an_interrupted_run_continues_with_what_has_not_passed(run, number):
-    # GIVEN a run that was interrupted in its last test, and in the middle of a line
+    # GIVEN a run that finished one file, and was interrupted in the second, in the middle of a line
+    Path("test_0.py").write_text("import pytest\ndef test_done(): pass\ndef test_no(): pytest.skip('no')")
     Path("signal").write_text(str(int(number)))
-    run("-k", "passes or skips or interrupted")
+    run("-k", "test_0 or passes or interrupted")
     Path("signal").unlink()
-    Path("results").write_text(Path("results").read_text() + '["test_a.py::test_interrupted", "pas')
-    # WHEN it is repeated THEN only the test that passed is left out, and each has one result
+    Path("test_0.py").write_text("def test_done(): assert 0\ndef test_no(): pass")
+    Path("results").write_text("\0\0\n" + Path("results").read_text() + '["test_a.py::test_interrupted", "pas')
+    # WHEN it is repeated THEN the first file runs only its skipped test, the second runs whole, and each has one result
     assert "This run continued" in run().stdout
-    assert started() == ["test_cannot_end", "test_skips", "test_fails", "test_interrupted"]
-    assert summary([Path("results")]).endswith("2 passed, 2 failed, 3 skipped")
+    assert started() == ["test_passes", "test_cannot_end", "test_skips", "test_fails", "test_interrupted"]
+    assert summary([Path("results")]).endswith("4 passed, 2 failed, 3 skipped")
 
 
 @pytest.mark.parametrize("is_batch", [False, True])
@@ -107,9 +109,17 @@ def test_a_failure_that_an_earlier_test_caused_is_not_hidden(run, is_batch):
     assert total.startswith("2 passed, 0 failed" if is_batch else "1 passed, 1 failed")
 
 
-def test_a_run_with_nothing_left_succeeds(run):
-    assert [run("-k", "test_passes").returncode for _ in range(2)] == [0, 0]
+@pytest.mark.parametrize("options", [(), ("-p", "xdist", "-p", "tests.lab.schedule", "-n1", "--dist=loadgroup")])
+def test_a_run_with_nothing_left_succeeds(run, options):
+    assert [run("-k", "test_passes", *options).returncode for _ in range(2)] == [0, 0]
     assert started() == []
+
+
+def test_a_continued_run_fails_if_its_workers_die_while_they_collect(run):
+    run()
+    Path("test_a.py").write_text("import os; os._exit(1)")
+    assert run("-p", "xdist", "-n", "1", "--max-worker-restart", "0").returncode != 0
+    assert summary([Path("results")]).endswith("2 passed, 2 failed, 3 skipped")
 
 
 def test_a_crashed_worker_fails_its_test_and_is_replaced(run):
@@ -135,7 +145,7 @@ def test_a_file_that_cannot_be_collected_is_a_failure(run):
 
 
 def test_results_count_only_for_the_same_source_and_settings(tmp_path, monkeypatch):
-    for name in ("backends", "tui", "tests", "scripts", "docs", "screenshots"):
+    for name in (".ci", ".github", "backends", "tui", "tests", "scripts", "docs", "screenshots"):
         (tmp_path / name).mkdir()
     for name in ("Makefile", "LICENSE", "a.md", "a.py", "a.toml", "requirements.txt"):
         (tmp_path / name).touch()
