@@ -185,7 +185,7 @@ class AlarmWatcher:
                         start_new_session=True,
                     )
                 except OSError as error:
-                    failure = "not found" if programs.is_missing(program, error) else error.strerror or str(error)
+                    failure = programs.why_not_started(program, error)
                 else:
                     try:
                         async with asyncio.timeout(COMMAND_TIMEOUT):

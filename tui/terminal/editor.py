@@ -14,7 +14,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Protocol
 
-from backends.util import folders
+from backends.util import folders, programs
 from backends.util.folders import file_system_type
 from tui.terminal.handover import discard_input, preserved_modes
 
@@ -63,9 +63,11 @@ def editor_command(environ: Mapping[str, str] = os.environ, *, secret: bool = Fa
         raise EditorError(f"{name} has an unclosed quote: {environ[name]}") from None
     if not args:
         raise EditorError("No editor was found; set EDITOR to the one you use.")
-    executable = shutil.which(folders.expand(args[0]))
+    program = folders.expand(args[0])
+    executable = shutil.which(program)
     if executable is None:
-        raise EditorError(f"{name} is set to {args[0]}, which is not installed.")
+        problem = "not installed" if programs.is_missing(program) else "not executable"
+        raise EditorError(f"{name} is set to {args[0]}, which is {problem}.")
     return (executable, *args[1:], *(_SECRET_OPTIONS.get(_real_name(executable), ()) if secret else ()))
 
 
@@ -101,7 +103,8 @@ async def run_in_terminal(ui: Suspendable, *command: str) -> int:
             code = await _run(*command)
             discard_input()
     except Exception as error:
-        raise EditorError(f"{Path(command[0]).name} cannot be started: {error}.") from error
+        reason = programs.why_not_started(command[0], error) if isinstance(error, OSError) else error
+        raise EditorError(f"{Path(command[0]).name} cannot be started: {reason}.") from error
     return code
 
 

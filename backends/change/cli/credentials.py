@@ -108,8 +108,9 @@ def _from_helper(name: str, server: str) -> Mapping[str, str]:
             [program, "get"], input=server.encode(), capture_output=True, timeout=_HELPER_TIMEOUT, check=False
         )
     except OSError as error:
-        problem = "is not installed" if programs.is_missing(program, error) else f"cannot be used: {error.strerror}"
-        raise helper_error(program, server, problem) from error
+        if programs.is_missing(program):
+            raise helper_error(program, server, "is not installed") from error
+        raise helper_error(program, server, f"cannot be used: {programs.why_not_started(program, error)}") from error
     except subprocess.TimeoutExpired as error:
         raise helper_error(program, server, f"cannot be used: did not respond within {_HELPER_TIMEOUT:g} s") from error
     output = (done.stdout.strip() or done.stderr.strip()).decode("utf-8", "replace")

@@ -21,7 +21,7 @@ from pathlib import Path
 from backends.nodes.ssh import library
 from backends.nodes.ssh.blocks import HostBlocks
 from backends.nodes.ssh.config_reader import read_config
-from backends.util import folders
+from backends.util import folders, programs
 from backends.util.errors import TimedOut, Unreachable
 from backends.util.quoting import command_line
 
@@ -134,15 +134,18 @@ class SshConfig:
         args += ["-F", str(self._file)] if self._file else []
         args += ["-l", user] if user else []
         args += ["-p", str(port)] if port else []
-        process = await asyncio.create_subprocess_exec(
-            *args,
-            "--",
-            host,
-            stdin=asyncio.subprocess.DEVNULL,
-            stdout=asyncio.subprocess.PIPE,
-            stderr=asyncio.subprocess.PIPE,
-            start_new_session=True,
-        )
+        try:
+            process = await asyncio.create_subprocess_exec(
+                *args,
+                "--",
+                host,
+                stdin=asyncio.subprocess.DEVNULL,
+                stdout=asyncio.subprocess.PIPE,
+                stderr=asyncio.subprocess.PIPE,
+                start_new_session=True,
+            )
+        except OSError as error:
+            raise Unreachable(f"{program} cannot be started: {programs.why_not_started(program, error)}.") from error
         try:
             async with asyncio.timeout(_TIMEOUT):
                 output, errors = await process.communicate()

@@ -42,6 +42,12 @@ def test_the_editor_is_visual_then_editor_with_its_arguments() -> None:
         editor_command({"EDITOR": "sh 'a"})
 
 
+def test_an_editor_that_is_not_executable_is_not_called_missing(tmp_path: Path) -> None:
+    (tmp_path / "edit").touch()
+    with pytest.raises(EditorError, match="which is not executable"):
+        editor_command({"EDITOR": shlex.quote(str(tmp_path / "edit"))})
+
+
 def test_vim_writes_no_extra_files_for_a_secret(tmp_path: Path) -> None:
     # GIVEN vi as Debian has it: a link
     vim, link = tmp_path / "vim.basic", tmp_path / "vi"

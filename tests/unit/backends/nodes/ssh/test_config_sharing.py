@@ -9,6 +9,7 @@ import pytest
 
 from backends.nodes.ssh.blocks import HostBlocks
 from backends.nodes.ssh.config import SshConfig
+from backends.util.errors import Unreachable
 
 CONFIG = """\
 Host gate
@@ -115,3 +116,11 @@ def test_host_list_omits_patterns_and_invalid_names(tmp_path: Path) -> None:
     (tmp_path / "config").write_text(text)
     # THEN only connectable hosts are listed, each once
     assert HostBlocks(tmp_path, tmp_path / "config").hosts() == ("web", "db-1", "192.0.2.7")
+
+
+async def test_an_ssh_that_cannot_start_makes_the_host_unreachable(tmp_path: Path) -> None:
+    program = tmp_path / "ssh"
+    program.write_text("#!/nowhere/sh\n")
+    program.chmod(0o755)
+    with pytest.raises(Unreachable, match="ssh cannot be started: its interpreter is missing"):
+        await SshConfig(home=tmp_path, program=str(program)).settings("gate")
