@@ -8,6 +8,8 @@ DEV    := $(VENV)/.installed-dev
 RESULTS :=
 # With bytecode, pytest's workers and the programs that tests start do not compile the same files again.
 run_tests = PYTHONDONTWRITEBYTECODE= $(1)/bin/python -m pytest --maxfail=20 --max-worker-restart=3 -rfE $(if $(RESULTS),--results $(RESULTS)/$(2).jsonl)
+# ARGS may select tests in only one of the three runs of `make test`. The summary fails if it selects none.
+or_none_selected = $(and $(ARGS),$(RESULTS),|| [ $$? = 5 ])
 # The Python of the walks and lab tests. CI chooses the version that the packages bundle.
 LAB_PYTHON ?= $(PYTHON)
 LAB_VENV := $(if $(filter $(PYTHON),$(LAB_PYTHON)),$(VENV),.venv-$(notdir $(LAB_PYTHON)))
@@ -35,7 +37,7 @@ demo: $(STAMP) ## start dnet-tui on the built-in demo cluster
 quick: check ## run the linters, type checks and the unit tests that need no engine or terminal
 	$(call run_tests,$(VENV),quick) -n 2 $(QUICK)
 
-test: ## run the checks and all but the slow tests, and list what was skipped; DNET_LAB=require fails without a real Swarm
+test: ## run the checks and all but the slow tests, and list what was skipped; ARGS="-k NAME" selects tests
 	@rm -rf build/test-results/last
 	@$(MAKE) --no-print-directory test-remaining RESULTS=build/test-results/last
 
@@ -48,17 +50,18 @@ test-all: ## install what the tests need, build the packages, and run every test
 # Runs the tests that the folder RESULTS does not list as passed, and sums up.
 test-remaining:
 	@$(MAKE) --no-print-directory --keep-going test-simulated test-lab; status=$$?; \
-	  [ ! -d $(RESULTS) ] || $(BIN)/python -m tests.summary $(RESULTS)/*.jsonl; \
-	  [ $$status = 0 ] || echo "Some tests may not have run: a failed check stops a suite, as do 20 failed tests."; exit $$status
+	  [ ! -d $(RESULTS) ] || $(BIN)/python -m tests.summary $(RESULTS)/*.jsonl || status=1; \
+	  [ $$status = 0 ] || echo "Not all tests may have run: a failed check or many failures stop a suite."; exit $$status
 
 # Some tests wait for other processes, so there are more workers than cores.
-test-simulated: check ## run the linters, type checks and all tests that need no real Swarm
-	$(call run_tests,$(VENV),simulated) -n 4 --dist worksteal -m "not lab" $(SUITES) $(ARGS)
+test-simulated: check ## run the linters, type checks and the tests that need no real Swarm, except the walks
+	$(call run_tests,$(VENV),simulated) -n 4 --dist worksteal -m "not lab" $(SUITES) $(ARGS) $(or_none_selected)
 
 test-lab: ## run the walks, and the tests on real Swarms, one per worker (needs root); ARGS="--shuffle 7" changes their order
 	@$(MAKE) --silent VENV=$(LAB_VENV) PYTHON=$(LAB_PYTHON) $(LAB_VENV)/.installed-dev
-	$(call run_tests,$(LAB_VENV),lab) -n $(LABS) --dist loadgroup --no-loadscope-reorder -m "lab and not alone" $(LAB_SUITES) $(ARGS); status=$$?; \
+	$(call run_tests,$(LAB_VENV),lab) -n $(LABS) --dist loadgroup --no-loadscope-reorder -m "lab and not alone" $(LAB_SUITES) $(ARGS) $(or_none_selected); status=$$?; \
 	  $(call run_tests,$(LAB_VENV),walks) -m "alone or not lab" tests/walk $(ARGS) $(if $(ARGS),|| [ $$? = 5 ]) && exit $$status
+	@[ $$(id -u) = 0 ] || echo "The lab needs root, so its tests were skipped."
 
 newest: ## run the tests with the newest dependency versions that pyproject.toml allows, instead of the locked ones
 	@$(PYTHON) -m venv --clear .venv-newest

@@ -11,12 +11,13 @@ from pathlib import Path
 from tests.results import read_results
 
 _FILES_SHOWN = 4
-_HOW = """To run them: `sudo make test-all` installs the missing programs, and runs the lab,
-slow and package tests too. What it cannot provide is named in the reason."""
+_FAILURES_SHOWN = 10
+_HOW = """As root, `bash .ci/run` installs the missing programs and adds the lab tests.
+`make test-all` also adds the slow tests."""
 
 
 def summary(paths: Iterable[Path]) -> str:
-    """Lists the skipped tests by reason, and the command of each failed test."""
+    """Lists the skipped tests by reason, and the commands that run the first failed tests."""
     passed, failed, flaky, skipped = 0, [], [], defaultdict(Counter)
     for path in paths:
         results = read_results(path)
@@ -40,8 +41,13 @@ def summary(paths: Iterable[Path]) -> str:
             names += f" and {len(files) - _FILES_SHOWN} more"
         lines += [f"{files.total():5} skipped: {reason}", textwrap.indent(textwrap.fill(names, 72), " " * 8)]
     total = f"{passed} passed, {len(failed)} failed, {sum(files.total() for files in skipped.values())} skipped"
+    if len(failed) > _FAILURES_SHOWN:
+        failed[_FAILURES_SHOWN:] = [f"The other {len(failed) - _FAILURES_SHOWN} commands are above."]
     return "\n".join([*lines, *([_HOW] if skipped else []), *flaky, *failed, total])
 
 
 if __name__ == "__main__":
-    print(f"\n{summary(map(Path, sys.argv[1:]))}")
+    files = [Path(name) for name in sys.argv[1:]]
+    print(f"\n{summary(files)}")
+    if not any(map(read_results, files)):
+        sys.exit("No test was run.")

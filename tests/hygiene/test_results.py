@@ -65,10 +65,24 @@ def test_skips_and_failures_of_several_runs_are_summed_up(run):
     run()
     lines = [line.strip() for line in summary([Path("results")] * 2).splitlines()]
     assert lines[:4] == ["4 skipped: needs tmux", "test_a", "2 skipped: needs root", "test_a"]
-    assert "make test-all" in lines[4]
+    assert "make test-all" in lines[5]
     assert lines[-3].startswith("FAILED: ")
     assert lines[-3].endswith(" -m pytest test_a.py::test_cannot_end")
     assert lines[-1] == "4 passed, 4 failed, 6 skipped"
+
+
+def test_the_summary_of_many_failures_fits_a_screen(run):
+    Path("test_a.py").write_text("import pytest\n@pytest.mark.parametrize('n', range(12))\ndef test_n(n): assert 0")
+    run()
+    assert summary([Path("results")]).splitlines()[10:] == [
+        "The other 2 commands are above.",
+        "0 passed, 12 failed, 0 skipped",
+    ]
+
+
+def test_the_summary_fails_if_no_test_was_selected(run):
+    run("-k", "typo")
+    assert subprocess.run([sys.executable, "-m", "tests.summary", "results"], capture_output=True).returncode == 1
 
 
 def test_the_printed_command_runs_the_failed_test_alone(run, monkeypatch):
