@@ -88,6 +88,7 @@ class Lab:
     def repair(self) -> None:
         """Undoes the faults that a test has caused on any node, and waits for the manager."""
         _at_once(LabNode.repair, self.nodes.values())
+        _at_once(LabNode.flush_unresolved_neighbours, self.nodes.values())
         if self.spec.swarm:
             engine_api.wait_for(lambda: bool(self.manager.api("GET", "/nodes", timeout=5.0)), "the manager", TIMEOUT)
 

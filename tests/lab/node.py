@@ -274,6 +274,10 @@ class LabNode:
         """Plug the cable in again."""
         self._set_port("up")
 
+    def flush_unresolved_neighbours(self) -> None:
+        """Without this, ARP requests that a cut link has lost fail new connections for another second."""
+        self.run("ip", "neighbour", "flush", "dev", "eth0", "nud", "incomplete")
+
     def repair(self) -> None:
         """Undoes a cut link, a frozen or killed engine, and a stopped sshd."""
         self.restore_link()

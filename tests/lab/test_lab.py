@@ -134,6 +134,17 @@ def test_faults_left_by_a_test_are_reset(lab: Lab) -> None:
         assert lab.manager.run(*SSH, name, "docker info -f '{{.Name}}'") == f"{name}\n"
 
 
+def test_a_repaired_link_carries_the_next_connection(lab: Lab) -> None:
+    # GIVEN a cut link that has lost all three ARP requests for a worker
+    worker = lab.nodes["worker1"]
+    lab.manager.cut_link()
+    lab.manager.run("ip", "neighbour", "flush", "to", worker.address)
+    lab.manager.run("sh", "-c", f"timeout 2.2 busybox nc {worker.address} 22; true")
+    # WHEN the lab is repaired THEN the first attempt succeeds
+    lab.repair()
+    assert lab.manager.run(*SSH, worker.name, "hostname") == "worker1\n"
+
+
 def test_objects_left_by_a_test_file_are_removed(lab: Lab) -> None:
     def inventory() -> list[set[str]]:
         listings = (
