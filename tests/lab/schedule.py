@@ -14,22 +14,42 @@ import pytest
 #: These files run first, so that no worker is left alone with one of them at the end. Those with a swarm of their own
 #: come before those with the shared one, which would use CPU time while it waits for the next file.
 _SLOWEST = [
-    f"test_{name}"
-    for name in (
-        *("plans", "fixes_walk", "url_walk", "relay_service_endings_lab", "packet_faults_walk", "firewall_fixes_lab"),
-        *("relay_service_firewalls_lab", "timeline_faults_lab", "deb_tutorial", "image", "roots"),
-        *("data_faults_walk", "interference_walk", "maintenance_walk", "why_walk"),
-        *("trace_walk", "relay_service_lab", "relay_service_commands_lab", "swarm_walk", "tutorial_walk"),
-        *(
-            "recording_lab",
-            "one_state_lab",
-            "volume_stream_lab",
-            "registry_logins_lab",
-            "takeover_walk",
-            "left_data_lab",
-        ),
-        *("rollout_walk", "lab", "change_walk", "logs_lab", "timeline_lab", "ssh_lab", "copies_lab", "one_off_lab"),
-    )
+    "test_plans",
+    "test_fixes_walk",
+    "test_url_walk",
+    "test_relay_service_endings_lab",
+    "test_packet_faults_walk",
+    "test_firewall_fixes_lab",
+    "test_relay_service_firewalls_lab",
+    "test_timeline_faults_lab",
+    "test_deb_tutorial",
+    "test_image",
+    "test_roots",
+    "test_data_faults_walk",
+    "test_interference_walk",
+    "test_maintenance_walk",
+    "test_why_walk",
+    "test_trace_walk",
+    "test_relay_service_lab",
+    "test_relay_service_commands_lab",
+    "test_swarm_walk",
+    "test_tutorial_walk",
+    "test_recording_lab",
+    "test_one_state_lab",
+    "test_volume_stream_lab",
+    "test_registry_logins_lab",
+    "test_takeover_walk",
+    "test_left_data_lab",
+    "test_rollout_walk",
+    "test_lab",
+    "test_change_walk",
+    "test_mariadb_walk",
+    "test_data_walk",
+    "test_logs_lab",
+    "test_timeline_lab",
+    "test_ssh_lab",
+    "test_copies_lab",
+    "test_one_off_lab",
 ]
 
 

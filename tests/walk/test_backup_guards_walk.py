@@ -7,7 +7,7 @@ import pytest
 from tests.lab.images import BOX
 from tests.walk.data_lab import DISK, finish, running, start, succeed, swarm
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 
 
 def test_a_backup_destroys_neither_an_anonymous_volume_nor_itself() -> None:

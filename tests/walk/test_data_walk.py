@@ -11,7 +11,7 @@ import pytest
 from tests.lab.lab import Lab
 from tests.walk.tmux import Tmux
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 ROOT = Path(__file__).parents[2]
 NAME, VOLUME = "walked-ledger", "walked-rows"
 FILE = f"/var/lib/docker/volumes/{VOLUME}/_data/rows.txt"

@@ -11,7 +11,7 @@ from tests.lab.lab import Lab
 from tests.lab.seed_images import MYSQL, PASSWORD
 from tests.walk.data_lab import finish, running, start, succeed, swarm
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 
 _SECRET = "never-in-a-backup"
 #: Logs the ID of each row that the database has acknowledged.

@@ -122,10 +122,12 @@ def test_a_failure_restores_the_project(project):
     project.assert_runs(as_stack=False)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("action", ["finish", "undo"])
+_SLOW_STEPS = ("stop container {}-db", "disconnect", "create service {}_db", "create service {}_web")
+
+
+@pytest.mark.parametrize("action", [pytest.param("finish", marks=pytest.mark.slow), "undo"])
 @pytest.mark.parametrize(
-    "step", ["stop container {}-db", "disconnect", "remove network", "create service {}_db", "create service {}_web"]
+    "step", ["remove network", *(pytest.param(step, marks=pytest.mark.slow) for step in _SLOW_STEPS)]
 )
 def test_recover_after_a_kill(project, step, action):
     # GIVEN a takeover that was killed
