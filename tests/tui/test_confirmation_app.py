@@ -8,6 +8,7 @@ from collections.abc import Sequence
 import pytest
 
 from backends.change.outline import outline
+from tests.needs import needs_compose
 from tests.tui.stage import screen_text
 from tests.tui.test_changing_app import Stage, stage
 from tui.app.dialogs import open_prompt
@@ -116,6 +117,7 @@ async def test_activate_is_preselected_on_an_inactive_node_and_enter_says_so() -
         await s.see("enter activate")
 
 
+@needs_compose
 async def test_a_deploy_counts_the_services_that_it_prunes(tmp_path) -> None:
     async with stage() as s:
         await s.pilot.resize_terminal(80, 24)

@@ -105,6 +105,7 @@ async def test_a_node_that_can_be_reached_gets_no_service(swarm):
     assert (guarded(swarm), own(swarm)) == ([(HOME, "tables")], [])
 
 
+@needs_compose
 async def test_the_guard_is_no_member_of_its_stack(swarm):
     await swarm.do("stop shop")
     await swarm.until_tasks_are_seen()

@@ -37,6 +37,7 @@ from backends.nodes.probe.probes import PrivilegeMethod
 from backends.state.balance import crowded_services
 from backends.state.waiting import wait_until
 from tests.contract.test_changer_contract import FastClock
+from tests.needs import needs_compose
 from tests.unit.backends.change.transfer.test_move import Killed, after, sampled
 from tui.headless import plan as printed_plan
 
@@ -313,6 +314,7 @@ async def test_a_node_that_ignores_the_reboot_stays_drained(swarm, monkeypatch):
     assert (len(requests), await swarm.nodes("db")) == (3, {})
 
 
+@needs_compose
 async def test_a_deploy_does_not_release_a_service_that_waits_for_its_data(swarm, tmp_path):
     # GIVEN a stack whose database waits for the drained node
     compose = tmp_path / "compose.yml"
