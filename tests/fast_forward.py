@@ -37,6 +37,8 @@ class Clock:
         self.may_jump = False
         self.skipped = 0.0
         """Seconds skipped in this test."""
+        self.ahead = 0.0
+        """Seconds by which the test has set ``time.time`` forward. No timer fires for them."""
         self._monotonic_offset = 0.0
         self._other_loops: dict[asyncio.AbstractEventLoop, float] = {}
         """The waiting loops of other threads, each with the time of its next timer."""
@@ -45,10 +47,10 @@ class Clock:
         return _real_monotonic() + self._monotonic_offset
 
     def time(self) -> float:
-        return _real_time() + self.skipped
+        return _real_time() + self.skipped + self.ahead
 
     def time_ns(self) -> int:
-        return _real_time_ns() + round(self.skipped * 1e9)
+        return _real_time_ns() + round((self.skipped + self.ahead) * 1e9)
 
     def select(self, selector: selectors.BaseSelector, timeout: float | None) -> list[Any]:
         loop = asyncio._get_running_loop()
@@ -136,4 +138,5 @@ def pytest_runtest_protocol(item: pytest.Item) -> Iterator[None]:
     try:
         return (yield)
     finally:
-        CLOCK.may_jump, CLOCK.skipped = False, 0.0
+        CLOCK.may_jump = False
+        CLOCK.skipped = CLOCK.ahead = 0.0

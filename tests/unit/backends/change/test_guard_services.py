@@ -24,8 +24,8 @@ from backends.nodes.relay.planning import held_images
 from backends.nodes.volumes import guard_service
 from backends.state.data.stores import store
 from backends.state.findings import findings
-from backends.state.waiting import wait_until
 from backends.util.errors import Unreachable
+from tests.fast_forward import CLOCK
 from tests.needs import needs_compose
 from tests.unit.backends.change import small_swarm
 from tests.unit.backends.change.small_swarm import HOME, OLD, OTHER, TABLES
@@ -385,18 +385,24 @@ def constrain(swarm, node):
     )
 
 
+def run_for(swarm, seconds):
+    swarm.world.schedule.advance(seconds)
+    CLOCK.ahead += seconds
+
+
 async def settled(swarm):
-    """Returns the snapshot once it has the guards, the stack's service and its tasks as they are now."""
-    cluster = swarm.cluster
-    listed = await cluster.engine.list(Kind.SERVICE)
-    guards = {each.id: as_guard(each) for each in listed if each.name.startswith(GUARD_PREFIX)}
-    (db,) = (each for each in listed if each.name == "shop_db")
-    tasks = {task["ID"] for task in swarm.tasks("shop_db")}
-    await swarm.until_tasks_are_seen()
-    assert await wait_until(cluster, lambda: dict(cluster.snapshot.guard_services) == guards, 60)
-    assert await wait_until(cluster, lambda: cluster.snapshot.services[db.id].version == db.version, 60)
-    assert await wait_until(cluster, lambda: cluster.snapshot.tasks.keys() == tasks, 60)
-    return cluster.snapshot
+    """Returns a snapshot that agrees with the swarm, which may still be completing an update or deleting old tasks."""
+    async with asyncio.timeout(60):
+        while True:
+            listed = await swarm.cluster.engine.list(Kind.SERVICE)
+            guards = {each.id: as_guard(each) for each in listed if each.name.startswith(GUARD_PREFIX)}
+            (db,) = (each for each in listed if each.name == "shop_db")
+            tasks = {task["ID"]: task["Version"]["Index"] for task in swarm.tasks("shop_db")}
+            snapshot = swarm.cluster.snapshot
+            has_services = dict(snapshot.guard_services) == guards and snapshot.services[db.id].version == db.version
+            if has_services and {id: task.version for id, task in snapshot.tasks.items()} == tasks:
+                return snapshot
+            await asyncio.sleep(0.02)
 
 
 async def current_copies(swarm):
@@ -412,7 +418,7 @@ async def test_the_guard_of_a_copy_left_behind_does_not_make_it_the_newest(swarm
 
     # GIVEN a service that has left its first copy, perhaps after a stop whose guards the docker CLI did not remove
     constrain(swarm, OTHER)
-    await asyncio.sleep(20)
+    run_for(swarm, 20)
     if was_guarded:
         running = swarm.spec("shop_db")
         await swarm.do("stop shop")
@@ -430,11 +436,11 @@ async def test_a_guard_that_is_used_again_tells_of_the_later_run(swarm):
     for node in (HOME, OTHER):
         running = swarm.spec("shop_db")
         constrain(swarm, node)
-        await asyncio.sleep(20)
+        run_for(swarm, 20)
         await swarm.do("stop shop")
         swarm.edit("shop_db", lambda spec, running=running: spec.update(running))
     # WHEN the service is stopped after a run on HOME THEN that copy is the one that was written last
-    await asyncio.sleep(20)
+    run_for(swarm, 20)
     assert swarm.nodes("shop_db") == [HOME]
     await swarm.do("stop shop")
     assert await current_copies(swarm) == [HOME]
