@@ -89,6 +89,7 @@ async def examine(cluster: Cluster) -> DoctorReport:
             # so both rounds must use the same port results.
             first, measured = confirmed(first, measured), confirmed(measured, first)
             faults = _faults(first_view, replace(first, port_checks=measured.port_checks))
+        measured = replace(measured, silent=first.silent | measured.silent)  # a fault must show in both rounds
         faults = list(lasting(faults, _faults(view, measured)))
     routes = await _routes(cluster, view)
     faults += route_faults(routes)
@@ -144,13 +145,15 @@ async def _routes(cluster: Cluster, view: NetworkState) -> list[ProxyRoute]:
 
 
 def _outcome(access: NodeAccess, measured: Measurements) -> NodeAccess:
-    """Marks a node as not inspected if temporary diagnostic tasks were to test its ports but did not finish.
+    """Marks a node as not inspected if its port tests did not finish.
 
     ``access`` describes how the node was inspected. In all other cases it is returned unchanged.
     """
     if access.method is PrivilegeMethod.ONE_SHOT and any(access.node_id in check[:2] for check in measured.untested):
         problem = "the temporary diagnostic tasks did not finish the port tests"
         return replace(access, method=None, problem=problem, hint="Try again.")
+    if access.node_id in measured.silent:
+        return replace(access, method=None, problem="it did not respond to the port tests", hint="Try again.")
     return access
 
 
@@ -158,10 +161,11 @@ def _passed_checks(
     view: NetworkState, measured: Measurements, causes: set[FaultCause], routes: Collection[ProxyRoute]
 ) -> Iterator[str]:
     """Returns the names of the swarm network checks that ran and found no problem."""
+    is_complete = not measured.untested and not measured.silent
     available = {
-        "ports": not measured.untested and measured.port_checks,
-        "pings": not measured.untested and measured.pings,
-        "encrypted": not measured.untested and [check for check in measured.port_checks if check[2] == ESP],
+        "ports": is_complete and measured.port_checks,
+        "pings": is_complete and measured.pings,
+        "encrypted": is_complete and [check for check in measured.port_checks if check[2] == ESP],
         "peers": not view.one_shot and view.overlays and view.snapshot.nodes,
         "overlays": view.overlays and view.snapshot.nodes,
         "nodes": view.nodes,
@@ -181,7 +185,10 @@ async def _collect(
     view = await read(
         cluster, tuple(snapshot.nodes) or (snapshot.node_id,), tuple(snapshot.networks.values()), inside=probes
     )
-    return view, await measure(probes, view, pairs)
+    measured = await measure(probes, view, pairs)
+    if measured.silent:  # the node or this machine may only have stalled
+        measured = await measure(probes, view, pairs)
+    return view, measured
 
 
 def _faults(view: NetworkState, measurements: Measurements) -> list[NetworkFault]:

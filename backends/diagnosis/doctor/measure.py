@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 from ipaddress import ip_interface, ip_network
+from typing import Any
 
 from backends.diagnosis.faults.view import NetworkState, Probes
 from backends.model import Network, Service
@@ -48,6 +49,8 @@ class Measurements:
     """DNS answers from a task's resolver, by node ID and task ID."""
     untested: frozenset[PortCheck] = frozenset()
     """Port tests and pings that did not finish, on nodes that are tested by temporary diagnostic tasks."""
+    silent: frozenset[str] = frozenset()
+    """IDs of the other nodes that did not respond to a port test."""
 
 
 async def measure(inside: Probes, view: NetworkState, pairs: Collection[frozenset[str]] = ()) -> Measurements:
@@ -55,11 +58,11 @@ async def measure(inside: Probes, view: NetworkState, pairs: Collection[frozense
 
     The path MTU is measured only between the pairs of node IDs listed in ``pairs``.
     """
-    (port_checks, skipped), pings, names = await asyncio.gather(
+    (port_checks, skipped, silent), pings, names = await asyncio.gather(
         _ports(inside, view, retry=bool(pairs)), _overlays(inside, view, pairs), _names(inside, view)
     )
     untested = frozenset(skipped.keys() - port_checks.keys() if view.one_shot else ())
-    return Measurements(port_checks, pings, names, untested)
+    return Measurements(port_checks, pings, names, untested, frozenset(silent - view.one_shot))
 
 
 def confirmed(own: Measurements, other: Measurements) -> Measurements:
@@ -69,7 +72,7 @@ def confirmed(own: Measurements, other: Measurements) -> Measurements:
     and is listed in ``untested``.
 
     If a test between two nodes is inconclusive, all results for that pair of nodes are dropped, because partial results
-    would mislead. DNS results are not combined: they are copied from the argument ``own``.
+    would mislead. DNS results and silent nodes are not combined: they are copied from ``own``.
     """
     ports = {check: result for check, result in own.port_checks.items() if check in other.port_checks}
     pings = {path: results for path, results in own.pings.items() if path in other.pings}
@@ -86,7 +89,7 @@ def confirmed(own: Measurements, other: Measurements) -> Measurements:
     unknown = {frozenset(check[:2]) for check in untested}
     ports = {check: result for check, result in ports.items() if frozenset(check[:2]) not in unknown}
     pings = {path: results for path, results in pings.items() if frozenset(path[:2]) not in unknown}
-    return Measurements(ports, pings, own.names, untested)
+    return Measurements(ports, pings, own.names, untested, own.silent)
 
 
 async def ports_between(cluster: Cluster, view: NetworkState, *, retry: bool) -> dict[PortCheck, str]:
@@ -100,11 +103,20 @@ async def ports_between(cluster: Cluster, view: NetworkState, *, retry: bool) ->
 
 async def _ports(
     inside: Probes, view: NetworkState, *, retry: bool
-) -> tuple[dict[PortCheck, str], dict[PortCheck, str]]:
+) -> tuple[dict[PortCheck, str], dict[PortCheck, str], set[str]]:
+    """Returns the two results of ``run_checks``, and the IDs of the nodes that did not respond."""
     slow = not view.one_shot.isdisjoint(view.nodes)
     nodes = {id: node for id, node in view.snapshot.nodes.items() if node.state == "ready"}
     addresses = {id: address for id in nodes if (address := view.address(id)) and ":" not in address}
-    request = partial(inside.request, timeout=_REQUEST_TIMEOUT + (SLOW_LISTEN if slow else 0))
+    timeout = _REQUEST_TIMEOUT + (SLOW_LISTEN if slow else 0)
+    silent: set[str] = set()
+
+    async def request(node_id: str, kind: type[Any], do: str, **values: Any) -> Any:
+        response = await inside.request(node_id, kind, do, timeout=timeout, **values)
+        if response is None:
+            silent.add(node_id)
+        return response
+
     testers = {id: PortTester(partial(request, id)) for id in addresses if id in view.nodes}
     ports = udp_ports(view.data_port)
     if any(network.encrypted and network.driver == "overlay" for network in view.snapshot.networks.values()):
@@ -113,7 +125,8 @@ async def _ports(
     checks = [(a, b, port) for a in testers for port in ports for b in testers if a != b]
     checks += [(a, b, port) for a in testers for b in addresses if a != b for port in tcp[b]]
     data = {id: address if ":" in (own := view.data_address(id)) else own for id, address in addresses.items()}
-    return await run_checks(checks, testers, addresses, retry=retry, slow=slow, data_addresses=data)
+    results, skipped = await run_checks(checks, testers, addresses, retry=retry, slow=slow, data_addresses=data)
+    return results, skipped, silent
 
 
 def balancer_address(view: NetworkState, node_id: str, network: Network) -> tuple[str, int]:

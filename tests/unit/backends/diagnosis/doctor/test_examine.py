@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 from dataclasses import replace
 from pathlib import Path
@@ -9,11 +10,12 @@ from pathlib import Path
 import pytest
 
 import tests.fake  # noqa: F401  it registers the test scenes
-from backends.diagnosis.doctor.examine import DoctorReport, lasting
+from backends.diagnosis.doctor.examine import DoctorReport, examine, lasting
 from backends.diagnosis.doctor.history import changes_since, first_seen, load_runs, save_run
-from backends.diagnosis.faults.causes import FaultCause
+from backends.diagnosis.faults.causes import DoctorCheck, FaultCause
 from backends.diagnosis.faults.fault import FaultLocation, NetworkFault
 from backends.model import EngineInfo, Snapshot
+from backends.nodes.probe.probes import NodeProbePool
 from tui.app import cli
 
 
@@ -38,6 +40,34 @@ def test_exit_code_is_0_when_healthy_and_3_when_unknown(
     capfd: pytest.CaptureFixture[str], scene: str, code: int
 ) -> None:
     assert _doctor(capfd, "--scene", scene) == (code, [])
+
+
+@pytest.mark.parametrize(("lost", "is_checked"), [({0}, True), ({1}, True), ({0, 1}, False), ({1, 2}, False)], ids=str)
+def test_a_node_that_does_not_respond_is_tested_again_and_never_passes(monkeypatch, lost, is_checked):
+    captures, reports = itertools.count(), []
+
+    async def request(pool, node_id, kind, do, request=NodeProbePool.request, **values):
+        is_counted = do == "sniff" and pool._cluster.snapshot.node_name(node_id) == "worker-1"
+        if is_counted and next(captures) in lost:
+            return None
+        return await request(pool, node_id, kind, do, **values)
+
+    async def examine_and_keep(cluster):
+        reports.append(await examine(cluster))
+        return reports[0]
+
+    # WHEN the node with the blocked port does not respond to some of its packet captures
+    monkeypatch.setattr(NodeProbePool, "request", request)
+    monkeypatch.setattr("tui.headless.doctor.examine", examine_and_keep)
+    cli.main(["--demo", "doctor"])
+    (report,) = reports
+    # THEN the port is found, or the node is reported as not checked
+    assert (DoctorCheck.PORTS.label in report.passed) == is_checked
+    assert DoctorCheck.VXLAN.label not in report.passed
+    if is_checked:
+        assert [result for result in report.port_checks.values() if result != "ok"] == ["filtered"]
+        assert FaultCause.VXLAN_BLOCKED in {fault.cause for fault in report.faults}
+    assert report.nodes["worker-1"].problem == ("" if is_checked else "it did not respond to the port tests")
 
 
 def test_history_gives_first_seen_time(tmp_path: Path) -> None:
