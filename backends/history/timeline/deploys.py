@@ -49,6 +49,10 @@ class _UpdateStep(NamedTuple):
     ``changes`` may then be the combined result of several updates.
     """
     is_manual_rollback: bool = False
+    replaced_created: float = 0.0
+    """When the replaced task was created."""
+    undone: tuple[PastChange, ...] = ()
+    """``changes`` in the other direction, for a replaced task."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -149,11 +153,15 @@ def _from_tasks(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
         for old, new in pairwise(slot):
             # If ``old`` is known only from the recording, ``task_changes`` compared ``new`` with a different task.
             changes = past.sources.task_changes.get(new.id) if old.id in listed else None
+            undone = past.sources.undone_changes.get(new.id, ())
             if changes is None and old.image != new.image:
-                changes = (of_image(old.image, new.image),)
+                changes, undone = (of_image(old.image, new.image),), (of_image(new.image, old.image),)
             if changes and new.created is not None and not past.has_lost_successor(old):
                 seen = past.task_observation(new, f"was created with {text_of(changes)}", new.created)
-                yield new.service_id, _UpdateStep(new.created, "replaced", changes, seen)
+                step = _UpdateStep(
+                    new.created, "replaced", changes, seen, replaced_created=old.created or 0.0, undone=undone
+                )
+                yield new.service_id, step
 
 
 def _from_services(past: Past) -> Iterator[tuple[str, _UpdateStep]]:
@@ -250,7 +258,9 @@ def _add_replacement(updates: list[PastUpdate], service_id: str, step: _UpdateSt
         is_running = update.state in ("updating", "rollback_started") or step.at <= update.end + TOLERANCE
         if update.is_rollback and not update.is_manual_rollback and (is_running or step.at <= update.end + _TAKEOVER):
             if not any(seen.source == step.observation.source for seen in update.evidence):
-                _add_changes(update, step.changes)  # later tasks undo the change
+                # Swarm keeps only a slot's last few tasks, so the first known replacement may be the rollback itself.
+                is_undo = step.replaced_created >= update.start
+                _add_changes(update, step.undone if is_undo else step.changes)
             update.evidence.append(step.observation)
             return
         if is_running or set(step.changes) <= update.changes.keys():

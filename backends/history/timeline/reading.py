@@ -9,7 +9,7 @@ import asyncio
 import contextlib
 import time
 from collections import Counter
-from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar, cast
@@ -21,10 +21,14 @@ from backends.history.timeline.failures import has_crashed
 from backends.history.timeline.folding import fold_timeline
 from backends.history.timeline.host_logs import HostReport, log_command, parse_report
 from backends.history.timeline.incident import Timeline
-from backends.history.timeline.past_change import PastChange
 from backends.history.timeline.recorded import read_recorded
 from backends.history.timeline.sources import NodeSources, Sources, Unread
-from backends.history.timeline.spec_changes import read_spec_changes, read_stack_revisions, read_task_changes
+from backends.history.timeline.spec_changes import (
+    TaskChanges,
+    read_spec_changes,
+    read_stack_revisions,
+    read_task_changes,
+)
 from backends.model import Container, ContainerDetail, Kind, LinkState, Network, Snapshot, Task
 from backends.model.api import Capability, Engine
 from backends.model.wire import decode
@@ -180,13 +184,13 @@ async def _with_swarm(
             unread[source] = _unread(error, timeout)
             return default
 
-    async def read_tasks() -> tuple[Sequence[Task], Mapping[str, tuple[PastChange, ...]]]:
+    async def read_tasks() -> tuple[Sequence[Task], TaskChanges]:
         tasks: Sequence[Task] = tuple(snapshot.tasks.values())
         fresh = max(_FRESH, TASKS.interval(len(tasks) * TYPICAL_SIZE[Kind.TASK]) if is_quick else 0.0)
         if sources.now - snapshot.listed.get(Kind.TASK, 0.0) > fresh:
             history = await attempt("task history", lambda: fetch_tasks(engine, snapshot), snapshot.tasks)
             tasks = tuple(history.values())
-        specs = attempt("task specs", lambda: read_task_changes(engine, snapshot, tasks, since), sources.task_changes)
+        specs = attempt("task specs", lambda: read_task_changes(engine, snapshot, tasks, since), TaskChanges({}, {}))
         return tasks, await specs
 
     if journal is not None:
@@ -207,7 +211,8 @@ async def _with_swarm(
         sources,
         snapshot=replace(snapshot, swarm=swarm),
         tasks=tasks,
-        task_changes=task_changes,
+        task_changes=task_changes.made,
+        undone_changes=task_changes.undone,
         spec_changes=spec_changes,
         revisions=revisions,
         unread=unread,

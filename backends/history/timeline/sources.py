@@ -89,6 +89,8 @@ class Sources:
     tasks: Sequence[Task] = ()
     task_changes: Mapping[str, tuple[PastChange, ...]] = field(default_factory=dict)
     """How a task's spec differs from that of the task that it replaced, by task ID. Not all tasks are compared."""
+    undone_changes: Mapping[str, tuple[PastChange, ...]] = field(default_factory=dict)
+    """``task_changes`` in the other direction: what a failed update had changed, if the task rolls it back."""
     spec_changes: Mapping[str, tuple[PastChange, ...]] = field(default_factory=dict)
     """How a service's spec differs from its previous spec, by service ID."""
     revisions: Sequence[StackRevision] = ()

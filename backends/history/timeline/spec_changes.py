@@ -6,6 +6,7 @@ import asyncio
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import pairwise
+from typing import NamedTuple
 
 from backends.change.service.changes import IMAGE, changed_values, changes
 from backends.change.service.defaults import normalized
@@ -98,13 +99,18 @@ def _only_placement(before: Spec, after: Spec) -> bool:
     return old != new and {**old, "Placement": None} == {**new, "Placement": None}
 
 
-async def read_task_changes(
-    engine: Engine, snapshot: Snapshot, tasks: Sequence[Task], since: float
-) -> dict[str, tuple[PastChange, ...]]:
+class TaskChanges(NamedTuple):
+    """How each task's spec differs from that of the task that it replaced, keyed by the new task's ID."""
+
+    made: Mapping[str, tuple[PastChange, ...]]
+    undone: Mapping[str, tuple[PastChange, ...]]
+    """The same differences, from the new spec to the old one."""
+
+
+async def read_task_changes(engine: Engine, snapshot: Snapshot, tasks: Sequence[Task], since: float) -> TaskChanges:
     """Compares the spec of each task created after ``since`` with the spec of the task that it replaced.
 
-    Returns the differences, keyed by the new task's ID. Differences mean that the service was updated. Without any, the
-    task was only restarted or moved to another node.
+    Differences mean that the service was updated. Without any, the task was only restarted or moved to another node.
     """
     pairs = await asyncio.to_thread(_replacements, tasks, since)
     raw, networks = (
@@ -112,14 +118,15 @@ async def read_task_changes(
         _network_names(snapshot),
     )
 
-    def compare() -> dict[str, tuple[PastChange, ...]]:
+    def compare() -> TaskChanges:
         specs = {id: {"TaskTemplate": as_object(task.get("Spec"))} for id, task in raw.items()}
-        known = ((old, new) for old, new in pairs if old.id in specs and new.id in specs)
-        return {
-            new.id: describe_changes(specs[old.id], specs[new.id], networks, snapshot.services.get(new.service_id))
-            for old, new in known
-            if not _only_placement(specs[old.id], specs[new.id])
-        }
+        made, undone = {}, {}
+        for old, new in pairs:
+            if old.id in specs and new.id in specs and not _only_placement(specs[old.id], specs[new.id]):
+                service = snapshot.services.get(new.service_id)
+                made[new.id] = describe_changes(specs[old.id], specs[new.id], networks, service)
+                undone[new.id] = describe_changes(specs[new.id], specs[old.id], networks, service)
+        return TaskChanges(made, undone)
 
     return await asyncio.to_thread(compare)
 

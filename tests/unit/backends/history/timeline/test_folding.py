@@ -324,6 +324,29 @@ def test_each_update_in_the_events_is_one_incident() -> None:
     assert [incident.end for incident in timeline.incidents] == [2030, 3020]
 
 
+@pytest.mark.parametrize("is_compared", [True, False])
+@pytest.mark.parametrize("forgotten", [0, 1, 2])
+def test_a_rollback_shows_what_the_deploy_changed_although_swarm_forgot_the_first_tasks(forgotten, is_compared):
+    # GIVEN a deploy whose task failed twice before the rollback
+    tasks = [
+        task("good", 1, "shutdown", 3000.5, image="db:1"),
+        failed("bad", 3000.1, 3001, 1, image="db:2"),
+        failed("again", 3001.1, 3002, 1, image="db:2"),
+        task("back", 3002.1, "running", 3003, image="db:1"),
+    ]
+    service = replace(DB, updated=3005, update=UpdateStatus(state="rollback_completed", started=3000, completed=3005))
+    good, bad = {"Image": "db:1"}, {"Image": "db:2", "Env": ["A=1"]}
+    deployed, reverted = (changed(*specs, "TaskTemplate", "ContainerSpec") for specs in ((good, bad), (bad, good)))
+    compared = {
+        "task_changes": {"bad": deployed, "again": (), "back": reverted},
+        "undone_changes": {"bad": reverted, "again": (), "back": deployed},
+    }
+
+    (incident,) = fold(*tasks[forgotten:], services=(service,), **compared if is_compared else {}).incidents
+
+    assert incident.changes == (("image db:1 → 2", "env A added: 1") if is_compared else ("image db:1 → 2",))
+
+
 def test_the_journal_counts_only_what_was_applied_to_this_swarm() -> None:
     def entry(line: str, outcome: str = "done", swarm: str = "swarm", kind: str = EntryKind.COMMAND) -> JournalEntry:
         return JournalEntry(2000, "default", line, outcome, id=line, swarm=swarm, kind=kind)
