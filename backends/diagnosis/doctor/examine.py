@@ -145,7 +145,7 @@ async def _routes(cluster: Cluster, view: NetworkState) -> list[ProxyRoute]:
 
 
 def _outcome(access: NodeAccess, measured: Measurements) -> NodeAccess:
-    """Marks a node as not inspected if its port tests did not finish.
+    """Marks a node as not inspected if its tests did not finish.
 
     ``access`` describes how the node was inspected. In all other cases it is returned unchanged.
     """
@@ -153,7 +153,7 @@ def _outcome(access: NodeAccess, measured: Measurements) -> NodeAccess:
         problem = "the temporary diagnostic tasks did not finish the port tests"
         return replace(access, method=None, problem=problem, hint="Try again.")
     if access.node_id in measured.silent:
-        return replace(access, method=None, problem="it did not respond to the port tests", hint="Try again.")
+        return replace(access, method=None, problem="it did not respond to the tests", hint="Try again.")
     return access
 
 
@@ -170,7 +170,7 @@ def _passed_checks(
         "overlays": view.overlays and view.snapshot.nodes,
         "nodes": view.nodes,
         "balancers": [one for one in view.balancers.values() if one.has_ipvs],
-        "names": measured.names,
+        "names": not measured.silent and any(measured.names.values()),
         "routes": routes and all(one.proxy.settings is not None for one in routes),
         "services": not view.snapshot.manager_problem,
     }

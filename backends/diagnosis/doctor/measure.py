@@ -6,7 +6,8 @@ The tests run concurrently.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection, Iterator, Mapping
+import contextlib
+from collections.abc import AsyncIterator, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from ipaddress import ip_interface, ip_network
@@ -50,7 +51,7 @@ class Measurements:
     untested: frozenset[PortCheck] = frozenset()
     """Port tests and pings that did not finish, on nodes that are tested by temporary diagnostic tasks."""
     silent: frozenset[str] = frozenset()
-    """IDs of the other nodes that did not respond to a port test."""
+    """IDs of the other nodes that did not respond to a request for a test. Any of their results may be missing."""
 
 
 async def measure(inside: Probes, view: NetworkState, pairs: Collection[frozenset[str]] = ()) -> Measurements:
@@ -58,8 +59,11 @@ async def measure(inside: Probes, view: NetworkState, pairs: Collection[frozense
 
     The path MTU is measured only between the pairs of node IDs listed in ``pairs``.
     """
-    (port_checks, skipped, silent), pings, names = await asyncio.gather(
-        _ports(inside, view, retry=bool(pairs)), _overlays(inside, view, pairs), _names(inside, view)
+    silent: set[str] = set()
+    (port_checks, skipped), pings, names = await asyncio.gather(
+        _ports(inside, view, silent, retry=bool(pairs)),
+        _overlays(inside, view, silent, pairs),
+        _names(inside, view, silent),
     )
     untested = frozenset(skipped.keys() - port_checks.keys() if view.one_shot else ())
     return Measurements(port_checks, pings, names, untested, frozenset(silent - view.one_shot))
@@ -98,18 +102,31 @@ async def ports_between(cluster: Cluster, view: NetworkState, *, retry: bool) ->
     Maps each (source node, target node, port) to a result such as ``ok``, ``lost`` or ``refused``. If ``retry`` is set,
     each packet is sent three times.
     """
-    return (await _ports(cluster.inside, view, retry=retry))[0]
+    return (await _ports(cluster.inside, view, set(), retry=retry))[0]
+
+
+@contextlib.asynccontextmanager
+async def _time_limit(view: NetworkState, node_id: str, silent: set[str]) -> AsyncIterator[None]:
+    """Ends a request that takes too long, and adds its node to ``silent``.
+
+    A request that fails does not count: its task or network may just have been removed. A temporary diagnostic task has
+    its own time limits.
+    """
+    try:
+        async with asyncio.timeout(None if node_id in view.one_shot else _REQUEST_TIMEOUT):
+            yield
+    except TimeoutError:
+        silent.add(node_id)
 
 
 async def _ports(
-    inside: Probes, view: NetworkState, *, retry: bool
-) -> tuple[dict[PortCheck, str], dict[PortCheck, str], set[str]]:
-    """Returns the two results of ``run_checks``, and the IDs of the nodes that did not respond."""
+    inside: Probes, view: NetworkState, silent: set[str], *, retry: bool
+) -> tuple[dict[PortCheck, str], dict[PortCheck, str]]:
+    """Returns the two results of ``run_checks``, and adds the nodes that did not respond to ``silent``."""
     slow = not view.one_shot.isdisjoint(view.nodes)
     nodes = {id: node for id, node in view.snapshot.nodes.items() if node.state == "ready"}
     addresses = {id: address for id in nodes if (address := view.address(id)) and ":" not in address}
     timeout = _REQUEST_TIMEOUT + (SLOW_LISTEN if slow else 0)
-    silent: set[str] = set()
 
     async def request(node_id: str, kind: type[Any], do: str, **values: Any) -> Any:
         response = await inside.request(node_id, kind, do, timeout=timeout, **values)
@@ -125,8 +142,7 @@ async def _ports(
     checks = [(a, b, port) for a in testers for port in ports for b in testers if a != b]
     checks += [(a, b, port) for a in testers for b in addresses if a != b for port in tcp[b]]
     data = {id: address if ":" in (own := view.data_address(id)) else own for id, address in addresses.items()}
-    results, skipped = await run_checks(checks, testers, addresses, retry=retry, slow=slow, data_addresses=data)
-    return results, skipped, silent
+    return await run_checks(checks, testers, addresses, retry=retry, slow=slow, data_addresses=data)
 
 
 def balancer_address(view: NetworkState, node_id: str, network: Network) -> tuple[str, int]:
@@ -164,7 +180,7 @@ def _ping_targets(view: NetworkState) -> dict[tuple[str, str], dict[str, str]]:
 
 
 async def _overlays(
-    inside: Probes, view: NetworkState, pairs: Collection[frozenset[str]]
+    inside: Probes, view: NetworkState, silent: set[str], pairs: Collection[frozenset[str]]
 ) -> dict[tuple[str, str, str], tuple[responses.PingResult, ...]]:
     """Sends pings between nodes over overlay networks. Returns the results by (source node, target node, network).
 
@@ -176,9 +192,9 @@ async def _overlays(
         full = balancer_address(view, node, network)[1]
         smaller = [full - step for step in _STEPS] if any(frozenset((node, id)) in pairs for id in to.values()) else []
         sizes = (SMALL, full, *smaller)
-        pings = await ping_from_balancer(
-            inside, node, network, to, sizes, limit=PACKET_TIMEOUT, timeout=_REQUEST_TIMEOUT
-        )
+        pings: Sequence[responses.PingResult] | None = None
+        async with _time_limit(view, node, silent):
+            pings = await ping_from_balancer(inside, node, network, to, sizes, limit=PACKET_TIMEOUT)
         return ((to[ping.host], ping) for ping in pings or ())
 
     work = {
@@ -200,7 +216,9 @@ def resolvable_services(view: NetworkState, network: Network) -> dict[str, Servi
     return {s.name: s for task, _ in view.settled_tasks(network) if (s := services.get(task.service_id)) is not None}
 
 
-async def _names(inside: Probes, view: NetworkState) -> dict[tuple[str, str], tuple[responses.LookupResult, ...]]:
+async def _names(
+    inside: Probes, view: NetworkState, silent: set[str]
+) -> dict[tuple[str, str], tuple[responses.LookupResult, ...]]:
     """Looks up the service names of each overlay network in Docker's DNS.
 
     On each node, the lookups run inside one task that is attached to the network. Returns the results by (node ID, task
@@ -221,7 +239,9 @@ async def _names(inside: Probes, view: NetworkState) -> dict[tuple[str, str], tu
     async def resolve_in(node: str, task_id: str) -> tuple[responses.LookupResult, ...]:
         names = sorted(queries[node, task_id])
         values = {"at": at[node, task_id], "names": names, "server": "127.0.0.11"}
-        done = await inside.request(node, responses.LookupResults, "resolve", timeout=_REQUEST_TIMEOUT, **values)
+        done: responses.LookupResults | None = None
+        async with _time_limit(view, node, silent):
+            done = await inside.request(node, responses.LookupResults, "resolve", timeout=None, **values)
         return done.named if done is not None else ()
 
     return dict(zip(queries, await asyncio.gather(*(resolve_in(*key) for key in queries)), strict=True))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import itertools
 import json
 from dataclasses import replace
@@ -42,9 +43,24 @@ def test_exit_code_is_0_when_healthy_and_3_when_unknown(
     assert _doctor(capfd, "--scene", scene) == (code, [])
 
 
+def _demo_report(monkeypatch, request) -> DoctorReport:
+    """Runs the doctor on the demo cluster, with ``request`` in place of ``NodeProbePool.request``."""
+    reports = []
+
+    async def examine_and_keep(cluster):
+        reports.append(await examine(cluster))
+        return reports[0]
+
+    monkeypatch.setattr(NodeProbePool, "request", request)
+    monkeypatch.setattr("tui.headless.doctor.examine", examine_and_keep)
+    cli.main(["--demo", "doctor"])
+    (report,) = reports
+    return report
+
+
 @pytest.mark.parametrize(("lost", "is_checked"), [({0}, True), ({1}, True), ({0, 1}, False), ({1, 2}, False)], ids=str)
 def test_a_node_that_does_not_respond_is_tested_again_and_never_passes(monkeypatch, lost, is_checked):
-    captures, reports = itertools.count(), []
+    captures = itertools.count()
 
     async def request(pool, node_id, kind, do, request=NodeProbePool.request, **values):
         is_counted = do == "sniff" and pool._cluster.snapshot.node_name(node_id) == "worker-1"
@@ -52,22 +68,33 @@ def test_a_node_that_does_not_respond_is_tested_again_and_never_passes(monkeypat
             return None
         return await request(pool, node_id, kind, do, **values)
 
-    async def examine_and_keep(cluster):
-        reports.append(await examine(cluster))
-        return reports[0]
-
     # WHEN the node with the blocked port does not respond to some of its packet captures
-    monkeypatch.setattr(NodeProbePool, "request", request)
-    monkeypatch.setattr("tui.headless.doctor.examine", examine_and_keep)
-    cli.main(["--demo", "doctor"])
-    (report,) = reports
+    report = _demo_report(monkeypatch, request)
     # THEN the port is found, or the node is reported as not checked
     assert (DoctorCheck.PORTS.label in report.passed) == is_checked
     assert DoctorCheck.VXLAN.label not in report.passed
     if is_checked:
         assert [result for result in report.port_checks.values() if result != "ok"] == ["filtered"]
         assert FaultCause.VXLAN_BLOCKED in {fault.cause for fault in report.faults}
-    assert report.nodes["worker-1"].problem == ("" if is_checked else "it did not respond to the port tests")
+    assert report.nodes["worker-1"].problem == ("" if is_checked else "it did not respond to the tests")
+
+
+@pytest.mark.parametrize("operation", ["ping", "resolve"])
+@pytest.mark.parametrize("hangs", [True, False])
+def test_a_ping_or_lookup_without_a_response_is_reported_but_a_failed_one_is_not(monkeypatch, operation, hangs):
+    async def request(pool, node_id, kind, do, request=NodeProbePool.request, **values):
+        if do == operation and pool._cluster.snapshot.node_name(node_id) == "worker-1":
+            return await asyncio.sleep(60 if hangs else 0)
+        return await request(pool, node_id, kind, do, **values)
+
+    report = _demo_report(monkeypatch, request)
+
+    assert report.nodes["worker-1"].problem == ("it did not respond to the tests" if hangs else "")
+    assert (DoctorCheck.PORTS.label in report.passed) is not hangs
+    if hangs:
+        assert not [
+            check for check in DoctorCheck if check.needs in ("pings", "names") and check.label in report.passed
+        ]
 
 
 def test_history_gives_first_seen_time(tmp_path: Path) -> None:
