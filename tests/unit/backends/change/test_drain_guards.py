@@ -4,13 +4,17 @@ from __future__ import annotations
 
 import copy
 from functools import partial
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from backends.change.maintenance import request_signs, returning
 from backends.change.run.procedure import ProcedureRun
 from backends.change.stack.lock import StackLock
 from backends.demo.make.task import add_task, set_state
+from backends.model import Service, Task
 from tests.unit.backends.change import small_swarm
+from tests.unit.backends.change.scripted import NoWait
 from tests.unit.backends.change.small_swarm import HOME, NEW, NFS, OLD, OTHER, SHARED, TABLES, kill
 from tests.unit.backends.change.transfer.test_move import after
 
@@ -410,6 +414,7 @@ async def test_a_rebalancing_keeps_to_its_plan(swarm):
     before = stored(swarm, "web")
     assert "still uneven" in (await swarm.run(prepared)).text
     assert stored(swarm, "web") == before
+    assert not [step for step in swarm.steps if step.startswith("adding replicas")]
 
 
 async def test_a_rebalancing_adds_no_more_replicas_at_once_than_its_plan_says(swarm):
@@ -444,3 +449,72 @@ async def test_a_rebalancing_fails_if_a_replica_does_not_run_afterwards(swarm):
     await spread(swarm, "web", "", HOME, HOME)
     swarm.when(lambda: "scaling web back" in swarm.steps and swarm.replicas("web") == 2, crash)
     assert not (await swarm.run("rebalance")).ok
+
+
+async def test_the_tasks_of_a_job_are_not_rebalanced(swarm, monkeypatch):
+    monkeypatch.setattr(swarm.server.scene.orchestrator, "_complete", lambda *_: None)
+    swarm.set_node(OTHER, Availability="pause")
+    await swarm.create("report", "--mode replicated-job --replicas 2")
+    swarm.set_node(OTHER, Availability="active")
+    assert swarm.nodes("report") == [HOME, HOME]
+    plan = (await swarm.plan("rebalance")).plan
+    assert "report" not in repr(plan)
+
+
+async def test_a_job_on_another_node_does_not_delay_the_drain(swarm, monkeypatch):
+    monkeypatch.setattr(swarm.server.scene.orchestrator, "_complete", lambda *_: None)
+    await swarm.create("report", "--mode replicated-job", on=OTHER)
+    swarm.when("waiting for the job", kill)
+    swarm.expire_waits()
+    await swarm.do(DRAIN)
+
+
+@pytest.mark.parametrize("change", ["scaled to 0", "removed"])
+async def test_a_service_that_someone_has_stopped_gets_no_new_extra_replica(swarm, change):
+    async def stop():
+        if "stopped" not in swarm.steps:
+            swarm.steps.append("stopped")
+            swarm.remove("web") if change == "removed" else swarm.scale("web", 0)
+
+    await swarm.create("web", SERVES)
+    with after(stop, (ProcedureRun, "wait")):
+        await swarm.do(DRAIN)
+    assert swarm.steps.count("adding replicas to web") == 1
+    assert change == "removed" or swarm.replicas("web") == 0
+
+
+async def test_an_app_that_is_never_restarted_is_not_started_by_an_activation(swarm):
+    await swarm.create_db("-p 5432")
+    await swarm.create("app", "--restart-condition none", on=OTHER)
+    await swarm.do(DRAIN)
+    swarm.server.scene.orchestrator.reschedule = partial(place_pending, swarm, "db")
+    (task,) = swarm.tasks("app")
+    task["DesiredState"] = "shutdown"
+    set_state(swarm.world, task, "failed", exit_code=1)
+    await swarm.do(ACTIVATE)
+    assert swarm.nodes("app") == []
+
+
+async def test_a_service_that_has_started_after_all_is_not_written_to():
+    running = Task(id="t", service_id="s", slot=1, node_id="a", state="running", desired_state="running")
+    run = AsyncMock(tasks=AsyncMock(return_value=[running]), try_save=Mock())
+    await returning._withdraw_stalled(run, Service(id="s", name="web", replicas=1))
+    run.update_service.assert_not_called()
+
+
+async def test_stalled_replicas_are_not_waited_for_once_swarm_has_removed_them():
+    run = AsyncMock(tasks=AsyncMock(return_value=[]), service=AsyncMock(return_value={}), try_save=Mock())
+    run.clock, run.state.written = NoWait(), ()
+    started = run.clock.now
+    await returning._withdraw(run, Service(id="s", name="web", replicas=1), 1)
+    assert run.clock.now == started
+
+
+@pytest.mark.parametrize(("flags", "is_read"), [("", True), (TABLES, False), (SERVES, False)])
+async def test_a_node_is_asked_for_open_ports_only_if_they_decide_on_an_extra_replica(
+    swarm, monkeypatch, flags, is_read
+):
+    monkeypatch.setattr(request_signs, "_read_node", read := AsyncMock(return_value={}))
+    await swarm.create("web", flags)
+    await swarm.plan(DRAIN)
+    assert read.called == is_read

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import copy
+from unittest.mock import AsyncMock
 
 import pytest
 
+from backends.change.guarding import hooks, placing
+from backends.change.guarding.planning import being_stopped
 from backends.change.run.interference import is_overridden, reimposed
 from backends.change.run.procedure import ProcedureRun
 from backends.change.service.convergence import Convergence, ConvergenceState
@@ -14,7 +17,7 @@ from backends.change.stack.holding import held, with_constraints
 from backends.change.stack.stopping import stopped
 from backends.change.stack.surging import confined
 from backends.demo.make.task import set_state
-from backends.model import Node
+from backends.model import STACK_LABEL, Node
 from backends.model.guard import GUARD_LABEL
 from backends.nodes.volumes.data import NodeData
 from tests.unit.backends.change import small_swarm
@@ -403,3 +406,34 @@ async def test_a_verdict_on_tasks_that_are_gone_is_not_final(swarm, monkeypatch,
     await swarm.do(line.format(swarm.folder))
 
     assert not stale
+
+
+async def test_of_the_data_that_a_stopped_service_had_left_behind_only_the_volume_gets_a_guard(swarm):
+    swarm.write(OLD, name="/srv/log")
+    await swarm.create_db(f"--label {STACK_LABEL}=shop --mount type=bind,src=/srv/log,dst=/log")
+    swarm.write({}, OTHER, "/srv/log")
+    swarm.edit("db", lambda spec: spec["TaskTemplate"].update(Placement={"Constraints": [f"node.hostname=={OTHER}"]}))
+    prepared = await swarm.plan("stop shop")
+    (volumes,) = being_stopped(prepared.compiled, prepared.snapshot).values()
+    assert volumes[swarm.world.hosts[HOME].node_id] == {"tables"}
+
+
+async def test_an_update_of_a_service_without_guards_does_not_wait_for_its_tasks(swarm, monkeypatch):
+    monkeypatch.setattr(hooks, "fetch_service_tasks", fetch := AsyncMock(return_value=[]))
+    await swarm.create_db()
+    await swarm.do("docker service update -d --label-add tier=data db")
+    fetch.assert_not_called()
+
+
+async def test_a_procedure_on_a_worker_ends_its_guards(tmp_path, monkeypatch):
+    async with small_swarm.small_swarm(tmp_path, monkeypatch, connect_to=HOME) as swarm:
+        node_id = swarm.world.hosts[HOME].node_id
+        swarm.write(OLD)
+        assert await placing.place(swarm.cluster, "backup", {node_id: ["tables"]}) == []
+        assert await placing.hand_over(swarm.cluster, "backup", [node_id], ()) == []
+        assert guarded(swarm) == []
+
+
+async def test_a_node_that_has_left_the_swarm_gets_no_lasting_guard(swarm):
+    await swarm.create_db("--replicas 0")
+    assert await placing._heirs(swarm.cluster, "gone") == {}

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from unittest.mock import AsyncMock
+
 import pytest
 
-from backends.change.maintenance import overlays
+from backends.change.maintenance import overlays, standalone
 from backends.change.run import shutdown
 from backends.change.run.journal import ChangeStatus
 from backends.change.run.procedure import ProcedureRun, RootNeeded
@@ -418,3 +420,42 @@ async def test_no_task_is_drained_to_a_node_whose_overlay_has_broken(swarm, host
     swarm.when(at(swarm, "draining", 1), lambda: swarm.world.network_faults.append(dropped(HOME, "", OTHER, 4789)))
     assert "takes no new tasks until you run" in (await swarm.run(BOTH)).text
     assert (hosts.asked("run"), swarm.availability()) == ([HOME], "pause")
+
+
+async def test_an_overlay_without_a_peer_is_not_called_tested(swarm, hosts):
+    swarm.set_node(OTHER, "down")
+    swarm.world.find("node", MANAGER)["Status"]["State"] = "unknown"
+    swarm.set_node(MANAGER)
+    await swarm.plan(f"activate {HOME}")  # waits until the nodes' states are known
+    check = await overlays.check_overlays(swarm.cluster, swarm.cluster.snapshot, swarm.world.hosts[HOME].node_id)
+    assert check.summary == "overlay traffic is untested (no peer to ping)"
+
+
+async def test_without_a_command_or_reboot_the_host_and_its_containers_are_left_alone(swarm, hosts, monkeypatch):
+    monkeypatch.setattr(standalone, "start_failed", start := AsyncMock(return_value=[]))
+    swarm.container("proxy", restart="always")
+    await swarm.do(f"maintain {HOME}")
+    assert (hosts.requests, start.called) == ([], False)
+
+
+async def test_an_undo_does_not_wait_for_a_reboot_that_is_long_past(swarm, hosts, monkeypatch):
+    await swarm.kill(f"{REBOOT} {HOME}", f"{HOME} answered reboot")
+    monkeypatch.setattr("backends.change.maintenance.rolling._RESPONSE_TIMEOUT", 0.0)
+    hosts.deny_root(monkeypatch)
+    result = await swarm.recover(undo=True)
+    assert (result.ok, result.outcome.warnings, swarm.availability()) == (True, (), "active")
+
+
+@pytest.mark.parametrize(
+    ("step", "number", "text"),
+    [("draining", 0, f"{HOME} is active again. Not maintained: {HOME}."), ("waiting", 1, "All nodes were maintained.")],
+)
+async def test_an_undo_says_which_nodes_were_not_maintained(swarm, hosts, step, number, text):
+    await swarm.kill(f"{PATCH} {HOME}", at(swarm, step, number))
+    assert text in (await swarm.recover(undo=True)).text
+
+
+async def test_an_undo_does_not_call_a_node_active_that_is_down(swarm, hosts):
+    await swarm.kill(f"{PATCH} {HOME}", at(swarm, "activating"))
+    swarm.set_node(HOME, "down")
+    assert f"{HOME} is down; once it is back" in (await swarm.recover(undo=True)).text

@@ -5,14 +5,17 @@ from __future__ import annotations
 import asyncio
 import copy
 import errno
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from backends.change.run.journal import ChangeStatus
+from backends.change.run.procedure import ProcedureRun
 from backends.change.run.unfinished import Operation
 from backends.change.stack.lock import StackLock
 from backends.nodes.volumes.data import NodeData
 from tests.unit.backends.change import small_swarm
+from tests.unit.backends.change.scripted import NoWait
 from tests.unit.backends.change.small_swarm import HOME, OTHER, cancel
 
 swarm = small_swarm.swarm
@@ -166,3 +169,10 @@ async def test_a_step_that_has_ended_is_not_repeated(swarm):
     await swarm.kill(DRAIN, lambda: swarm.availability() == "pause")
     assert (await swarm.recover(undo=True)).ok
     assert (swarm.nodes(), swarm.availability()) == ([OTHER], "active")
+
+
+async def test_a_wait_ends_once_its_result_is_known():
+    run = Mock(clock=NoWait(), time_limit=None, _watch=AsyncMock(return_value=[]))
+    started = run.clock.now
+    assert await ProcedureRun.follow(run, ()) == {}
+    assert run.clock.now == started

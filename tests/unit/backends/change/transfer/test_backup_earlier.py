@@ -112,6 +112,7 @@ async def test_a_displaced_service_replaces_no_backup_however_large_its_copy(swa
     for flags in ("", f"--from {TARGET}"):
         (error,) = await swarm.try_prepare(f"dnet-tui backup {flags} db {file}")
         assert f"left tables behind on {SOURCE}" in error.message
+        assert "this is the copy on" not in error.message
         assert (error.is_refusal, "dnet-tui why" in error.suggestion) == (True, True)
     # WHEN there is no file THEN a copy must be chosen
     assert "--from NODE" in await refusal(swarm, f"backup db {file}.new")

@@ -60,3 +60,14 @@ def test_two_copies_never_go_to_one_node():
     with pytest.raises(BadCommand, match="only one copy"):
         restore("v", copies, replicas=0)
     assert restore("v", copies, replicas=0, choices=["old-b="])[0] == [("v", "x"), ("v", "y")]
+
+
+@pytest.mark.parametrize(("before", "after"), [("old-b", "new-x"), ("new-y", "new-y")])
+def test_a_global_service_gets_the_new_name_of_the_node_that_it_names(before, after):
+    constraints = restore("v", [("v", "b")], [f"node.hostname=={before}"], replicas=0)[2]
+    assert constraints == [f"node.hostname=={after}"]
+
+
+def test_several_copies_do_not_all_follow_the_one_that_remains(monkeypatch):
+    monkeypatch.setattr("backends.change.transfer.backup.placing.copies_to_replace", lambda *_: {"y"})
+    assert restore("v", [("v", "a"), ("v", "b")], replicas=0)[0] == [("v", "x"), ("v", "y")]

@@ -11,7 +11,7 @@ from msgspec import to_builtins
 
 from backends.change.cli.flag_error import BadCommand
 from backends.change.transfer.archive.earlier import read_earlier
-from backends.change.transfer.archive.files import writing
+from backends.change.transfer.archive.files import check_output, writing
 from backends.change.transfer.archive.members import BLOCK, MemberScanner
 from backends.change.transfer.archive.tar import MANIFEST as MANIFEST_NAME
 from backends.change.transfer.archive.tar import ArchiveWriter, BadArchive
@@ -153,3 +153,20 @@ async def test_a_manifest_that_is_huge_or_lacks_a_spec_is_refused():
 def test_a_member_that_tar_could_read_differently_is_refused(member, why):
     with pytest.raises(ValueError, match=why):
         MemberScanner(ROOT).scan(header(ROOT, tarfile.DIRTYPE) + member)
+
+
+async def test_a_path_inside_another_one_is_not_saved_twice(swarm, file):
+    for path in ("/srv/db", "/srv/db/log"):
+        swarm.write(OLD, name=path)
+    await swarm.create("db", "--mount type=bind,src=/srv/db,dst=/db --mount type=bind,src=/srv/db/log,dst=/log")
+    (part,) = (await swarm.plan(f"backup db {file}")).compiled.request.manifest.parts
+    assert (part.name, [inner.name for inner in part.inner]) == ("/srv/db", ["/srv/db/log"])
+
+
+async def test_a_dash_is_standard_output_and_no_file(tmp_path, monkeypatch, capfdbinary):
+    monkeypatch.chdir(tmp_path)
+    check_output("-", needed=1 << 60)
+    async with writing("-", "id") as writer:
+        await writer.begin(MANIFEST)
+    assert MANIFEST_NAME.encode() in capfdbinary.readouterr().out
+    assert not list(tmp_path.iterdir())

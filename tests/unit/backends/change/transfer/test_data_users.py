@@ -3,13 +3,20 @@
 from __future__ import annotations
 
 import copy
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from backends.change.service.pinning import constraints_of
+from backends.change.transfer import downtime
+from backends.change.transfer.users import Place, ServiceUser
 from backends.demo import container_ops
 from backends.demo.make.task import set_state
+from backends.model import Task
 from backends.nodes.volumes.data import NodeData
+from backends.state.constraints import matching_nodes
 from tests.unit.backends.change import small_swarm
+from tests.unit.backends.change.scripted import NoWait
 from tests.unit.backends.change.small_swarm import HOME, NEW, NFS, OLD, OTHER, SHARED, TABLES, cancel, kill
 
 swarm = small_swarm.swarm
@@ -248,3 +255,27 @@ async def test_a_task_that_stays_pending_is_newer_than_its_spec(swarm, restore):
     assert not (await swarm.run(restore)).ok
     assert swarm.spec()["TaskTemplate"].get("ForceUpdate")
     assert swarm.nodes() == []
+
+
+async def test_a_failing_service_is_kept_on_all_nodes_with_its_data(swarm):
+    await swarm.create_db()
+    swarm.add_node("third")
+    await swarm.plan(f"activate {HOME}")  # waits until the new node is known
+    homes = tuple(swarm.world.hosts[name].node_id for name in (HOME, OTHER))
+    user = ServiceUser(id=swarm.world.find("service", "db")["ID"], name="db", replicas=2, homes=homes)
+    spec = downtime._confined(Mock(cluster=swarm.cluster), user, swarm.spec())
+    allowed = matching_nodes(swarm.cluster.snapshot.nodes.values(), constraints_of(spec))
+    assert {node.name for node in allowed} == {HOME, OTHER}
+
+
+async def test_an_old_task_on_other_data_delays_the_start_only_briefly():
+    old = Task(id="t", service_id="s", slot=1, node_id="elsewhere", state="running", desired_state="shutdown")
+    run = Mock(tasks=AsyncMock(return_value=[old]), clock=NoWait())
+    started = run.clock.now
+    await downtime._wait_for_old_tasks(run, ServiceUser(id="s", name="db", homes=("home",), grace=10))
+    assert 10 < run.clock.now - started < 20
+
+
+def test_a_cluster_volume_is_not_the_local_volume_of_that_name():
+    place = Place("home", "volume", "tables")
+    assert [place.overlaps(kind, "tables", writable=True) for kind in ("volume", "cluster")] == [True, False]

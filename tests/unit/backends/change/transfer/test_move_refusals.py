@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
-from backends.change.effects import RiskLevel
+from backends.change.effects import Action, PredictedEffect, RiskLevel
 from backends.change.run.procedure import NodesNeeded
+from backends.change.transfer.anonymous import check_anonymous
 from backends.nodes.volumes.data import NodeData
+from backends.util.errors import BackendError
 from tests.unit.backends.change import small_swarm
 from tests.unit.backends.change.small_swarm import HOME, MANAGER, NEW, OLD, OTHER, TABLES
 
@@ -123,3 +126,40 @@ async def test_a_worker_refuses_what_needs_a_manager(tmp_path, monkeypatch, requ
     async with small_swarm.small_swarm(tmp_path, monkeypatch, connect_to=HOME) as swarm:
         for line in (MOVE, f"drain {HOME}", f"restore {request.path.with_name('backup-format-1.tar')}"):
             assert "swarm manager" in await swarm.refusal(line)
+
+
+async def test_an_anonymous_volume_that_is_disposable_does_not_prevent_a_move(swarm):
+    await swarm.create_db("--mount type=volume,dst=/cache --label dnet-tui.disposable=/cache")
+    _, container = swarm.world.container_of(swarm.tasks()[0])
+    swarm.write(OLD, name=next(mount["Name"] for mount in container["Mounts"] if mount["Destination"] == "/cache"))
+    assert (await swarm.plan(MOVE)).changes
+
+
+async def test_an_anonymous_volume_that_could_not_be_inspected_is_left_to_the_warning(swarm):
+    await swarm.create_db()
+    lost = PredictedEffect(Action.REMOVE, "volume", owner="db.1", path="/cache")
+    assert await check_anonymous([Mock(effects=[lost])], swarm.cluster.snapshot, swarm.cluster) is None
+
+
+async def test_a_private_image_may_be_pulled_with_the_login_that_its_service_stores(swarm, monkeypatch):
+    async def look_up(recorder, image, _):
+        recorder.unresolved[image] = BackendError("Denied.", original="unauthorized: authentication required")
+
+    await swarm.create_db()
+    swarm.spec()["TaskTemplate"]["ContainerSpec"]["Image"] = f"private:1@sha256:{'a' * 64}"
+    monkeypatch.setattr("backends.change.transfer.move.checks.look_up", look_up)
+    assert "with the service's stored login" in " ".join((await swarm.plan(MOVE)).plan.all_warnings)
+
+
+async def test_the_relay_service_is_not_started_on_a_node_that_a_move_does_not_need(swarm, monkeypatch):
+    async def engine_at(node_id, engine_at=swarm.cluster.engine_at):
+        reached.add(swarm.cluster.snapshot.node_name(node_id))
+        return await engine_at(node_id)
+
+    reached = set()
+    swarm.add_node("third")
+    await swarm.create_db()
+    swarm.cluster.nodes.automatic = True
+    monkeypatch.setattr(swarm.cluster, "engine_at", engine_at)
+    await swarm.plan(MOVE)
+    assert reached - {MANAGER} == {HOME, OTHER}
