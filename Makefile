@@ -23,7 +23,7 @@ SUITES := tests/hygiene tests/unit tests/tui tests/fidelity $(filter-out tests/w
 $(shell $(BIN)/python -c 'import msgspec' 2>/dev/null || rm -f $(STAMP) $(DEV))
 
 .NOTPARALLEL:
-.PHONY: run demo quick test test-all test-remaining test-simulated test-lab newest lock check lint types bench lab dist image test-dist docs screenshots clean help
+.PHONY: run demo quick test test-all test-remaining test-simulated test-lab mutations newest lock check lint types bench lab dist image test-dist docs screenshots clean help
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -62,6 +62,9 @@ test-lab: ## run the walks, and the tests on real Swarms, one per worker (needs 
 	$(call run_tests,$(LAB_VENV),lab) -n $(LABS) --dist loadgroup --no-loadscope-reorder -m "lab and not alone" $(LAB_SUITES) $(ARGS) $(or_none_selected); status=$$?; \
 	  $(call run_tests,$(LAB_VENV),walks) -m "alone or not lab" tests/walk $(ARGS) $(if $(ARGS),|| [ $$? = 5 ]) && exit $$status
 	@[ $$(id -u) = 0 ] || echo "The lab needs root, so its tests were skipped."
+
+mutations: $(DEV) ## disable each early exit of the procedures that handle data, and expect a test to fail
+	$(BIN)/python -m tests.mutations $(ARGS)
 
 newest: ## run the tests with the newest dependency versions that pyproject.toml allows, instead of the locked ones
 	@$(PYTHON) -m venv --clear .venv-newest
