@@ -120,13 +120,13 @@ async def read_task_changes(engine: Engine, snapshot: Snapshot, tasks: Sequence[
 
     def compare() -> TaskChanges:
         specs = {id: {"TaskTemplate": as_object(task.get("Spec"))} for id, task in raw.items()}
-        made, undone = {}, {}
+        made_changes, undone_changes = {}, {}
         for old, new in pairs:
             if old.id in specs and new.id in specs and not _only_placement(specs[old.id], specs[new.id]):
                 service = snapshot.services.get(new.service_id)
-                made[new.id] = describe_changes(specs[old.id], specs[new.id], networks, service)
-                undone[new.id] = describe_changes(specs[new.id], specs[old.id], networks, service)
-        return TaskChanges(made, undone)
+                made_changes[new.id] = describe_changes(specs[old.id], specs[new.id], networks, service)
+                undone_changes[new.id] = describe_changes(specs[new.id], specs[old.id], networks, service)
+        return TaskChanges(made_changes, undone_changes)
 
     return await asyncio.to_thread(compare)
 
