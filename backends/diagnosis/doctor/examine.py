@@ -162,6 +162,7 @@ def _passed_checks(
 ) -> Iterator[str]:
     """Returns the names of the swarm network checks that ran and found no problem."""
     is_complete = not measured.untested and not measured.silent
+    has_all_lookups = measured.names and all(measured.names.values()) and not measured.silent
     available = {
         "ports": is_complete and measured.port_checks,
         "pings": is_complete and measured.pings,
@@ -170,7 +171,7 @@ def _passed_checks(
         "overlays": view.overlays and view.snapshot.nodes,
         "nodes": view.nodes,
         "balancers": [one for one in view.balancers.values() if one.has_ipvs],
-        "names": not measured.silent and any(measured.names.values()),
+        "names": has_all_lookups and not any(cause.has(CauseTrait.BREAKS_DISCOVERY) for cause in causes),
         "routes": routes and all(one.proxy.settings is not None for one in routes),
         "services": not view.snapshot.manager_problem,
     }

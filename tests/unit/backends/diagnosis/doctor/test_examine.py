@@ -87,14 +87,16 @@ def test_a_ping_or_lookup_without_a_response_is_reported_but_a_failed_one_is_not
             return await asyncio.sleep(60 if hangs else 0)
         return await request(pool, node_id, kind, do, **values)
 
+    monkeypatch.setattr("backends.diagnosis.faults.rules.faults", lambda _: ())  # such as the demo's node that is down
     report = _demo_report(monkeypatch, request)
 
     assert report.nodes["worker-1"].problem == ("it did not respond to the tests" if hangs else "")
     assert (DoctorCheck.PORTS.label in report.passed) is not hangs
-    if hangs:
-        assert not [
-            check for check in DoctorCheck if check.needs in ("pings", "names") and check.label in report.passed
-        ]
+    assert (DoctorCheck.DNS.label in report.passed) == (operation == "ping" and not hangs)
+
+
+def test_dns_does_not_pass_while_a_node_is_down_and_its_results_are_ignored(monkeypatch):
+    assert DoctorCheck.DNS.label not in _demo_report(monkeypatch, NodeProbePool.request).passed
 
 
 def test_history_gives_first_seen_time(tmp_path: Path) -> None:
