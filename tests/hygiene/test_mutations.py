@@ -5,7 +5,7 @@ import tomllib
 import pytest
 
 from tests.mutations import switch
-from tests.mutations.__main__ import HARMLESS, instrumented_modules
+from tests.mutations.__main__ import HARMLESS, MODULES, REPOSITORY, instrumented_modules
 from tests.mutations.sites import instrument
 
 SOURCE = """
@@ -30,3 +30,7 @@ def test_an_early_exit_is_taken_unless_it_is_disabled(monkeypatch, disabled, res
 def test_each_exit_that_is_listed_as_harmless_exists():
     names = {site.name for _, sites in instrumented_modules().values() for site in sites}
     assert tomllib.loads(HARMLESS.read_text()).keys() - names == set()
+
+
+def test_each_pattern_matches_a_module():
+    assert [pattern for pattern in MODULES if not any((REPOSITORY / "backends/change").glob(pattern))] == []

@@ -22,11 +22,12 @@ import pytest
 
 from tests.mutations import switch
 from tests.mutations.sites import Site, instrument
+from tests.results import read_results
 
 REPOSITORY = Path(__file__).parents[2]
 HARMLESS = Path(__file__).with_name("harmless.toml")
 _PACKAGE = "backends/change"
-_MODULES = ("transfer/**/*.py", "maintenance/**/*.py", "guarding/**/*.py", "run/procedure.py")
+MODULES = ("transfer/**/*.py", "maintenance/**/*.py", "guarding/**/*.py", "run/procedure.py")
 _TESTS = ["tests/unit/backends/change", "tests/unit/tui", "tests/tui"]
 #: A few tests kill most mutants, and each further test file takes time to import.
 _STAGES = (slice(4), slice(4, 30), slice(30, None))
@@ -36,7 +37,7 @@ _TIMEOUT = 40
 
 def instrumented_modules() -> dict[Path, tuple[str, list[Site]]]:
     package = REPOSITORY / _PACKAGE
-    paths = sorted(path for pattern in _MODULES for path in package.glob(pattern))
+    paths = sorted(path for pattern in MODULES for path in package.glob(pattern))
     return {path: instrument(str(path.relative_to(package)), path.read_text()) for path in paths}
 
 
@@ -71,18 +72,24 @@ def _tests_by_site(copy: Path, paths: list[str]) -> dict[str, list[str]]:
     return tests
 
 
+def _failed_tests(copy: Path, tests: list[str], settings: dict[str, str]) -> list[str]:
+    """Returns the first test that fails; or all, if pytest fails without naming one."""
+    with tempfile.TemporaryDirectory(prefix="results-") as folder:
+        results = Path(folder, "results.jsonl")
+        arguments = ["--exitfirst", f"--timeout={_TIMEOUT}", f"--results={results}", *tests]
+        if _pytest(copy, arguments, settings, subprocess.DEVNULL) == pytest.ExitCode.OK:
+            return []
+        return [result.test for result in read_results(results) if result.outcome == "failed"] or tests
+
+
 def _outcome(copy: Path, site: Site, tests: list[str]) -> str:
     if not tests:
         return "not reached"
     for stage in _STAGES:
         if not tests[stage]:
             break
-        arguments = ["--exitfirst", f"--timeout={_TIMEOUT}", *tests[stage]]
-        status = _pytest(copy, arguments, {switch.DISABLED: site.name}, subprocess.DEVNULL)
-        if status == pytest.ExitCode.TESTS_FAILED:
-            return "killed"
-        if status != pytest.ExitCode.OK:
-            return f"pytest exited with {status}"
+        if failed := _failed_tests(copy, tests[stage], {switch.DISABLED: site.name}):
+            return f"unknown, since {failed[0]} fails anyway" if _failed_tests(copy, failed, {}) else "killed"
     return "survived"
 
 
@@ -95,9 +102,12 @@ def main() -> int:
     counts: Counter[str] = Counter()
     with tempfile.TemporaryDirectory(prefix="mutations-") as folder, ThreadPoolExecutor(3) as pool:
         copy = Path(folder, "main")
-        sites = [site for site in _instrumented_copy(copy) if any(text in site.name for text in options.texts or [""])]
-        if not sites:
-            parser.error("no early exit has such a name")
+        sites = _instrumented_copy(copy)
+        for text in options.texts:
+            if not any(text in site.name for site in sites):
+                parser.error(f"{text!r} matches no early exit in {', '.join(MODULES)} of {_PACKAGE}")
+        if options.texts:
+            sites = [site for site in sites if any(text in site.name for text in options.texts)]
         tests = _tests_by_site(copy, options.tests)
 
         def check(site: Site) -> str:

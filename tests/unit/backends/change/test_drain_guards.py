@@ -465,7 +465,6 @@ async def test_a_job_on_another_node_does_not_delay_the_drain(swarm, monkeypatch
     monkeypatch.setattr(swarm.server.scene.orchestrator, "_complete", lambda *_: None)
     await swarm.create("report", "--mode replicated-job", on=OTHER)
     swarm.when("waiting for the job", kill)
-    swarm.expire_waits()
     await swarm.do(DRAIN)
 
 

@@ -430,6 +430,7 @@ async def test_a_procedure_on_a_worker_ends_its_guards(tmp_path, monkeypatch):
         node_id = swarm.world.hosts[HOME].node_id
         swarm.write(OLD)
         assert await placing.place(swarm.cluster, "backup", {node_id: ["tables"]}) == []
+        assert guarded(swarm) == [(HOME, "tables")]
         assert await placing.hand_over(swarm.cluster, "backup", [node_id], ()) == []
         assert guarded(swarm) == []
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import copy
 import errno
+from functools import partial
 from unittest.mock import AsyncMock, Mock
 
 import pytest
@@ -12,7 +13,9 @@ import pytest
 from backends.change.run.journal import ChangeStatus
 from backends.change.run.procedure import ProcedureRun
 from backends.change.run.unfinished import Operation
+from backends.change.service.convergence import ConvergenceState, Watch
 from backends.change.stack.lock import StackLock
+from backends.model import Service
 from backends.nodes.volumes.data import NodeData
 from tests.unit.backends.change import small_swarm
 from tests.unit.backends.change.scripted import NoWait
@@ -172,7 +175,22 @@ async def test_a_step_that_has_ended_is_not_repeated(swarm):
 
 
 async def test_a_wait_ends_once_its_result_is_known():
-    run = Mock(clock=NoWait(), time_limit=None, _watch=AsyncMock(return_value=[]))
+    converged = Mock(progress=ConvergenceState.CONVERGED)
+    run = Mock(clock=NoWait(), time_limit=None, _watch=AsyncMock(return_value=[converged]))
+    run._is_outdated = partial(ProcedureRun._is_outdated, run)
     started = run.clock.now
-    assert await ProcedureRun.follow(run, ()) == {}
+    assert await ProcedureRun.follow(run, [Watch("s", False, frozenset(), name="web")]) == {}
     assert run.clock.now == started
+
+
+@pytest.mark.parametrize(("version", "is_shown"), [(7, False), (8, True)])
+async def test_no_progress_is_shown_until_the_written_service_has_been_seen(monkeypatch, version, is_shown):
+    async def watch_all(*_, **__):
+        yield ()
+
+    monkeypatch.setattr("backends.change.run.procedure.watch_all", watch_all)
+    monkeypatch.setattr("backends.change.run.procedure.progress_text", lambda *_: "0 of 1 running")
+    run = Mock()
+    run.cluster.snapshot.services = {"s": Service(id="s", name="web", version=version)}
+    await ProcedureRun._watch(run, (Watch("s", False, frozenset(), version=7, name="web"),))
+    assert run.progress.called == is_shown

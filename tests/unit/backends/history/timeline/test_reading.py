@@ -13,6 +13,7 @@ from unittest.mock import AsyncMock
 import pytest
 from msgspec.structs import replace
 
+from backends.change.service.changes import IMAGE
 from backends.demo.launch import DemoCluster, DemoTransport
 from backends.engine.client import SdkEngine
 from backends.history.recording.reader import open_recording
@@ -21,7 +22,9 @@ from backends.history.replay.cluster import ReplayCluster
 from backends.history.replay.moment import read_moment
 from backends.history.timeline import reading, recorded
 from backends.history.timeline.incident import Timeline
+from backends.history.timeline.past_change import of_image, settings_of
 from backends.history.timeline.reading import read_timeline
+from backends.history.timeline.sources import Sources
 from backends.model import EngineInfo, Event, Kind, Node, Service, Snapshot, SwarmMembership, Task
 from backends.model.api import Interest
 from backends.state.manager_problems import NO_LEADER, NO_RESPONSE
@@ -53,6 +56,18 @@ async def test_no_node_is_contacted_and_each_is_a_gap(cluster: DemoCluster) -> N
     unread = {gap.lane.id for gap in timeline.gaps if gap.lane and gap.source == "engine"}
     assert unread == cluster.snapshot.nodes.keys() - {cluster.snapshot.node_id}
     assert "rollback" in {incident.kind for incident in timeline.incidents}
+
+
+async def test_the_changes_of_a_task_are_read_in_both_directions(cluster: DemoCluster) -> None:
+    now = time.time()
+    unread = Sources(since=now - 43_200, until=now, now=now, snapshot=cluster.snapshot)
+
+    sources = await reading._with_swarm(unread, cluster.engine, None, 60, is_quick=False)
+
+    images = {id: changes[0] for id, changes in sources.task_changes.items() if IMAGE in settings_of(changes)}
+    assert images
+    for id, change in images.items():
+        assert sources.undone_changes[id][0] == of_image(change.after, change.before)
 
 
 @pytest.mark.parametrize(
