@@ -48,7 +48,8 @@ def diagnose(case: Case) -> Diagnosis:
 
 def _diagnose(case: Case) -> Diagnosis:
     problem, secrets = case.health.problem, service_secrets(case.service, case.snapshot)
-    change = last_change(case) if case.service.previous_image or case.service.is_rolled_back else LastChange()
+    has_changed = case.service.previous_image or case.service.is_rolled_back
+    change = last_change(case) if has_changed and not _lacks_failed_task(case) else LastChange()
     if problem is Problem.ROLLED_BACK:
         case = as_attempted(case)
         secrets |= secrets_of(case.service)
@@ -121,7 +122,14 @@ def strongest(earlier: Diagnosis | None, new: Diagnosis) -> Diagnosis:
     )
 
 
+def _lacks_failed_task(case: Case) -> bool:
+    """Whether Swarm has rolled an update back, and has since dropped the task that failed from its short history."""
+    return case.health.problem is Problem.ROLLED_BACK and not case.task.id
+
+
 def _unexplained(case: Case, log: tuple[str, ...]) -> Explanation:
+    if _lacks_failed_task(case):
+        return Explanation(ServiceCause.UNEXPLAINED, "the task that failed is no longer known")
     task = case.task
     message = task.error or case.health.reason
     if task.state == "complete" or task.error.startswith("task: non-zero exit"):

@@ -41,6 +41,8 @@ def with_problems(past: Past, incidents: Sequence[Incident], updates: Sequence[P
     for id, health in past.problems.items():
         current, known = _incident(past, id), known_cause(past.snapshot, id)
         shown = [index for index in positions[id] if _shows(incidents[index], current, health.problem)]
+        if health.problem is Problem.ROLLED_BACK and health.culprit is None:
+            known = None  # without the task that failed, the diagnosis knows less than the events
         is_covered = health.problem in (Problem.NODE_DOWN, Problem.ROLLED_BACK)
         if not shown and not is_covered and current.start <= past.until:
             shown = [len(result)]

@@ -11,7 +11,7 @@ from backends.diagnosis.why.conclude import diagnose
 from backends.diagnosis.why.diagnosis import Explanation
 from backends.diagnosis.why.last_change import last_change
 from backends.diagnosis.why.queries import InspectQuery, TaskHistoryQuery
-from backends.model import Kind
+from backends.model import Kind, Task
 from backends.state.service_health import Problem
 from tests.unit.backends.diagnosis.why.cases import case_of
 
@@ -101,6 +101,13 @@ def test_a_correction_that_only_undoes_a_rolled_back_update_is_no_fix(fixed_by):
     case = updated(template("A=bad"), current=template(), problem=Problem.ROLLED_BACK)
     result = fixed_by(case, case.update("--env-rm", "A")).explanation
     assert (str(result.fix), "--env-rm A" in result.advice) == ("", True)
+
+
+def test_a_rollback_is_not_called_the_change_that_failed():
+    # GIVEN that Swarm has kept a task of the update that it stopped, but not the one that failed
+    case = updated(template(), history=[(template(image="app:2"), "shutdown")], problem=Problem.ROLLED_BACK)
+    result = diagnose(replace(case, task=Task(id="")))
+    assert (result.explanation.sentence, result.changes) == ("the task that failed is no longer known", ())
 
 
 def test_secrets_are_hidden_in_the_log_the_sentence_and_the_fix(fixed_by):

@@ -347,6 +347,14 @@ def test_a_rollback_shows_what_the_deploy_changed_although_swarm_forgot_the_firs
     assert incident.changes == (("image db:1 → 2", "env A added: 1") if is_compared else ("image db:1 → 2",))
 
 
+@pytest.mark.parametrize(("tasks", "cause"), [((), ""), ((failed("bad", 8900.1, 8901, 1),), "it lacks a file")])
+def test_a_rollback_takes_its_cause_from_a_diagnosis_only_if_the_failed_task_is_known(tasks, cause):
+    status = UpdateStatus(state="rollback_completed", started=8900, completed=8905)
+    service = replace(DB, running=1, updated=8905, update=status)
+    timeline = fold(*tasks, task("back", 8902, "running", 8903), services=(service,), why="it lacks a file")
+    assert [incident.cause for incident in timeline.incidents] == [cause]
+
+
 def test_the_journal_counts_only_what_was_applied_to_this_swarm() -> None:
     def entry(line: str, outcome: str = "done", swarm: str = "swarm", kind: str = EntryKind.COMMAND) -> JournalEntry:
         return JournalEntry(2000, "default", line, outcome, id=line, swarm=swarm, kind=kind)
