@@ -159,6 +159,13 @@ async def test_a_new_problem_keeps_the_next_node_in_service(swarm, hosts, proble
     assert swarm.steps.count("draining") == 1
 
 
+async def test_no_further_node_is_taken_out_while_an_empty_one_is_down(swarm, hosts):
+    swarm.add_node("third")
+    swarm.when(at(swarm, "waiting", 1), lambda: (swarm.set_node("third", "down"), swarm.expire_waits()))
+    assert "Down since this began: third" in (await swarm.run(BOTH)).text
+    assert hosts.asked("run") == [HOME]
+
+
 async def test_a_node_that_someone_has_drained_since_the_plan_stays_drained(swarm, hosts):
     prepared = await swarm.plan(f"{PATCH} {HOME}")
     swarm.set_node(HOME, Availability="drain")
