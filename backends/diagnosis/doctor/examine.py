@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
 from backends.diagnosis.doctor import connectivity, names
-from backends.diagnosis.doctor.measure import Measurements, confirmed, measure
+from backends.diagnosis.doctor.measure import Measurements, confirmed, measure, ping_paths
 from backends.diagnosis.faults import rules
 from backends.diagnosis.faults.causes import CauseTrait, DoctorCheck, FaultCause
 from backends.diagnosis.faults.fault import NetworkFault, distinct
@@ -162,10 +162,11 @@ def _passed_checks(
 ) -> Iterator[str]:
     """Returns the names of the swarm network checks that ran and found no problem."""
     is_complete = not measured.untested and not measured.silent
+    has_all_pings = measured.pings and measured.pings.keys() >= ping_paths(view)
     has_all_lookups = measured.names and all(measured.names.values()) and not measured.silent
     available = {
         "ports": is_complete and measured.port_checks,
-        "pings": is_complete and measured.pings,
+        "pings": is_complete and has_all_pings,
         "encrypted": is_complete and [check for check in measured.port_checks if check[2] == ESP],
         "peers": not view.one_shot and view.overlays and view.snapshot.nodes,
         "overlays": view.overlays and view.snapshot.nodes,

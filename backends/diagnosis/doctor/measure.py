@@ -179,6 +179,12 @@ def _ping_targets(view: NetworkState) -> dict[tuple[str, str], dict[str, str]]:
     return targets
 
 
+def ping_paths(view: NetworkState) -> set[tuple[str, str, str]]:
+    """Returns the keys that ``Measurements.pings`` has if all pings could be sent."""
+    targets = _ping_targets(view)
+    return {(source, target, network) for (source, network), to in targets.items() for target in to.values()}
+
+
 async def _overlays(
     inside: Probes, view: NetworkState, silent: set[str], pairs: Collection[frozenset[str]]
 ) -> dict[tuple[str, str, str], tuple[responses.PingResult, ...]]:

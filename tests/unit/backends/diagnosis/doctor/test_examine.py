@@ -93,6 +93,7 @@ def test_a_ping_or_lookup_without_a_response_is_reported_but_a_failed_one_is_not
     assert report.nodes["worker-1"].problem == ("it did not respond to the tests" if hangs else "")
     assert (DoctorCheck.PORTS.label in report.passed) is not hangs
     assert (DoctorCheck.DNS.label in report.passed) == (operation == "ping" and not hangs)
+    assert (DoctorCheck.MTU.label in report.passed) == (operation == "resolve" and not hangs)
 
 
 def test_dns_does_not_pass_while_a_node_is_down_and_its_results_are_ignored(monkeypatch):
