@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import signal
 import subprocess
-import sys
 from collections.abc import Iterator
 from typing import Any
 
@@ -13,8 +12,8 @@ import pytest
 
 from tests.lab.images import BOX, DISTROLESS
 from tests.lab.lab import Lab
+from tests.lab.program import subcommand
 from tests.lab.relay import timed
-from tests.lab.spec import REPOSITORY
 
 pytestmark = pytest.mark.lab
 _CREATE = ("service", "create", "-d", "-q", "--no-resolve-image")
@@ -23,7 +22,7 @@ _WORKERS = ("worker1", "worker2")
 
 
 def argv(lab: Lab, *args: str) -> list[str]:
-    return lab.manager.enter([sys.executable, "-m", "tui.app.cli", "run", "--yes", *args], cwd=REPOSITORY)
+    return subcommand(lab.manager, "run", "--yes", *args)
 
 
 def run(lab: Lab, *args: str, stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:

@@ -16,6 +16,7 @@ from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX, DISTROLESS
 from tests.lab.lab import Lab
+from tests.lab.program import subcommand
 from tests.lab.spec import LabSpec, NodeSpec, NodeUser
 from tests.walk.tmux import Tmux
 
@@ -41,8 +42,7 @@ def lab() -> Iterator[Lab]:
 
 
 def _command(lab: Lab, node: str, *args: str) -> list[str]:
-    line = [sys.executable, "-m", "tui.app.cli", "exec", "--tools", "--node", node, *args]
-    return lab.manager.enter(line, cwd=ROOT)
+    return subcommand(lab.manager, "exec", "--tools", "--node", node, *args)
 
 
 def _leftovers(lab: Lab) -> str:

@@ -37,7 +37,8 @@ def test_capture_reports_delivered_and_lost_packets(lab: Lab) -> None:
     # Replicas that an earlier test has just recreated may not be reachable yet.
     reached = f"until timeout 2 bash -c ': 3<>/dev/tcp/{address}/80'; do sleep 0.2; done"
     node.docker("exec", client, "bash", "-c", reached, timeout=120)
-    command = ["timeout", "90", sys.executable, "-m", "tui.app.cli", "capture", "db", "web", "--port", "80", "--json"]
+    command = ["timeout", "90", sys.executable, "-m", "tui.app.cli", "capture", "--timeout=60", "--json"]
+    command += ["db", "web", "--port", "80"]
     with subprocess.Popen(lab.manager.enter(command, cwd=ROOT), stdout=subprocess.PIPE, text=True) as capture:
         assert capture.stdout is not None
         node.docker("exec", "-d", client, "timeout", "40", "bash", "-c", _CALLS, _CALL.format(address))

@@ -14,6 +14,7 @@ import pytest
 
 from tests.lab.images import BOX, DISTROLESS
 from tests.lab.lab import Lab
+from tests.lab.program import subcommand
 from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
@@ -23,13 +24,8 @@ SIZE = 100_000_000
 _GET = "import sys, urllib.request as r; sys.stdout.write(r.urlopen(sys.argv[1], timeout=20).read().decode())"
 
 
-def argv(lab: Lab, *args: str) -> list[str]:
-    """Returns the command that runs dnet-tui as root on the manager."""
-    return lab.manager.enter([sys.executable, "-m", "tui.app.cli", *args], cwd=ROOT)
-
-
 def run(lab: Lab, *args: str) -> subprocess.CompletedProcess[bytes]:
-    return subprocess.run(argv(lab, *args), capture_output=True, timeout=120)
+    return subprocess.run(subcommand(lab.manager, *args), capture_output=True, timeout=120)
 
 
 def interrupt(process: subprocess.Popen[bytes]) -> None:
@@ -69,7 +65,9 @@ def test_large_file_round_trip_and_cancelled_copy(lab: Lab, container: Callable[
     source.write_bytes(b"")
     with source.open("r+b") as file:
         file.truncate(5_000_000_000)
-    copying = subprocess.Popen(argv(lab, "cp", str(source), f"{container_id}:/tmp/big"), stderr=subprocess.PIPE)
+    copying = subprocess.Popen(
+        subcommand(lab.manager, "cp", str(source), f"{container_id}:/tmp/big"), stderr=subprocess.PIPE
+    )
     # The engine blocks other requests about the container during a copy, so check on the node itself.
     while ".dnet-part" not in worker.run("ls", "-A", f"/proc/{pid}/root/tmp"):
         assert copying.poll() is None
@@ -120,7 +118,9 @@ def test_editing_a_remote_file_preserves_owner_and_mode(lab: Lab, container: Cal
 @pytest.mark.parametrize(("image", "page"), [(BOX, "lab box"), (DISTROLESS, "lab distroless")])
 def test_forward_to_a_container_on_a_worker(lab: Lab, container: Callable[[str], str], image: str, page: str) -> None:
     # GIVEN a port that the swarm does not publish, also of an image without any program
-    forwarding = subprocess.Popen(argv(lab, "forward", container(image), "80:18080"), stderr=subprocess.PIPE)
+    forwarding = subprocess.Popen(
+        subcommand(lab.manager, "forward", container(image), "80:18080"), stderr=subprocess.PIPE
+    )
     try:
         assert forwarding.stderr is not None
         assert "forwarding 127.0.0.1:18080 to port 80" in forwarding.stderr.readline().decode()

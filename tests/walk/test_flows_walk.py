@@ -18,6 +18,7 @@ from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX, FULL
 from tests.lab.lab import Lab
 from tests.lab.node import CommandError
+from tests.lab.program import subcommand
 from tests.lab.spec import LabSpec, NodeSpec, NodeUser
 from tests.walk.tmux import Tmux
 
@@ -69,13 +70,9 @@ def _is_reachable(lab: Lab, address: str) -> Callable[[], bool]:
     return check
 
 
-def _command(lab: Lab, *args: str) -> list[str]:
-    return lab.manager.enter([sys.executable, "-m", "tui.app.cli", *args], cwd=ROOT)
-
-
 def _flows(lab: Lab, *args: str) -> dict[tuple[object, ...], int]:
     """Returns connection counts, keyed by the other fields of each flow."""
-    result = subprocess.run(_command(lab, "flows", "--json", *args), capture_output=True, timeout=120)
+    result = subprocess.run(subcommand(lab.manager, "flows", "--json", *args), capture_output=True, timeout=120)
     assert (result.returncode, result.stderr) == (0, b"")
     rows = [json.loads(line) for line in result.stdout.splitlines()]
     return {tuple(value for key, value in row.items() if key != "connections"): row["connections"] for row in rows}
@@ -108,7 +105,7 @@ def test_short_connections_are_counted_exactly(flows_lab: Lab) -> None:
     assert _flows(flows_lab, "db", "--tasks").keys() == {("web.1", "db.1", *flow[2:]) for flow in flows}
     # WHEN a node hides other users' processes THEN that is reported, and the rest is listed
     flows_lab.nodes["worker2"].run("mount", "-o", "remount,hidepid=2", "/proc")
-    result = subprocess.run(_command(flows_lab, "flows"), capture_output=True, timeout=120, text=True)
+    result = subprocess.run(subcommand(flows_lab.manager, "flows"), capture_output=True, timeout=120, text=True)
     flows_lab.nodes["worker2"].run("mount", "-o", "remount,hidepid=0", "/proc")
     assert result.returncode == 3
     assert "worker2 could not be queried: its /proc hides other users' processes" in result.stderr
@@ -116,7 +113,8 @@ def test_short_connections_are_counted_exactly(flows_lab: Lab) -> None:
 
 
 def test_loopback_only_port_is_marked(flows_lab: Lab) -> None:
-    with Tmux(_command(flows_lab, "--view", "services"), columns=160, rows=48) as screen:
+    command = flows_lab.manager.enter([sys.executable, "-m", "tui.app.cli", "--view", "services"], cwd=ROOT)
+    with Tmux(command, columns=160, rows=48) as screen:
         screen.wait("db")
         screen.type("/db")
         screen.keys("Enter", "m")

@@ -15,19 +15,15 @@ from typing import Any
 import pytest
 
 from tests.lab.lab import Lab
+from tests.lab.program import subcommand
 from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
 ROOT = Path(__file__).parents[2]
 
 
-def argv(lab: Lab, *args: str) -> list[str]:
-    """Returns the command that runs dnet-tui as root on the manager."""
-    return lab.manager.enter([sys.executable, "-m", "tui.app.cli", *args], cwd=ROOT)
-
-
 def run(lab: Lab, *args: str, stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:
-    return subprocess.run(argv(lab, *args), capture_output=True, input=stdin, timeout=120)
+    return subprocess.run(subcommand(lab.manager, *args), capture_output=True, input=stdin, timeout=120)
 
 
 def objects(result: subprocess.CompletedProcess[bytes]) -> list[dict[str, Any]]:
@@ -66,7 +62,9 @@ def test_events_follow_streams_until_stdout_closes(lab: Lab) -> None:
         lab.manager.docker("rm", "-f", "headless-made")
 
     # GIVEN a process that follows the events of one container
-    with subprocess.Popen(argv(lab, "events", "--follow", "--json", "-f", "name=headless-made"), stdout=-1) as program:
+    with subprocess.Popen(
+        subcommand(lab.manager, "events", "--follow", "--json", "-f", "name=headless-made"), stdout=-1
+    ) as program:
         assert program.stdout is not None
         # WHEN the docker CLI creates it repeatedly, until the stream is connected
         end = time.monotonic() + 60

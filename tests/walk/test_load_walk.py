@@ -21,6 +21,7 @@ from backends.nodes.metrics.program import TITLE
 from tests.lab.engine_api import wait_for
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
+from tests.lab.program import subcommand
 from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
@@ -86,8 +87,8 @@ def test_busiest_container_is_first_and_matches_docker_stats(lab: Lab, busy: str
         app.keys("i")
         app.wait("while :; do")
     with cpu_range(lab, busy) as matches:
-        command = lab.manager.enter([sys.executable, "-m", "tui.app.cli", "stats", "--json", "burner"], cwd=ROOT)
-        ours = json.loads(subprocess.run(command, capture_output=True, check=True, timeout=120).stdout)
+        command = subcommand(lab.manager, "stats", "--json", "burner")
+        ours = json.loads(subprocess.check_output(command, timeout=120))
         docker = cpu_by_docker(lab, busy)
     matches(ours["cpu"])
     matches(docker)
@@ -95,8 +96,7 @@ def test_busiest_container_is_first_and_matches_docker_stats(lab: Lab, busy: str
 
 
 def test_no_collector_remains_after_sigkill(lab: Lab) -> None:
-    command = [sys.executable, "-m", "tui.app.cli", "top", "--follow"]
-    following = subprocess.Popen(lab.manager.enter(command, cwd=ROOT), stdout=subprocess.DEVNULL)
+    following = subprocess.Popen(subcommand(lab.manager, "top", "--follow"), stdout=subprocess.DEVNULL)
     while len(collector_nodes(lab)) < len(lab.nodes):
         assert following.poll() is None
         time.sleep(0.1)

@@ -18,6 +18,7 @@ from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
+from tests.lab.program import subcommand
 from tests.lab.relay import REPOSITORY, as_ops, slow
 from tests.lab.spec import LabSpec, NodeSpec, NodeUser
 from tests.walk.tmux import Tmux
@@ -57,7 +58,7 @@ def _as_root(lab: Lab, *args: str) -> list[str]:
 
 
 def _trace(lab: Lab, target: str) -> tuple[int, dict[str, Any]]:
-    result = subprocess.run(_as_root(lab, "trace", "--json", "web", target), capture_output=True, timeout=120)
+    result = subprocess.run(subcommand(lab.manager, "trace", "--json", "web", target), capture_output=True, timeout=120)
     return result.returncode, json.loads(result.stdout)
 
 
