@@ -131,7 +131,8 @@ async def _apply(line: str, engine: SdkEngine) -> Compiled:
     return compiled
 
 
-async def test_effect_table_predicts_task_restarts(engine: SdkEngine) -> None:
+@pytest.mark.parametrize("edits", [EDITS[::5], pytest.param(EDITS, marks=pytest.mark.slow)], ids=["sample", "all"])
+async def test_effect_table_predicts_task_restarts(engine: SdkEngine, edits: tuple) -> None:
     # GIVEN one running service for each change
     for noun in ("secret", "config"):
         await _apply(f"{noun} create restarts -", engine)
@@ -142,20 +143,20 @@ async def test_effect_table_predicts_task_restarts(engine: SdkEngine) -> None:
             return await _apply(line, engine)
 
     create = f"service create -d --no-resolve-image {_BASE}"
-    await asyncio.gather(*(limited(f"{create} --name edited-{i} {BOX}") for i in range(len(EDITS))))
+    await asyncio.gather(*(limited(f"{create} --name edited-{i} {BOX}") for i in range(len(edits))))
     before = await _until(engine, lambda tasks: all(states == ["running"] for states in _states(tasks)), "run")
     # WHEN each gets a different update
-    done = await asyncio.gather(*(limited(f"service update -d {e[0]} edited-{i}") for i, e in enumerate(EDITS)))
+    done = await asyncio.gather(*(limited(f"service update -d {e[0]} edited-{i}") for i, e in enumerate(edits)))
     # THEN the table predicts the effect
-    for (flags, effect, _), compiled in zip(EDITS, done, strict=True):
+    for (flags, effect, _), compiled in zip(edits, done, strict=True):
         (target,) = compiled.targets
         assert isinstance(target.before, dict)
         assert isinstance(target.after, dict)
         assert strongest_effect(changes(target.before, target.after)) is effect, flags
     # and those tasks are replaced, and no others
-    gone = [i for i, (_, _, kept) in enumerate(EDITS) if not kept]
+    gone = [i for i, (_, _, kept) in enumerate(edits) if not kept]
     after = await _until(engine, lambda tasks: not any(set(before[i]) & set(tasks[i]) for i in gone), "were replaced")
-    wrong = [edit for i, edit in enumerate(EDITS) if (set(before[i]) <= set(after[i])) is not edit[2]]
+    wrong = [edit for i, edit in enumerate(edits) if (set(before[i]) <= set(after[i])) is not edit[2]]
     assert wrong == []
 
 
@@ -170,9 +171,9 @@ async def _tasks(engine: SdkEngine) -> _Tasks:
     """States of the tasks that are meant to run, by their ids, by the number of the service."""
     services: Any = await engine.call("GET", "/services")
     numbers = {s["ID"]: int(s["Spec"]["Name"][7:]) for s in services if s["Spec"]["Name"].startswith("edited-")}
-    filters = json.dumps({"desired-state": ["running"], "service": [f"edited-{i}" for i in range(len(EDITS))]})
+    filters = json.dumps({"desired-state": ["running"], "service": [*numbers]})
     listed: Any = await engine.call("GET", "/tasks", params={"filters": filters})
-    states_by_service: _Tasks = {i: {} for i in range(len(EDITS))}
+    states_by_service: _Tasks = {i: {} for i in sorted(numbers.values())}
     for task in listed:
         states_by_service[numbers[task["ServiceID"]]][task["ID"]] = task["Status"]["State"]
     return states_by_service

@@ -65,7 +65,7 @@ class Bench:
         assert await cp.run(ConnectedCluster(self.cluster, "lab", False, demo=True), arguments) == 0
 
 
-@pytest.fixture(scope="module", params=["manager1", "worker1"])
+@pytest.fixture(scope="module", params=["manager1", pytest.param("worker1", marks=pytest.mark.slow)])
 def node(lab: Lab, request: pytest.FixtureRequest) -> Iterator[LabNode]:
     node = lab.nodes[request.param]
     try:

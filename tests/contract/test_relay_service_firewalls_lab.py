@@ -98,6 +98,7 @@ def test_routes(shop: Lab, case: Case) -> None:
     assert {row["name"]: row["route"] for row in rows(shop, "nodes") if row["name"] in WORKERS} == case.routes
 
 
+@slow
 def test_ps_and_stats(shop: Lab) -> None:
     with ThreadPoolExecutor() as pool:
         containers, stats = pool.map(lambda args: rows(shop, *args), (["ps"], ["stats", "db", "web"]))

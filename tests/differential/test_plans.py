@@ -53,12 +53,13 @@ async def trial():
     assert not trial.findings, "\n".join(trial.findings)
 
 
-async def test_random_commands(trial, tmp_path):
+@pytest.mark.parametrize(("count", "verbs"), [(15, 5), pytest.param(60, 15, marks=pytest.mark.slow)])
+async def test_random_commands(trial, tmp_path, count, verbs):
     # WHEN seeded commands are planned and sent, THEN the fixture finds no difference
     commands = Commands(trial.lab, 1, tmp_path)
-    while trial.sent.total() < 60:
+    while trial.sent.total() < count:
         await trial.run(*commands.next(trial.state))
-    assert len(trial.sent) >= 15
+    assert len(trial.sent) >= verbs
 
 
 @pytest.mark.slow

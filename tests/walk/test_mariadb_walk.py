@@ -14,13 +14,13 @@ from tests.walk.data_lab import finish, running, start, succeed, swarm
 pytestmark = pytest.mark.lab
 
 _SECRET = "never-in-a-backup"
-#: Logs the ID of each row that the database has acknowledged.
+#: Logs the ID of each row that the database has acknowledged. A client for each row would keep a core busy.
 _WRITER = f"""\
 trap 'exit 0' TERM
 while :; do
-  mariadb -N -h db -p{PASSWORD} --connect-timeout 2 shop 2>/dev/null \\
-    -e 'INSERT INTO orders (body) VALUES (REPEAT(UUID(), 50)); SELECT LAST_INSERT_ID()'
-  sleep 0.05
+  for _ in {{1..40}}; do
+    echo 'INSERT INTO orders (body) VALUES (REPEAT(UUID(), 50)); SELECT LAST_INSERT_ID(); DO SLEEP(0.05);'
+  done | mariadb -N --unbuffered --skip-reconnect -h db -p{PASSWORD} --connect-timeout 2 shop 2>/dev/null || sleep 0.5
 done
 """
 _STACK = f"""\

@@ -22,8 +22,8 @@ from tests.walk.test_headless_walk import objects
 
 pytestmark = pytest.mark.lab
 DNET_TUI = f"env PYTHONPATH={REPOSITORY} {sys.executable} -m tui.app.cli"
-#: One fault for each kind of place. DNET_SLOW=1 runs all.
-ALWAYS = ("server veth down", "vxlan nftables", "mesh large responses", "dead tunnel", "ipv6 rule", "udp rule")
+#: An interface, a rule and a packet size. DNET_SLOW=1 runs all.
+ALWAYS = ("server veth down", "vxlan nftables", "mesh large responses")
 
 
 @pytest.fixture(scope="module")

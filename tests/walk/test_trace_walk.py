@@ -18,6 +18,7 @@ from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
+from tests.lab.program import subcommand
 from tests.lab.spec import LabSpec, NodeSpec
 from tests.walk.tmux import Tmux
 
@@ -59,8 +60,7 @@ def _create(lab: Lab, name: str, node: str, *options: str) -> None:
 
 
 def _trace(lab: Lab, *args: str) -> tuple[int, dict[str, Any]]:
-    command = lab.manager.enter([sys.executable, "-m", "tui.app.cli", "trace", "--json", *args], cwd=ROOT)
-    result = subprocess.run(command, capture_output=True, timeout=120)
+    result = subprocess.run(subcommand(lab.manager, "trace", "--json", *args), capture_output=True, timeout=120)
     return result.returncode, json.loads(result.stdout)
 
 
@@ -135,12 +135,12 @@ def _cable_pulled(lab: Lab) -> Iterator[None]:
     ("fault", "cause"),
     [
         (_foreign_name, "foreign-name"),
-        (_proxy, "http-proxy"),
-        (_frozen, "process-frozen"),
-        (_no_common_network, "no-common-network"),
-        (_vxlan_blocked, "vxlan-blocked"),
+        pytest.param(_proxy, "http-proxy", marks=pytest.mark.slow),
+        pytest.param(_frozen, "process-frozen", marks=pytest.mark.slow),
+        pytest.param(_no_common_network, "no-common-network", marks=pytest.mark.slow),
+        pytest.param(_vxlan_blocked, "vxlan-blocked", marks=pytest.mark.slow),
         (_small_link, "mtu"),
-        (_no_virtual_ip, "firewall"),
+        pytest.param(_no_virtual_ip, "firewall", marks=pytest.mark.slow),
         (_cable_pulled, "node-down"),
     ],
 )

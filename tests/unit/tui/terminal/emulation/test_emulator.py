@@ -296,13 +296,14 @@ def escape_heavy(rng: random.Random) -> list[bytes]:
     return [part.encode() for part in sequences + others * 30 + texts * 300]
 
 
-def test_ten_million_random_bytes(capfd: pytest.CaptureFixture[str]) -> None:
+@pytest.mark.parametrize("count", [1_000_000, pytest.param(10_000_000, marks=pytest.mark.slow)])
+def test_random_bytes(capfd: pytest.CaptureFixture[str], count: int) -> None:
     rng = random.Random(38)
     parts = escape_heavy(rng)
     painters = [Painter(palette(ColorMode(depth)), ascii=depth is Depth.C16) for depth in Depth]
     emulator = Emulator(80, 24)
     for make in (lambda: rng.randbytes(20_000), lambda: b"".join(rng.choices(parts, k=1500))):
-        end = emulator.fed + 5_000_000
+        end = emulator.fed + count // 2
         while emulator.fed < end:
             data = make()
             cut = rng.randrange(FEED_SLICE)
