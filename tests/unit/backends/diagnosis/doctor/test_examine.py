@@ -43,7 +43,7 @@ def test_exit_code_is_0_when_healthy_and_3_when_unknown(
     assert _doctor(capfd, "--scene", scene) == (code, [])
 
 
-def _demo_report(monkeypatch, request) -> DoctorReport:
+def _demo_report(monkeypatch, request, *options) -> DoctorReport:
     """Runs the doctor on the demo cluster, with ``request`` in place of ``NodeProbePool.request``."""
     reports = []
 
@@ -53,7 +53,7 @@ def _demo_report(monkeypatch, request) -> DoctorReport:
 
     monkeypatch.setattr(NodeProbePool, "request", request)
     monkeypatch.setattr("tui.headless.doctor.examine", examine_and_keep)
-    cli.main(["--demo", "doctor"])
+    cli.main(["--demo", *options, "doctor"])
     (report,) = reports
     return report
 
@@ -88,7 +88,8 @@ def test_a_ping_or_lookup_without_a_response_is_reported_but_a_failed_one_is_not
         return await request(pool, node_id, kind, do, **values)
 
     monkeypatch.setattr("backends.diagnosis.faults.rules.faults", lambda _: ())  # such as the demo's node that is down
-    report = _demo_report(monkeypatch, request)
+    # In the default scene, a task may end between the listing and its lookup.
+    report = _demo_report(monkeypatch, request, "--scene", "quiet")
 
     assert report.nodes["worker-1"].problem == ("it did not respond to the tests" if hangs else "")
     assert (DoctorCheck.PORTS.label in report.passed) is not hangs
