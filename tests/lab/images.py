@@ -26,6 +26,8 @@ FULL = "lab/full:1"
 
 #: For programs that draw.
 UTF8 = ("LANG=C.UTF-8",)
+#: The folder of the archives, which may be deleted at any time. Read on import, because each test has its own HOME.
+_CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "dnet-tui-lab")
 _CREATED = "2024-01-01T00:00:00Z"
 _TERMINALS = (
     "x/xterm",
@@ -105,7 +107,7 @@ def cached(name: str, sources: Sequence[Path], make: Callable[[], Sequence[Image
     digest = hashlib.sha256()
     for source in sources:
         digest.update(source.read_bytes())
-    path = cache_folder() / f"{name}-{digest.hexdigest()[:16]}.tar"
+    path = _CACHE / f"{name}-{digest.hexdigest()[:16]}.tar"
     if not path.exists():
         path.parent.mkdir(parents=True, exist_ok=True)
         # Under another name until complete: several labs may do this at once.
@@ -116,12 +118,6 @@ def cached(name: str, sources: Sequence[Path], make: Callable[[], Sequence[Image
         finally:
             unfinished.unlink(missing_ok=True)
     return path
-
-
-def cache_folder() -> Path:
-    """Folder of the archive; may be deleted at any time."""
-    cache = os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache"
-    return Path(cache) / "dnet-tui-lab"
 
 
 def _images() -> Sequence[Image]:

@@ -87,8 +87,8 @@ class Lab:
 
     def repair(self) -> None:
         """Undoes the faults that a test has caused on any node, and waits for the manager."""
+        _configure_wire(self.manager.wire, [f"link set {self.spec.port(name)} up" for name in self.nodes])
         _at_once(LabNode.repair, self.nodes.values())
-        _at_once(LabNode.flush_unresolved_neighbours, self.nodes.values())
         if self.spec.swarm:
             engine_api.wait_for(lambda: bool(self.manager.api("GET", "/nodes", timeout=5.0)), "the manager", TIMEOUT)
 
@@ -251,7 +251,11 @@ def _plug_in(state: State) -> None:
         port = state.spec.port(name)
         commands.append(f"link add {port} type veth peer name eth0 netns {process.pid}")
         commands.append(f"link set {port} master {BRIDGE} up")
-    enter = ["nsenter", "-t", str(state.wire.pid), "-n", "--", "ip", "-batch", "-"]
+    _configure_wire(state.wire.pid, commands)
+
+
+def _configure_wire(pid: int, commands: Sequence[str]) -> None:
+    enter = ["nsenter", "-t", str(pid), "-n", "--", "ip", "-batch", "-"]
     subprocess.run(enter, input="\n".join(commands), text=True, check=True)
 
 

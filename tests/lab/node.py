@@ -50,6 +50,9 @@ _PATH = f"{engines.cli_folder()}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/b
 #: Many engines share few cores. Go then wastes less CPU with one thread each and rarer garbage collection.
 _GO = {"GOMAXPROCS": "1", "GOGC": "400"}
 
+#: Runs a program whose timers may fire 5 ms late. An engine then uses less CPU, because Go's runtime wakes less often.
+_WITH_TIMER_SLACK = ("sh", "-c", 'echo 5000000 >/proc/self/timerslack_ns; exec "$@"', "sh")
+
 _CONTAINERD_SOCKET = "/run/containerd/containerd.sock"
 
 _UNTIL_GONE = "while kill -0 $engine 2>/dev/null; do sleep 0.05; done"
@@ -186,7 +189,7 @@ class LabNode:
             commands.append(f"iptables -I INPUT {others} -j DROP")
         if self.current:
             # As Docker's packages run it: a service of its own, with the images in /var/lib/containerd.
-            commands.append(self._in_background(["env", f"PATH={self._engine_path}", "containerd"], "containerd.log"))
+            commands.append(self._in_background(self._engine_program("containerd"), "containerd.log"))
             commands.append(f"until [ -S {_CONTAINERD_SOCKET} ]; do kill -0 $!; sleep 0.02; done")
         if self.spec.engine:
             commands.append(self._engine_command())
@@ -274,17 +277,17 @@ class LabNode:
         """Plug the cable in again."""
         self._set_port("up")
 
-    def flush_unresolved_neighbours(self) -> None:
-        """Without this, ARP requests that a cut link has lost fail new connections for another second."""
-        self.run("ip", "neighbour", "flush", "dev", "eth0", "nud", "incomplete")
-
     def repair(self) -> None:
-        """Undoes a cut link, a frozen or killed engine, and a stopped sshd."""
-        self.restore_link()
+        """Undoes a frozen or killed engine, and a stopped sshd. Restore the links of all nodes first."""
+        commands = []
         if self.spec.ssh and not self.spec.silent:
-            self._shell(f"pgrep -x sshd >/dev/null || {{ {self._sshd_command()} }}")
+            commands.append(f"pgrep -x sshd >/dev/null || {{ {self._sshd_command()} }}")
         if self.spec.engine:
-            self._shell(f"pkill -CONT -x dockerd || {{ rm -f /run/docker.pid; {self._engine_command()} }}")
+            commands.append(f"pkill -CONT -x dockerd || {{ rm -f /run/docker.pid; {self._engine_command()} }}")
+        # ARP requests that a cut link has lost would fail new connections for another second.
+        commands.append("ip neighbour flush dev eth0 nud incomplete")
+        self._shell("\n".join(commands))
+        if self.spec.engine:
             self.wait_engine()
 
     @property
@@ -295,9 +298,12 @@ class LabNode:
     def _engine_path(self) -> str:
         return engines.search_path("current" if self.current else "old")
 
+    def _engine_program(self, name: str) -> list[str]:
+        return [*_WITH_TIMER_SLACK, "env", f"PATH={self._engine_path}", name]
+
     def _engine_command(self) -> str:
         words = [
-            *("env", f"PATH={self._engine_path}", "dockerd"),
+            *self._engine_program("dockerd"),
             # It would otherwise prefer the machine's, which belongs to another version.
             *("--userland-proxy-path", shutil.which("docker-proxy", path=self._engine_path) or "docker-proxy"),
             *(("--containerd", _CONTAINERD_SOCKET) if self.current else ()),

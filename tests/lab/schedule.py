@@ -11,8 +11,7 @@ from collections import Counter
 
 import pytest
 
-#: These files run first, so that no worker is left alone with one of them at the end. Those with a swarm of their own
-#: come before those with the shared one, which would use CPU time while it waits for the next file.
+#: These files run first among their kind, so that no worker is left alone with one of them at the end.
 _SLOWEST = [
     "test_plans",
     "test_fixes_walk",
@@ -51,6 +50,8 @@ _SLOWEST = [
     "test_copies_lab",
     "test_one_off_lab",
 ]
+#: The fixtures that give a test the shared swarm.
+_SHARED_LAB = {"lab", "target"}
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -61,10 +62,22 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     if (seed := config.getoption("shuffle")) is not None:
         items.sort(key=lambda item: random.Random(f"{seed} {item.path.name}").random())
     else:
-        rank = {name: index - len(_SLOWEST) for index, name in enumerate(_SLOWEST)}
-        items.sort(key=lambda item: rank.get(item.path.stem, 0) if item.get_closest_marker("lab") else 0)
+        _sort_lab_files(items)
     if config.getoption("loadgroup", default=False):
         _assign_groups(items)
+
+
+def _sort_lab_files(items: list[pytest.Item]) -> None:
+    """Files that use the shared swarm come last, because it uses CPU time while it waits for the next of them."""
+    sharing = {item.path for item in items if _SHARED_LAB.intersection(item.fixturenames)}
+    rank = {name: index - len(_SLOWEST) for index, name in enumerate(_SLOWEST)}
+
+    def position(item: pytest.Item) -> tuple[bool, int]:
+        if not item.get_closest_marker("lab"):
+            return False, 0
+        return item.path in sharing, rank.get(item.path.stem, 0)
+
+    items.sort(key=position)
 
 
 def _assign_groups(items: list[pytest.Item]) -> None:
