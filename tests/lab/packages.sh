@@ -26,10 +26,10 @@ wanted() {
     # Completion is tried in each shell, the manual page in groff.
     printf '%s\n' zsh fish groff-base
     # For faults and their fixes, and a proxy without labels.
-    printf '%s\n' conntrack nftables haproxy ethtool
+    printf '%s\n' conntrack nftables haproxy ethtool ipvsadm kmod
     if [ "$scope" = all ]; then
-        # For load balancers, bridge filters, the relay on ARM, the journal and the packages.
-        printf '%s\n' ipvsadm kmod ebtables ipset qemu-user systemd debootstrap
+        # For bridge filters, the relay on ARM, the journal and the packages.
+        printf '%s\n' ebtables ipset qemu-user systemd debootstrap
     fi
     # Debian 13 split the client off; Debian 12 and Ubuntu ship it in docker.io.
     if apt-cache show docker-cli >/dev/null 2>&1; then

@@ -23,7 +23,7 @@ from tests.walk.fix_lab import (
 )
 from tests.walk.packet_faults import M, W
 
-pytestmark = [pytest.mark.lab, slow]
+pytestmark = pytest.mark.lab
 
 _DB, _PAIRED, _MESH, _SECRET = "web db:80", "web pair:80", f"{W} {M}:8099", "web2 db2:80"
 _SET_UP = (
@@ -160,11 +160,12 @@ def _check(bench, case: FixCase) -> None:
     check(bench, case)
 
 
-@pytest.mark.parametrize("name", IPVS)
+@pytest.mark.parametrize("name", [pytest.param(name, marks=() if name == "forwarding off" else slow) for name in IPVS])
 def test_fix_of_a_load_balancer_works(bench, name):
     _check(bench, IPVS[name])
 
 
+@slow
 @pytest.mark.parametrize("ends", [f"{M} [::1]:8099", f"{W} [fd00:9::1]:8099", "http://[::1]:8099/"])
 def test_routing_mesh_hangs_for_ipv6(bench, ends):
     run_steps(bench, (M, "ip address replace fd00:9::1/64 dev eth0 nodad"))
@@ -173,11 +174,13 @@ def test_routing_mesh_hangs_for_ipv6(bench, ends):
     assert (report["verdict"], report["cause"]) == ("blocked", "address-family"), report
 
 
+@slow
 def test_routing_mesh_is_reached_on_localhost(bench):
     report = settled(bench, f"{M} localhost:8099")
     assert (report["verdict"], [one["cause"] for one in report["remarks"]]) == ("reached", ["address-family"]), report
 
 
+@slow
 def test_keepalive_keeps_an_idle_connection_tracked(bench):
     # GIVEN a client that sets SO_KEEPALIVE, and a load balancer whose timeout is 15 s instead of 900 s
     server = f"serve xdb {W} --network back $BOX nc -ll -p 80 -e cat"
@@ -198,12 +201,14 @@ def test_keepalive_keeps_an_idle_connection_tracked(bench):
     check(bench, case)
 
 
+@slow
 @pytest.mark.parametrize("name", UDP)
 def test_fix_of_a_stuck_udp_flow_works(bench, name):
     _require("ip_vs", "conntrack", PYTHON)
     check(bench, UDP[name])
 
 
+@slow
 def test_one_way_udp_flow_survives_a_replaced_task(bench):
     _require("ip_vs", PYTHON)
     try:
@@ -214,12 +219,14 @@ def test_one_way_udp_flow_survives_a_replaced_task(bench):
         run_steps(bench, CLEAN_UP, must_work=False)
 
 
+@slow
 @pytest.mark.parametrize("name", ESP)
 def test_fix_of_an_encrypted_network_works(bench, name):
     _require("esp4")
     _check(bench, ESP[name])
 
 
+@slow
 @pytest.mark.parametrize("name", EBTABLES)
 def test_fix_for_legacy_ebtables_works(bench, name):
     _require("ebtable_filter", "ebtables-legacy")
