@@ -23,7 +23,7 @@ SUITES := tests/hygiene tests/unit tests/tui tests/fidelity $(filter-out tests/w
 $(shell $(BIN)/python -c 'import msgspec' 2>/dev/null || rm -f $(STAMP) $(DEV))
 
 .NOTPARALLEL:
-.PHONY: run demo quick test test-all test-remaining test-simulated test-lab mutations newest lock check lint types bench lab dist image test-dist docs screenshots clean help
+.PHONY: run demo quick test test-all test-remaining test-simulated lab-environment lab-dist test-lab mutations newest lock check lint types bench lab dist image test-dist docs screenshots clean help
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -57,8 +57,14 @@ test-remaining:
 test-simulated: check ## run the linters, type checks and the tests that need no real Swarm, except the walks
 	$(call run_tests,$(VENV),simulated) -n 4 --dist worksteal -m "not lab" $(SUITES) $(ARGS) $(or_none_selected)
 
-test-lab: ## run the walks, and the tests on real Swarms, one per worker (needs root); ARGS="--shuffle 7" changes their order
+lab-environment:
 	@$(MAKE) --silent VENV=$(LAB_VENV) PYTHON=$(LAB_PYTHON) $(LAB_VENV)/.installed-dev
+
+# For CI, which has no time to compile Python.
+lab-dist: lab-environment
+	bash tests/package/build_for_ci.sh $(LAB_VENV)/bin/python
+
+test-lab: lab-environment ## run the walks, and the tests on real Swarms, one per worker (needs root); ARGS="--shuffle 7" changes their order
 	$(call run_tests,$(LAB_VENV),lab) -n $(LABS) --dist loadgroup --no-loadscope-reorder -m "lab and not alone" $(LAB_SUITES) $(ARGS) $(or_none_selected); status=$$?; \
 	  $(call run_tests,$(LAB_VENV),walks) -m "alone or not lab" tests/walk $(ARGS) $(if $(ARGS),|| [ $$? = 5 ]) && exit $$status
 	@[ $$(id -u) = 0 ] || echo "The lab needs root, so its tests were skipped."

@@ -1,22 +1,25 @@
 #!/bin/bash
 # Builds the release artifacts in dist/: `dist.sh PYTHON`, where PYTHON has pip and hatchling.
+# `dist.sh PYTHON FOLDER` bundles the Python in FOLDER instead of compiling one. That is for tests, and builds in build/dist/.
 set -euo pipefail
 umask 022
 builder=$1 here=scripts/package
 version=$("$builder" -c 'from tui.config.options import VERSION; print(VERSION)')
 machine=$(uname -m)
 name=dnet-tui-$version-linux-$machine
-folder=$PWD/dist/$name
 # The oldest glibc that the manual promises.
 glibc=2.28
 # The compiled Python is cached for each version of python.sh.
 cache=${DNET_BUILD_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/dnet-tui-build}/$machine-$(sha256sum $here/python.sh | cut -c1-12)
+bundled=${2:-$cache/python}
+dist=${2:+build/}dist
+folder=$PWD/$dist/$name
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}
 
 fail() { echo "make dist: $1" >&2; exit 1; }
 
 compile_python() {
-  [ ! -d "$cache/python" ] || return 0
+  [ ! -d "$bundled" ] || return 0
   local sudo=
   [ "$(id -u)" = 0 ] || sudo="sudo --preserve-env=DEBIAN_MIRROR,DEBIAN_11_MIRROR,DEBIAN_SECURITY_MIRROR,http_proxy"
   if [ ! -x /usr/sbin/debootstrap ] || [ ! -e /usr/share/keyrings/debian-archive-keyring.gpg ]; then
@@ -31,21 +34,21 @@ compile_python() {
 make_program() {
   local python=$folder/python/bin/dnet-tui library packages needed
   mkdir -p "$folder/python/bin"
-  cp -r "$cache/python/lib" "$folder/python/"
-  cp "$cache/python/bin/python3" "$python" # its name is what ps and top show
+  cp -r "$bundled/lib" "$folder/python/"
+  cp "$bundled/bin/python3" "$python" # its name is what ps and top show
   library=$(echo "$folder"/python/lib/python3.*)
   packages=$library/site-packages
   "$builder" -m pip install --quiet --disable-pip-version-check --root-user-action ignore --require-hashes --no-deps \
     --no-compile --only-binary :all: --python-version "${library##*python}" --platform "manylinux2014_$machine" \
     --platform "manylinux_${glibc/./_}_$machine" --upgrade --target "$packages" -r requirements.txt
-  "$builder" $here/licenses.py "$packages" "$cache/python/licenses" >"$folder/licenses.txt"
+  "$builder" $here/licenses.py "$packages" "$bundled/licenses" >"$folder/licenses.txt"
   (cd "$library" && rm -rf ../pkgconfig config-* ensurepip idlelib pydoc_data test tkinter turtle* venv site-packages/bin)
   find "$library" \( -name __pycache__ -o -name '*.pyi' -o -name '*.h' \) -prune -exec rm -rf {} +
   # Libraries ship as bytecode only. Our own sources are included, since some are sent to the nodes.
-  local compile=("$cache/python/bin/python3" -IB -m compileall -q -j0 --invalidation-mode unchecked-hash -s "$library")
+  local compile=("$bundled/bin/python3" -IB -m compileall -q -j0 --invalidation-mode unchecked-hash -s "$library")
   "${compile[@]}" -b "$library"
   find "$library" -name '*.py' -delete
-  "$builder" -m zipfile -e dist/*.whl "$packages"
+  "$builder" -m zipfile -e $dist/*.whl "$packages"
   "${compile[@]}" "$packages"
   needed=$(find "$folder" \( -name '*.so*' -o -path "$python" \) -type f -exec grep -haoP 'GLIBC_\K2\.\d+' {} + | sort -uV | tail -n 1)
   printf '%s\n' "$needed" $glibc | sort -CV || fail "a part of the build needs glibc $needed, which is newer than $glibc."
@@ -71,7 +74,7 @@ make_share() {
 }
 
 make_deb() {
-  local root=dist/deb architecture
+  local root=$dist/deb architecture
   architecture=$(dpkg --print-architecture)
   mkdir -p $root/DEBIAN $root/usr/bin $root/usr/lib/dnet-tui
   cp -a "$folder/dnet-tui" "$folder/python" $root/usr/lib/dnet-tui/
@@ -100,7 +103,7 @@ Description: cockpit for Docker Swarm and Docker networks in a terminal
  node, and finds out why A cannot reach B. It brings its own Python.
 CONTROL
   # Older dpkg does not read zstd.
-  dpkg-deb --root-owner-group -Zxz --build $root "dist/dnet-tui_${version}_$architecture.deb" >/dev/null
+  dpkg-deb --root-owner-group -Zxz --build $root "$dist/dnet-tui_${version}_$architecture.deb" >/dev/null
   rm -rf $root
 }
 
@@ -110,13 +113,13 @@ x86_64-amd64 | aarch64-arm64) ;;
 *) fail "it needs a 64-bit system on x86_64 or aarch64." ;;
 esac
 compile_python
-rm -rf dist
-"$builder" -m hatchling build --directory dist >/dev/null 2>&1 || "$builder" -m hatchling build --directory dist
+rm -rf $dist
+"$builder" -m hatchling build --directory $dist >/dev/null 2>&1 || "$builder" -m hatchling build --directory $dist
 make_program
 make_share
-tar -C dist --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -c "$name" | gzip -9n >"dist/$name.tar.gz"
+tar -C $dist --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -c "$name" | gzip -9n >"$dist/$name.tar.gz"
 make_deb
 # The build context of the image, together with the tarball.
-cp $here/image/* dist/
-printf '%s\n' '*' '!*.sh' '!dnet-tui-*-linux-*.tar.gz' >dist/.dockerignore
-(cd dist && sha256sum -- *.whl *.tar.gz *.deb >SHA256SUMS && du -sh -- "$name" *.whl *.tar.gz *.deb)
+cp $here/image/* $dist/
+printf '%s\n' '*' '!*.sh' '!dnet-tui-*-linux-*.tar.gz' >$dist/.dockerignore
+(cd $dist && sha256sum -- *.whl *.tar.gz *.deb >SHA256SUMS && du -sh -- "$name" *.whl *.tar.gz *.deb)

@@ -11,13 +11,27 @@ from tests.lab.node import LabNode
 from tests.lab.spec import REPOSITORY
 from tui.config.options import VERSION
 
-DIST = REPOSITORY / "dist"
+#: CI names the folder of ``build_for_ci.sh``.
+DIST = REPOSITORY / os.environ.get("DNET_DIST", "dist")
 NAME = f"dnet-tui-{VERSION}-linux-{platform.machine()}"
 #: Read at import time, because each test has its own HOME.
 _CACHE = Path(
     os.environ.get("DNET_BUILD_CACHE")
     or Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "dnet-tui-build")
 )
+_INSTALL_DEB = """
+for folder in /usr /var/lib/dpkg; do
+  layers=/run/layers$folder
+  mkdir -p "$layers/upper" "$layers/work"
+  mount -t overlay -o "lowerdir=$folder,upperdir=$layers/upper,workdir=$layers/work" overlay "$folder"
+done
+dpkg --log=/dev/null --no-triggers -i "$0"
+"""
+
+
+def install_deb(node: LabNode) -> None:
+    """Only this node sees the installed package."""
+    node.run("sh", "-ec", _INSTALL_DEB, str(next(DIST.glob("*.deb"))), timeout=300)
 
 
 def debian(suite: str, *packages: str) -> Path:

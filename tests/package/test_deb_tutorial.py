@@ -6,23 +6,13 @@ import pytest
 
 from tests.lab.lab import Lab
 from tests.lab.relay import as_ops
-from tests.package.built import DIST
+from tests.package.built import install_deb
 from tests.package.steps import shells_and_commands
 from tests.walk.test_tutorial_walk import Walk, machines
 from tests.walk.tmux import Tmux
 
 __all__ = ["machines"]
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.usefixtures("built")]
-#: Only this node sees the installed package.
-_INSTALL = """
-for folder in /usr /var/lib/dpkg; do
-  layers=/run/layers$folder
-  mkdir -p "$layers/upper" "$layers/work"
-  mount -t overlay -o "lowerdir=$folder,upperdir=$layers/upper,workdir=$layers/work" overlay "$folder"
-done
-dpkg --log=/dev/null --no-triggers -i "$0"
-rm -r /home/ops/.ssh
-"""
 
 
 class KeylessWalk(Walk):
@@ -45,7 +35,8 @@ class KeylessWalk(Walk):
 
 def test_the_tutorial_then_50_shells_and_50_commands(machines: Lab) -> None:
     one = machines.nodes["one"]
-    one.run("sh", "-ec", _INSTALL, str(next(DIST.glob("*.deb"))))
+    install_deb(one)
+    one.run("rm", "-r", "/home/ops/.ssh")
     with Tmux(as_ops(one, via_swarm=False, installed="dnet-tui")) as app:
         KeylessWalk(app, machines).follow_the_tutorial()
         app.keys("3", "g", "g")
