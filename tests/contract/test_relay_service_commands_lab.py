@@ -5,7 +5,6 @@ from __future__ import annotations
 import hashlib
 import json
 import subprocess
-import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
@@ -14,6 +13,7 @@ import pytest
 from tests.lab import sample
 from tests.lab.images import BOX, FULL
 from tests.lab.lab import Lab
+from tests.lab.program import subcommand
 from tests.lab.relay import (
     CREATE,
     WORKERS,
@@ -29,7 +29,6 @@ from tests.lab.relay import (
     timed,
 )
 from tests.lab.slow_link import FAR, slow_link
-from tests.lab.spec import REPOSITORY
 
 __all__ = ["keyless_lab"]
 pytestmark = pytest.mark.lab
@@ -158,8 +157,8 @@ def test_a_node_with_ssh_keeps_ssh(shop: Lab) -> None:
     # GIVEN root, who has a key, and a node whose sshd does not run
     shop.nodes["current"].stop_sshd()
     try:
-        argv = [sys.executable, "-m", "tui.app.cli", "nodes", "--via-swarm", "--json", "--timeout=60"]
-        output = subprocess.check_output(shop.manager.enter(argv, cwd=REPOSITORY), timeout=180)
+        argv = subcommand(shop.manager, "nodes", "--via-swarm", "--json")
+        output = subprocess.check_output(argv, timeout=180)
     finally:
         shop.nodes["current"].start_sshd()
     ways = {row["name"]: row["reached_via"] for row in map(json.loads, output.splitlines())}

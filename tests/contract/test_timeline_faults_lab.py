@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
-import sys
+import subprocess
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -20,8 +20,9 @@ from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX, BOX_NEXT
 from tests.lab.lab import Lab
 from tests.lab.night import power_off, power_on, publish_log
+from tests.lab.program import dnet_tui
 from tests.lab.relay import CREATE, slow
-from tests.lab.spec import REPOSITORY, LabSpec, NodeSpec, NodeUser
+from tests.lab.spec import LabSpec, NodeSpec, NodeUser
 
 pytestmark = pytest.mark.lab
 
@@ -106,7 +107,7 @@ def test_health_checks_standalone_containers_and_a_full_disk(swarm: Lab) -> None
 
 def test_a_deploy_with_dnet_tui_is_one_incident_with_its_revision_and_command(swarm: Lab) -> None:
     def dnet(*args: str) -> None:
-        swarm.manager.run("env", "-C", str(REPOSITORY), sys.executable, "-m", "tui.app.cli", *args, timeout=2 * TIMEOUT)
+        subprocess.run(dnet_tui(swarm.manager, *args), stdin=subprocess.DEVNULL, timeout=2 * TIMEOUT, check=True)
 
     def deploy(image: str) -> None:
         services = "".join(f"  {name}:\n    image: {image}\n" for name in ("web", "api"))

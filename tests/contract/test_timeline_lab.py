@@ -18,6 +18,7 @@ from tests.lab.fixtures import require_lab
 from tests.lab.lab import Lab
 from tests.lab.night import PASSWORD, Happening, night_lab, play
 from tests.lab.node import LabNode
+from tests.lab.program import dnet_tui, subcommand
 from tests.lab.relay import as_ops, slow
 from tests.lab.spec import REPOSITORY
 
@@ -60,7 +61,7 @@ def seconds(text: str) -> float:
 def timeline(node: LabNode, since: float, *args: str, user: str = "root") -> Report:
     words = ("timeline", "--json", "--timeout=60", f"--since={since:.3f}", *args)
     if user == "root":
-        argv = node.enter([sys.executable, "-m", "tui.app.cli", *words], cwd=REPOSITORY)
+        argv = dnet_tui(node, *words)
     else:
         argv = as_ops(node, *words, via_swarm=False)
         argv = [
@@ -108,18 +109,7 @@ def test_all_five_incidents_are_named_at_their_times_and_none_is_invented(night:
         assert incident["evidence"]
     assert "db was down for at least" in report.only("node-lost")["summary"]
     assert "its engine started again without having shut down" in report.only("node-lost")["effects"]
-    why = night.lab.manager.enter(
-        [
-            sys.executable,
-            "-m",
-            "tui.app.cli",
-            "why",
-            "--json",
-            "--timeout=60",
-            report.only("rollback")["objects"][0]["name"],
-        ],
-        cwd=REPOSITORY,
-    )
+    why = subcommand(night.lab.manager, "why", "--json", report.only("rollback")["objects"][0]["name"])
     assert report.only("rollback")["cause"] in json.loads(subprocess.run(why, capture_output=True).stdout).values()
     assert "a new task failed (exit 1)" in [seen["text"] for seen in report.only("rollback")["evidence"]]
     assert "image lab/box:1 → 2" in report.only("rollback")["summary"]

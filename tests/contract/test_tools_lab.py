@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -16,12 +15,11 @@ from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX, DISTROLESS
 from tests.lab.lab import Lab
-from tests.lab.program import subcommand
+from tests.lab.program import dnet_tui, subcommand
 from tests.lab.spec import LabSpec, NodeSpec, NodeUser
 from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
-ROOT = Path(__file__).parents[2]
 
 
 @pytest.fixture(scope="module")
@@ -76,8 +74,7 @@ def test_host_tools_run_in_a_distroless_container_network(lab: Lab) -> None:
 def test_root_needs_no_helper_on_its_own_node_if_ssh_is_off(lab: Lab, tmp_path: Path) -> None:
     (tmp_path / "dnet-tui").mkdir()
     (tmp_path / "dnet-tui" / "config.toml").write_text("ssh = false\n")
-    line = [sys.executable, "-m", "tui.app.cli", "exec", "--tools", "bare", "--", "hostname"]
-    command = lab.manager.enter(line, cwd=ROOT, environment={"XDG_CONFIG_HOME": str(tmp_path)})
+    command = subcommand(lab.manager, "exec", "--tools", "bare", "--", "hostname", XDG_CONFIG_HOME=tmp_path)
     assert subprocess.run(command, capture_output=True, text=True, timeout=60).stdout == "manager1\n"
 
 
@@ -113,9 +110,8 @@ def test_helper_exits_when_dnet_tui_is_killed(lab: Lab) -> None:
 
 
 def test_debug_shell_on_a_node_is_not_the_login_shell(lab: Lab, tmp_path: Path) -> None:
-    line = [sys.executable, "-m", "tui.app.cli", "--view", "nodes"]
-    env = {"XDG_STATE_HOME": str(tmp_path), "XDG_CONFIG_HOME": str(tmp_path)}
-    with Tmux(lab.manager.enter(line, cwd=ROOT, environment=env)) as app:
+    command = dnet_tui(lab.manager, "--view", "nodes", XDG_STATE_HOME=tmp_path, XDG_CONFIG_HOME=tmp_path)
+    with Tmux(command) as app:
         app.until(lambda _: " ssh" in app.listed(), "the worker over SSH")
         # WHEN it is opened on the manager, and on the worker, whose login is not root
         for name, note in (("manager1", "as root on"), ("worker1", "binaries from")):
@@ -143,9 +139,8 @@ def test_interfaces_of_a_distroless_container_agree_with_ip(lab: Lab, tmp_path: 
     inside = ("nsenter", "-t", pid, "-n", "ip")
     node.run(*inside, "route", "replace", "blackhole", "192.0.2.0/24", "table", "7")
     on_node = {link["ifindex"]: link["ifname"] for link in json.loads(node.run("ip", "-j", "link"))}
-    line = [sys.executable, "-m", "tui.app.cli", "--view", "services"]
-    env = {"XDG_STATE_HOME": str(tmp_path), "XDG_CONFIG_HOME": str(tmp_path)}
-    with Tmux(node.enter(line, cwd=ROOT, environment=env)) as app:
+    command = dnet_tui(node, "--view", "services", XDG_STATE_HOME=tmp_path, XDG_CONFIG_HOME=tmp_path)
+    with Tmux(command) as app:
         app.wait("2/2")
         app.keys(":")
         app.type("interfaces bare")

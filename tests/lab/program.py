@@ -1,13 +1,20 @@
-"""Command lines that run the checkout's dnet-tui on a node of the lab."""
+"""Command lines that run the checkout's dnet-tui as root on a node of the lab. ``relay.as_ops`` does so for a user."""
 
 from __future__ import annotations
 
 import sys
+from pathlib import Path
 
 from tests.lab.node import LabNode
 from tests.lab.spec import REPOSITORY
 
 
-def subcommand(node: LabNode, name: str, *args: str) -> list[str]:
-    """``dnet-tui NAME ARGS`` for root. On a busy machine, the default timeout is too short to reach another node."""
-    return node.enter([sys.executable, "-m", "tui.app.cli", name, "--timeout=60", *args], cwd=REPOSITORY)
+def dnet_tui(node: LabNode, *args: str, **variables: str | Path) -> list[str]:
+    """``VARIABLES dnet-tui ARGS``. For a subcommand, prefer ``subcommand``."""
+    environment = {name: str(value) for name, value in variables.items()}
+    return node.enter([sys.executable, "-m", "tui.app.cli", *args], cwd=REPOSITORY, environment=environment)
+
+
+def subcommand(node: LabNode, name: str, *args: str, **variables: str | Path) -> list[str]:
+    """``dnet-tui NAME ARGS``. On a busy machine, the default timeout is too short to reach another node."""
+    return dnet_tui(node, name, "--timeout=60", *args, **variables)

@@ -6,18 +6,17 @@ import json
 import re
 import shutil
 import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from tests.lab.lab import Lab
+from tests.lab.program import dnet_tui
 from tests.lab.spec import NEVER_PAUSE_ROLLBACK
 from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
-ROOT = Path(__file__).parents[2]
 
 
 @pytest.fixture
@@ -31,8 +30,7 @@ def app(lab: Lab, state: Path) -> Iterator[Tmux]:
     """dnet-tui in the manager's own namespaces, with the services shown."""
     if shutil.which("tmux") is None:
         pytest.fail("tmux is not installed; run tests/lab/packages.sh")
-    program = f"cd {ROOT} && XDG_STATE_HOME={state} exec {sys.executable} -m tui.app.cli -v services"
-    command = lab.manager.enter(["sh", "-c", program])
+    command = dnet_tui(lab.manager, "-v", "services", XDG_STATE_HOME=state)
     with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as tmux:
         tmux.until(lambda screen: bool(re.search(r"\bweb\b.*3/3", screen)), "web 3/3")
         yield tmux

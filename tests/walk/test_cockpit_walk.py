@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import shutil
-import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -12,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from tests.lab.lab import Lab
+from tests.lab.program import dnet_tui
 from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
-ROOT = Path(__file__).parents[2]
 
 
 @pytest.fixture
@@ -23,8 +22,7 @@ def app(lab: Lab, tmp_path: Path) -> Iterator[Tmux]:
     """dnet-tui in the manager's own namespaces, as after a login there."""
     if shutil.which("tmux") is None:
         pytest.fail("tmux is not installed; run tests/lab/packages.sh")
-    program = [sys.executable, "-m", "tui.app.cli", "--log-file", str(tmp_path / "log")]
-    command = lab.manager.enter(["sh", "-c", f"cd {ROOT} && exec {' '.join(program)}"])
+    command = dnet_tui(lab.manager, "--log-file", str(tmp_path / "log"))
     with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as tmux:
         tmux.wait("live")
         yield tmux

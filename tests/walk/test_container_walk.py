@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -11,10 +10,10 @@ import pytest
 
 from tests.lab.lab import Lab
 from tests.lab.node import LabNode
+from tests.lab.program import dnet_tui
 from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
-ROOT = Path(__file__).parents[2]
 
 
 @pytest.fixture
@@ -38,8 +37,8 @@ def test_marked_containers_on_two_nodes_stop_and_start_together(
     lab: Lab, node_pair: tuple[LabNode, LabNode], tmp_path: Path
 ) -> None:
     # GIVEN two marked containers on two nodes
-    program = f"cd {ROOT} && XDG_STATE_HOME={tmp_path} exec {sys.executable} -m tui.app.cli -v containers"
-    with Tmux(lab.manager.enter(["sh", "-c", program]), env={"TERM": "xterm-256color"}) as app:
+    command = dnet_tui(lab.manager, "-v", "containers", XDG_STATE_HOME=tmp_path)
+    with Tmux(command, env={"TERM": "xterm-256color"}) as app:
         app.wait("live")
         app.keys("/")
         app.type("solo")
@@ -61,8 +60,8 @@ def test_marked_containers_on_two_nodes_stop_and_start_together(
 
 def test_ambiguous_container_name_requires_a_node(lab: Lab, node_pair: tuple[LabNode, LabNode], tmp_path: Path) -> None:
     def do(*args: str) -> subprocess.CompletedProcess[str]:
-        program = ["env", f"XDG_STATE_HOME={tmp_path}", sys.executable, "-m", "tui.app.cli", "do", "--yes", *args]
-        return subprocess.run(lab.manager.enter(program), cwd=ROOT, capture_output=True, text=True)
+        command = dnet_tui(lab.manager, "do", "--yes", *args, XDG_STATE_HOME=tmp_path)
+        return subprocess.run(command, capture_output=True, text=True)
 
     # GIVEN a name that two containers have WHEN one is to be stopped THEN it is refused with both nodes
     # After the timeout for the other node, the name would mean the manager's container, as it does to docker.

@@ -14,18 +14,14 @@ import pytest
 
 from tests.lab.images import BOX, DISTROLESS
 from tests.lab.lab import Lab
-from tests.lab.program import subcommand
+from tests.lab.program import dnet_tui, subcommand
+from tests.walk.test_headless_walk import run
 from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
-ROOT = Path(__file__).parents[2]
 SIZE = 100_000_000
 #: Makes an HTTP request; run in the manager's network namespace.
 _GET = "import sys, urllib.request as r; sys.stdout.write(r.urlopen(sys.argv[1], timeout=20).read().decode())"
-
-
-def run(lab: Lab, *args: str) -> subprocess.CompletedProcess[bytes]:
-    return subprocess.run(subcommand(lab.manager, *args), capture_output=True, timeout=120)
 
 
 def interrupt(process: subprocess.Popen[bytes]) -> None:
@@ -89,8 +85,8 @@ def test_editing_a_remote_file_preserves_owner_and_mode(lab: Lab, container: Cal
         "-c",
         "mkdir /tmp/e; echo old > /tmp/e/note; chown 33:44 /tmp/e/note; chmod 640 /tmp/e/note",
     )
-    line = f"cd {ROOT} && EDITOR='sed -i s/old/new/' exec {sys.executable} -m tui.app.cli --view containers"
-    with Tmux(lab.manager.enter(["sh", "-c", line]), columns=120, rows=36) as app:
+    command = dnet_tui(lab.manager, "--view", "containers", EDITOR="sed -i s/old/new/")
+    with Tmux(command, columns=120, rows=36) as app:
         app.until(lambda _: "worker1" in app.listed(), "the containers of the worker")
         app.keys("/")
         app.type(container_id)

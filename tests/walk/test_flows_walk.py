@@ -6,9 +6,7 @@ import json
 import os
 import re
 import subprocess
-import sys
 from collections.abc import Callable, Iterator
-from pathlib import Path
 
 import pytest
 
@@ -18,12 +16,11 @@ from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX, FULL
 from tests.lab.lab import Lab
 from tests.lab.node import CommandError
-from tests.lab.program import subcommand
+from tests.lab.program import dnet_tui, subcommand
 from tests.lab.spec import LabSpec, NodeSpec, NodeUser
 from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
-ROOT = Path(__file__).parents[2]
 #: A user of the machine who may not use docker.
 _GUEST = (NodeUser("guest", docker=False),)
 #: Opens and closes connections without starting a program for each.
@@ -113,7 +110,7 @@ def test_short_connections_are_counted_exactly(flows_lab: Lab) -> None:
 
 
 def test_loopback_only_port_is_marked(flows_lab: Lab) -> None:
-    command = flows_lab.manager.enter([sys.executable, "-m", "tui.app.cli", "--view", "services"], cwd=ROOT)
+    command = dnet_tui(flows_lab.manager, "--view", "services")
     with Tmux(command, columns=160, rows=48) as screen:
         screen.wait("db")
         screen.type("/db")

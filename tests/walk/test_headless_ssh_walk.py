@@ -5,19 +5,17 @@ from __future__ import annotations
 import json
 import select
 import subprocess
-import sys
 import time
-from pathlib import Path
 from typing import Any
 
 import pytest
 
 from tests.lab.lab import Lab
+from tests.lab.program import dnet_tui, subcommand
 from tests.lab.swarm import far_lab
 
 __all__ = ["far_lab"]
 pytestmark = pytest.mark.lab
-ROOT = Path(__file__).parents[2]
 #: Nodes that are reachable without configuration, and those that are not.
 REACHED = {"manager1", "worker1", "nostream", "inner"}
 MISSING = {"sudoer", "changed", "dark"}
@@ -37,12 +35,11 @@ def configure(lab: Lab, text: str) -> None:
 def run(lab: Lab, *args: str, node: str = "", stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:
     """Runs dnet-tui as root on a machine, the manager by default."""
     machine = lab.nodes[node] if node else lab.manager
-    home = ["env", "XDG_CONFIG_HOME=/root/.config", "HOME=/root"]
     if command_name := next((word for word in args if word in ("ps", "nodes", "exec")), ""):
         # On a busy machine, a login through the docker CLI can take over 10 s.
         after = args.index(command_name) + 1
         args = (*args[:after], "--timeout", "40", *args[after:])
-    command = machine.enter([*home, sys.executable, "-m", "tui.app.cli", *args], cwd=ROOT)
+    command = dnet_tui(machine, *args)
     return subprocess.run(command, capture_output=True, input=stdin, timeout=120)
 
 
@@ -127,7 +124,7 @@ def test_exec_nodes_runs_on_the_hosts(far_lab: Lab) -> None:
 def test_worker_events_carry_their_node(far_lab: Lab) -> None:
     # GIVEN a process that follows events
     args = ["events", "--follow", "--json", "-f", "name=by-hand"]
-    command = far_lab.manager.enter([sys.executable, "-m", "tui.app.cli", *args], cwd=ROOT)
+    command = subcommand(far_lab.manager, *args)
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as program:
         assert program.stdout is not None
         # WHEN containers are created on a worker until the stream is connected

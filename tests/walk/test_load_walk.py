@@ -6,7 +6,6 @@ import json
 import os
 import signal
 import subprocess
-import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -21,11 +20,10 @@ from backends.nodes.metrics.program import TITLE
 from tests.lab.engine_api import wait_for
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
-from tests.lab.program import subcommand
+from tests.lab.program import dnet_tui, subcommand
 from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
-ROOT = Path(__file__).parents[2]
 
 
 @pytest.fixture
@@ -81,8 +79,7 @@ def cpu_range(lab: Lab, container_id: str) -> Iterator[Callable[[float], None]]:
 
 
 def test_busiest_container_is_first_and_matches_docker_stats(lab: Lab, busy: str) -> None:
-    line = f"cd {ROOT} && exec {sys.executable} -m tui.app.cli --view top"
-    with Tmux(lab.manager.enter(["sh", "-c", line]), columns=80, rows=24) as app:
+    with Tmux(dnet_tui(lab.manager, "--view", "top"), columns=80, rows=24) as app:
         app.until(lambda screen: "burner" in screen.splitlines()[4], "the busiest in the first row")
         app.keys("i")
         app.wait("while :; do")

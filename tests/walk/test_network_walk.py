@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import re
 import shutil
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -13,10 +12,10 @@ from typing import Any
 import pytest
 
 from tests.lab.lab import Lab
+from tests.lab.program import dnet_tui
 from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
-ROOT = Path(__file__).parents[2]
 #: Timeout in seconds for requests to other nodes over SSH, on a busy machine.
 SSH_TIMEOUT = 60
 
@@ -26,8 +25,7 @@ def app(lab: Lab, tmp_path: Path) -> Iterator[Tmux]:
     """dnet-tui in the manager's own namespaces, with the networks shown."""
     if shutil.which("tmux") is None:
         pytest.fail("tmux is not installed; run tests/lab/packages.sh")
-    program = f"cd {ROOT} && XDG_STATE_HOME={tmp_path / 'state'} exec {sys.executable} -m tui.app.cli -v networks"
-    command = lab.manager.enter(["sh", "-c", program])
+    command = dnet_tui(lab.manager, "-v", "networks", XDG_STATE_HOME=tmp_path / "state")
     with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as tmux:
         tmux.wait("labnet", 40)
         tmux.wait("12 local", SSH_TIMEOUT)  # four on each node

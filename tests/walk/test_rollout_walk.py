@@ -4,18 +4,17 @@ from __future__ import annotations
 
 import re
 import shutil
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from tests.lab.lab import Lab
+from tests.lab.program import dnet_tui
 from tests.lab.spec import NEVER_PAUSE_ROLLBACK
 from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
-ROOT = Path(__file__).parents[2]
 BROKEN = "lab/nowhere:1"
 
 
@@ -24,8 +23,7 @@ def app(lab: Lab, tmp_path: Path) -> Iterator[Tmux]:
     """dnet-tui in the manager's own namespaces."""
     if shutil.which("tmux") is None:
         pytest.fail("tmux is not installed; run tests/lab/packages.sh")
-    program = f"cd {ROOT} && XDG_STATE_HOME={tmp_path / 'state'} exec {sys.executable} -m tui.app.cli -v services"
-    command = lab.manager.enter(["sh", "-c", program])
+    command = dnet_tui(lab.manager, "-v", "services", XDG_STATE_HOME=tmp_path / "state")
     with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as tmux:
         tmux.until(lambda screen: bool(re.search(r"\bweb\b.*3/3", screen)), "web 3/3")
         yield tmux

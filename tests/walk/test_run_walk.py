@@ -5,17 +5,16 @@ from __future__ import annotations
 import json
 import re
 import shutil
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from tests.lab.lab import Lab
+from tests.lab.program import dnet_tui
 from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
-ROOT = Path(__file__).parents[2]
 #: Timeout in seconds for requests to other nodes over SSH.
 SSH_TIMEOUT = 60
 
@@ -25,8 +24,7 @@ def app(lab: Lab, tmp_path: Path) -> Iterator[Tmux]:
     """dnet-tui in the manager's own namespaces, with the containers of all nodes shown."""
     if shutil.which("tmux") is None:
         pytest.fail("tmux is not installed; run tests/lab/packages.sh")
-    program = f"cd {ROOT} && XDG_STATE_HOME={tmp_path} exec {sys.executable} -m tui.app.cli -v containers"
-    command = lab.manager.enter(["sh", "-c", program])
+    command = dnet_tui(lab.manager, "-v", "containers", XDG_STATE_HOME=tmp_path)
     with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as tmux:
         tmux.wait("on 3 of 3 nodes", SSH_TIMEOUT)
         yield tmux

@@ -6,7 +6,6 @@ import contextlib
 import os
 import re
 import shutil
-import sys
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -16,11 +15,11 @@ import pytest
 from tests.lab import lab as labs
 from tests.lab.fixtures import require_lab
 from tests.lab.lab import Lab
+from tests.lab.program import dnet_tui
 from tests.lab.spec import LabSpec, NodeSpec
 from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
-ROOT = Path(__file__).parents[2]
 Start = Callable[..., contextlib.AbstractContextManager[Tmux]]
 
 
@@ -53,8 +52,7 @@ def start(swarm: Lab, tmp_path: Path) -> Start:
 
     @contextlib.contextmanager
     def launch(view: str, columns: int = 80, rows: int = 24) -> Iterator[Tmux]:
-        program = [sys.executable, "-m", "tui.app.cli", "--view", view, "--log-file", str(tmp_path / "log")]
-        command = swarm.manager.enter(["sh", "-c", f"cd {ROOT} && exec {' '.join(program)}"])
+        command = dnet_tui(swarm.manager, "--view", view, "--log-file", str(tmp_path / "log"))
         env = {"COLORTERM": "", "TERM": "xterm-256color"}
         with Tmux(command, columns=columns, rows=rows, env=env) as tmux:
             tmux.wait("live")

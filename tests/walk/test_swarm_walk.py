@@ -7,7 +7,6 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -17,11 +16,11 @@ from tests.lab import lab as labs
 from tests.lab.fixtures import require_lab
 from tests.lab.lab import Lab
 from tests.lab.node import LabNode
+from tests.lab.program import dnet_tui
 from tests.lab.spec import LabSpec, NodeSpec
 from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
-ROOT = Path(__file__).parents[2]
 #: Pattern of a docker command with a join token.
 TOKEN = re.compile(r"SWMTKN-1-[0-9a-z]{50}-[0-9a-z]{25}")
 NODES = (NodeSpec("one", role="none"), NodeSpec("two", role="none"), NodeSpec("three", role="none"))
@@ -51,8 +50,7 @@ def state(tmp_path: Path) -> Path:
 @pytest.fixture
 def app(standalone: Lab, state: Path) -> Iterator[Tmux]:
     """dnet-tui on the first of them, as root logged in there."""
-    program = f"cd {ROOT} && XDG_STATE_HOME={state} exec {sys.executable} -m tui.app.cli -v nodes"
-    command = standalone.nodes["one"].enter(["sh", "-c", program])
+    command = dnet_tui(standalone.nodes["one"], "-v", "nodes", XDG_STATE_HOME=state)
     with Tmux(command, env={"COLORTERM": "", "TERM": "xterm-256color"}) as tmux:
         tmux.wait("one is not part of a swarm", 60)
         yield tmux

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import subprocess
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
@@ -18,8 +17,8 @@ from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
-from tests.lab.program import subcommand
-from tests.lab.relay import REPOSITORY, as_ops, slow
+from tests.lab.program import dnet_tui, subcommand
+from tests.lab.relay import as_ops, slow
 from tests.lab.spec import LabSpec, NodeSpec, NodeUser
 from tests.walk.tmux import Tmux
 
@@ -51,10 +50,6 @@ def shop() -> Iterator[Lab]:
         yield lab
     finally:
         lab.down()
-
-
-def _as_root(lab: Lab, *args: str) -> list[str]:
-    return lab.manager.enter([sys.executable, "-m", "tui.app.cli", *args], cwd=REPOSITORY)
 
 
 def _trace(lab: Lab, target: str) -> tuple[int, dict[str, Any]]:
@@ -108,7 +103,7 @@ def test_name_is_resolved_in_the_client(shop: Lab, target: str, cause: str, text
 
 def test_fix_runs_on_its_node_only_after_the_confirmation(shop: Lab) -> None:
     # GIVEN a rule on the worker that drops overlay traffic
-    with _vxlan_blocked(shop, "worker1"), Tmux(_as_root(shop)) as screen:
+    with _vxlan_blocked(shop, "worker1"), Tmux(dnet_tui(shop.manager)) as screen:
         _open_trace(screen, "db:80")
         screen.wait("vxlan-blocked")
         # WHEN the plan is shown THEN nothing has changed yet
@@ -132,7 +127,7 @@ def test_plan_of_an_nftables_fix_shows_the_rule(shop: Lab) -> None:
     worker.run("mount", "-t", "overlay", "-o", f"lowerdir={engines.cache_folder()}/firewalls/usr:/usr", "none", "/usr")
     worker.run("nft", f"table inet t {{ {chain}; }}")
     try:
-        with Tmux(_as_root(shop)) as screen:
+        with Tmux(dnet_tui(shop.manager)) as screen:
             _open_trace(screen, "db:80")
             screen.wait("vxlan-blocked")
             screen.keys("f")
@@ -146,7 +141,7 @@ def test_plan_of_an_nftables_fix_shows_the_rule(shop: Lab) -> None:
 
 @slow
 def test_read_only_session_refuses_the_fix(shop: Lab) -> None:
-    with _vxlan_blocked(shop, "worker1"), Tmux(_as_root(shop, "--readonly")) as screen:
+    with _vxlan_blocked(shop, "worker1"), Tmux(dnet_tui(shop.manager, "--readonly")) as screen:
         _open_trace(screen, "db:80")
         screen.wait("vxlan-blocked")
         screen.keys("f")
@@ -171,7 +166,7 @@ def test_user_without_root_or_ssh_key_fixes_both_nodes(shop: Lab) -> None:
 
 @slow
 def test_docker_command_gets_its_ordinary_plan(shop: Lab) -> None:
-    with Tmux(_as_root(shop)) as screen:
+    with Tmux(dnet_tui(shop.manager)) as screen:
         _open_trace(screen, "secrets:80")
         screen.wait("docker network connect hidden web")
         screen.keys("f")

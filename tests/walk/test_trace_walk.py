@@ -5,10 +5,8 @@ from __future__ import annotations
 import json
 import os
 import subprocess
-import sys
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -18,12 +16,11 @@ from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.fixtures import require_lab
 from tests.lab.images import BOX
 from tests.lab.lab import Lab
-from tests.lab.program import subcommand
+from tests.lab.program import dnet_tui, subcommand
 from tests.lab.spec import LabSpec, NodeSpec
 from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.lab
-ROOT = Path(__file__).parents[2]
 NODES = (NodeSpec("manager1", role="manager"), NodeSpec("worker1"))
 
 
@@ -160,7 +157,7 @@ def test_fault_is_diagnosed_and_clears_once_fixed(
 
 def test_overview_to_copied_fix_in_few_keystrokes(shop: Lab) -> None:
     # GIVEN a firewall rule between web and its database
-    command = shop.manager.enter([sys.executable, "-m", "tui.app.cli"], cwd=ROOT)
+    command = dnet_tui(shop.manager)
     with _vxlan_blocked(shop), Tmux(command) as screen:
         screen.wait("quorum")
         # WHEN a trace is started from web, with the first suggested target

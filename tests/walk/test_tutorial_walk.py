@@ -28,6 +28,7 @@ from tests.lab.engine_api import TIMEOUT, wait_for
 from tests.lab.fixtures import require_lab
 from tests.lab.lab import Lab
 from tests.lab.node import CommandError, LabNode
+from tests.lab.program import dnet_tui
 from tests.lab.relay import CREATE, as_ops
 from tests.lab.spec import LabSpec, NodeUser, plain_engines
 from tests.walk.dock_walk import DockWalk
@@ -306,7 +307,7 @@ class Walk:
 
 def test_the_whole_tutorial_in_one_terminal(machines: Lab) -> None:
     one = machines.nodes["one"]
-    command = one.enter(["sh", "-c", f"cd {ROOT} && exec {sys.executable} -m tui.app.cli"])
+    command = dnet_tui(one)
     with Tmux(command, env={"COLORTERM": "truecolor" if SCREENSHOTS else "", "TERM": "xterm-256color"}) as app:
         Walk(app, machines).follow_the_tutorial()
 
