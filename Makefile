@@ -60,8 +60,7 @@ test-simulated: check ## run the linters, type checks and the tests that need no
 lab-environment:
 	@$(MAKE) --silent VENV=$(LAB_VENV) PYTHON=$(LAB_PYTHON) $(LAB_VENV)/.installed-dev
 
-# For CI, which has no time to compile Python.
-lab-dist: lab-environment
+lab-dist: lab-environment ## build packages for CI's tests in build/dist/; LAB_PYTHON must be conda-forge's
 	bash tests/package/build_for_ci.sh $(LAB_VENV)/bin/python
 
 test-lab: lab-environment ## run the walks, and the tests on real Swarms, one per worker (needs root); ARGS="--shuffle 7" changes their order

@@ -112,6 +112,7 @@ case $machine-$(dpkg --print-architecture) in
 x86_64-amd64 | aarch64-arm64) ;;
 *) fail "it needs a 64-bit system on x86_64 or aarch64." ;;
 esac
+[ $# = 1 ] || [ -d "$bundled" ] || fail "$bundled is not a folder."
 compile_python
 rm -rf $dist
 "$builder" -m hatchling build --directory $dist >/dev/null 2>&1 || "$builder" -m hatchling build --directory $dist

@@ -10,11 +10,11 @@ from tests.lab.spec import REPOSITORY
 
 
 def dnet_tui(node: LabNode, *args: str, **variables: str | Path) -> list[str]:
-    """``VARIABLES dnet-tui ARGS``. For a subcommand, prefer ``subcommand``."""
+    """``dnet-tui ARGS`` in the checkout's folder, with the keywords as environment variables."""
     environment = {name: str(value) for name, value in variables.items()}
     return node.enter([sys.executable, "-m", "tui.app.cli", *args], cwd=REPOSITORY, environment=environment)
 
 
 def subcommand(node: LabNode, name: str, *args: str, **variables: str | Path) -> list[str]:
-    """``dnet-tui NAME ARGS``. On a busy machine, the default timeout is too short to reach another node."""
+    """For a subcommand that has ``--timeout``. On a busy machine, its default is too short to reach another node."""
     return dnet_tui(node, name, "--timeout=60", *args, **variables)

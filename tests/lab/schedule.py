@@ -50,8 +50,8 @@ _SLOWEST = [
     "test_copies_lab",
     "test_one_off_lab",
 ]
-#: The fixtures that give a test the shared swarm.
-_SHARED_LAB = {"lab", "target"}
+#: The fixtures that give a test the shared swarm. ``target`` requests it while it runs, so pytest does not list it.
+_SHARED_LAB = {"_session_lab", "target"}
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

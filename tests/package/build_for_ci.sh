@@ -4,6 +4,7 @@
 set -euo pipefail
 prefix=$("$1" -c 'import sys; print(sys.base_prefix)')
 library=$("$1" -c 'import os; print(os.path.dirname(os.__file__))')
+rm -rf build/dist
 if [ ! -d "$prefix/conda-meta" ]; then
   echo "The packages are not built: only conda-forge's Python can be moved, and runs on an old glibc." >&2
   exit

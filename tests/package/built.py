@@ -11,8 +11,7 @@ from tests.lab.node import LabNode
 from tests.lab.spec import REPOSITORY
 from tui.config.options import VERSION
 
-#: CI names the folder of ``build_for_ci.sh``.
-DIST = REPOSITORY / os.environ.get("DNET_DIST", "dist")
+DIST = REPOSITORY / "dist"
 NAME = f"dnet-tui-{VERSION}-linux-{platform.machine()}"
 #: Read at import time, because each test has its own HOME.
 _CACHE = Path(
@@ -29,9 +28,9 @@ dpkg --log=/dev/null --no-triggers -i "$0"
 """
 
 
-def install_deb(node: LabNode) -> None:
+def install_deb(node: LabNode, folder: Path = DIST) -> None:
     """Only this node sees the installed package."""
-    node.run("sh", "-ec", _INSTALL_DEB, str(next(DIST.glob("*.deb"))), timeout=300)
+    node.run("sh", "-ec", _INSTALL_DEB, str(next(folder.glob("*.deb"))), timeout=300)
 
 
 def debian(suite: str, *packages: str) -> Path:

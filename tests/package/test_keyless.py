@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import json
+import os
 import subprocess
 import sys
 import sysconfig
+from pathlib import Path
 
 import pytest
 
@@ -33,6 +35,15 @@ venv/bin/python -m pip install --no-index ./*.whl
 """
 
 
+@pytest.fixture(scope="session")
+def packages() -> Path:
+    """The folder that ``DNET_DIST`` names. Only a slow run falls back to ``dist/``, which may hold an old build."""
+    folder = os.environ.get("DNET_DIST") or (DIST if os.environ.get("DNET_SLOW") else None)
+    if folder is None or not (REPOSITORY / folder / f"{NAME}.tar.gz").exists():
+        pytest.skip("needs the packages of make dist, or of make lab-dist with conda-forge's Python")
+    return REPOSITORY / folder
+
+
 @pytest.fixture(scope="module")
 def manager(keyless_lab: Lab) -> LabNode:
     """The manager of a swarm that runs the service ``web`` on a worker."""
@@ -49,16 +60,14 @@ def test_the_wheel_runs_shells_and_commands_on_a_worker(manager: LabNode) -> Non
         shells_and_commands(app, "web", rounds=5)
 
 
-@pytest.mark.usefixtures("built")
-def test_the_tarball_lists_services(manager: LabNode) -> None:
-    manager.run("tar", "-C", "/home/ops", "-xf", str(DIST / f"{NAME}.tar.gz"))
+def test_the_tarball_lists_services(packages: Path, manager: LabNode) -> None:
+    manager.run("tar", "-C", "/home/ops", "-xf", str(packages / f"{NAME}.tar.gz"))
     command = as_ops(manager, "services", "--json", via_swarm=False, installed=f"/home/ops/{NAME}/dnet-tui")
     listing = subprocess.check_output([*command, "--timeout=60"], timeout=120)
     assert [json.loads(line)["name"] for line in listing.splitlines()] == ["web"]
 
 
-@pytest.mark.usefixtures("built")
-def test_the_deb_runs_a_shell_and_a_command_on_a_worker(manager: LabNode) -> None:
-    install_deb(manager)
+def test_the_deb_runs_a_shell_and_a_command_on_a_worker(packages: Path, manager: LabNode) -> None:
+    install_deb(manager, packages)
     with Tmux(as_ops(manager, "--view", "services", installed="/usr/bin/dnet-tui")) as app:
         shells_and_commands(app, "web", rounds=1)
