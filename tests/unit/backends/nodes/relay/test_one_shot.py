@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import asyncio
 import base64
 import contextlib
 import json
@@ -36,6 +37,8 @@ class RelayRun(runs.RelayRun):
             self.removed = True
 
     async def output(self, service):
+        # A request takes time. Otherwise, the repeated lines would race the timer that waits for a silent log.
+        await asyncio.sleep(0.1)
         for line in self._lines:
             yield line
 
