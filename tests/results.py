@@ -60,6 +60,11 @@ def _pytest_command(config: pytest.Config) -> str:
     return " ".join([*settings, shlex.join([str(python), "-m", "pytest", *options])])
 
 
+def command_of(item: pytest.Item) -> str:
+    """Returns the command that runs the test alone."""
+    return f"{_pytest_command(item.config)} {shlex.quote(_without_group(item.nodeid))}"
+
+
 class ResultWriter:
     """Runs in the process that gets all reports: with xdist, the controller."""
 

@@ -19,6 +19,8 @@ from types import FrameType
 
 import pytest
 
+from tests.results import command_of
+
 #: Seconds for a test with its fixtures, without and with the lab.
 _TIMEOUT, _LAB_TIMEOUT = 180.0, 1200.0
 _STDERR = pytest.StashKey[int]()
@@ -37,11 +39,12 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
     if not (seconds := _limit(item)):
         return (yield)
+    command = command_of(item)  # before the test's fixtures change the environment
 
     def expire(_: int, frame: FrameType | None) -> None:
         message = f"{item.nodeid} did not finish within {seconds:g} s"
         # Not only in the report, which is lost if the process has to be ended.
-        os.write(item.config.stash[_STDERR], f"\n{message}\n{_stacks(frame)}".encode())
+        os.write(item.config.stash[_STDERR], f"\n{message}\nTo run it alone: {command}\n{_stacks(frame)}".encode())
         pytest.fail(message)
 
     previous = signal.signal(signal.SIGALRM, expire)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -40,4 +41,5 @@ def test_a_hang_is_reported(tmp_path: Path, name: str, shown: str) -> None:
     )
     assert f"{name} did not finish within 3 s" in done.stderr
     assert shown in done.stderr
+    assert re.search(rf"To run it alone: .* -m pytest --timeout=3 \S*::{name}\n", done.stderr)
     assert "failed, 1 passed" in done.stdout
