@@ -26,7 +26,8 @@ $(shell $(BIN)/python -c 'import msgspec' 2>/dev/null || rm -f $(STAMP) $(DEV))
 .PHONY: run demo quick test test-all test-remaining test-simulated lab-environment lab-dist test-lab mutations newest lock check lint types bench lab dist image test-dist docs screenshots clean help
 
 help: ## list these targets
-	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
+	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## / /' | while read -r name text; do \
+	  printf '%-16s' $$name; echo "$$text" | fold -sw 64 | sed '2,$$s/^/                /'; done
 
 run: $(STAMP) ## start dnet-tui (on the demo cluster if no engine responds); pass options with ARGS="--view services"
 	@$(BIN)/dnet-tui --demo-if-none $(ARGS)
