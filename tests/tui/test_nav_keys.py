@@ -12,8 +12,17 @@ from tui.views import tabs
 LEFT_OUT = {"quit", "shell", "logs", "logs.previous", "palette", "save"}
 
 
+def sample(actions, view, step):
+    """Returns the view's own actions, and every ``step``-th of those that all views share. The views take turns."""
+    shared = [one for one in actions if not one.views and not one.kinds]
+    own = [one for one in actions if one not in shared]
+    first = tabs.names().index(view) % step
+    return own + shared[first::step]
+
+
+@pytest.mark.parametrize("step", [4, pytest.param(1, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("view", tabs.names())
-async def test_no_key_of_a_view_fails(view: str, caplog) -> None:
+async def test_no_key_of_a_view_fails(view: str, step: int, caplog) -> None:
     # GIVEN a view
     app = make_app(view=view)
     async with app.run_test(size=(120, 36)) as pilot:
@@ -21,7 +30,7 @@ async def test_no_key_of_a_view_fails(view: str, caplog) -> None:
         workspace = app.workspace
         actions = [one for one in workspace.keymap.actions_in(view=view) if one.keys and one.id not in LEFT_OUT]
         # WHEN each of its keys is pressed, returning to the view after each
-        for action in actions:
+        for action in sample(actions, view, step):
             workspace.go(workspace.nav.last_in_view(view))
             workspace.press(action.keys[0])
             await pilot.pause(0)

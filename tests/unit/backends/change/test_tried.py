@@ -123,12 +123,13 @@ def test_errors_are_short_and_located(name: str) -> None:
         assert all(method == "GET" for method, _, _ in stand_in.log)
 
 
+@pytest.mark.parametrize("step", [7, pytest.param(1, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("verb", COMPARED, ids=lambda verb: verb.name)
-def test_form_field_and_flag_give_the_same_error(verb: Any) -> None:
-    # GIVEN all values that are tried, right and wrong ones
+def test_form_field_and_flag_give_the_same_error(verb: Any, step: int) -> None:
+    # GIVEN the values that are tried, right and wrong ones; in a sample, neighbouring flags get different ones
     values = list(dict.fromkeys(value for tried in VALUES.values() for value in tried))
-    for flag in verb.table.values():
-        for value in values:
+    for index, flag in enumerate(verb.table.values()):
+        for value in values[index % step :: step]:
             # WHEN one is given in a field, and in a line
             field = value_error(flag, value)
             line = parse_words(["docker", *verb.words, f"--{flag.name}={value}"])

@@ -61,10 +61,11 @@ def check(report: TraceReport, snapshot: Snapshot) -> None:
             assert all(hop.result == "pass" for hop in hops if hop.name == "published"), report
 
 
+@pytest.mark.parametrize("step", [5, pytest.param(1, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("family", store.FAMILIES)
-def test_recorded_traces(family: str, monkeypatch) -> None:
+def test_recorded_traces(family: str, step: int, monkeypatch) -> None:
     monkeypatch.setattr("tests.evidence.diagnoses.trace_outcome", lambda report: report)
-    for name in store.load(family):
+    for name in list(store.load(family))[::step]:
         for player in (Player(one) for one in store.diagnoses(family, name) if one.command == "trace"):
             check(player.outcome(), player.snapshot)
 
