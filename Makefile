@@ -13,6 +13,8 @@ or_none_selected = $(and $(ARGS),$(RESULTS),|| [ $$? = 5 ])
 # The Python of the walks and lab tests. CI chooses the version that the packages bundle.
 LAB_PYTHON ?= $(PYTHON)
 LAB_VENV := $(if $(filter $(PYTHON),$(LAB_PYTHON)),$(VENV),.venv-$(notdir $(LAB_PYTHON)))
+# Simulated tests sometimes wait, so two cores get a third worker. A fourth would add work: tests poll in real time.
+WORKERS ?= $(if $(filter 1 2,$(shell nproc 2>/dev/null)),3,4)
 # Lab tests spend most of their time waiting for Swarm, so there are more labs than cores. Without root, all are skipped.
 LABS   ?= $(if $(filter 0,$(shell id -u)),6,0)
 QUICK  := $(addprefix tests/unit/backends/,state diagnosis/capture diagnosis/dns diagnosis/trace) \
@@ -54,9 +56,8 @@ test-remaining:
 	  [ ! -d $(RESULTS) ] || $(BIN)/python -m tests.summary $(RESULTS)/*.jsonl || status=1; \
 	  [ $$status = 0 ] || echo "Not all tests may have run: a failed check or many failures stop a suite."; exit $$status
 
-# Some tests wait for other processes, so there are more workers than cores.
 test-simulated: check ## run the linters, type checks and the tests that need no real Swarm, except the walks
-	$(call run_tests,$(VENV),simulated) -n 4 --dist worksteal -m "not lab" $(SUITES) $(ARGS) $(or_none_selected)
+	$(call run_tests,$(VENV),simulated) -n $(WORKERS) --dist worksteal -m "not lab" $(SUITES) $(ARGS) $(or_none_selected)
 
 lab-environment:
 	@$(MAKE) --silent VENV=$(LAB_VENV) PYTHON=$(LAB_PYTHON) $(LAB_VENV)/.installed-dev

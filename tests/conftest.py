@@ -39,9 +39,20 @@ def pytest_configure() -> None:
             signal.signal(number, lambda *_: None)
 
 
-def pytest_sessionstart() -> None:
-    """Collecting tests leaves next to no garbage to look for."""
-    gc.disable()
+def pytest_sessionstart(session: pytest.Session) -> None:
+    gc.disable()  # collecting tests leaves next to no garbage to look for
+    if hasattr(session.config, "workerinput"):
+        _switch_tasks_less_often()
+
+
+def _switch_tasks_less_often() -> None:
+    """A thread that wakes no longer interrupts a running one. Parallel workers keep all cores busy, so this saves CPU.
+
+    The processes that the worker starts inherit the policy.
+    """
+    if hasattr(os, "SCHED_BATCH"):
+        with contextlib.suppress(OSError):  # a sandbox may refuse it
+            os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
 
 
 @pytest.hookimpl(wrapper=True)
