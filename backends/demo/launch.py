@@ -36,12 +36,16 @@ class DemoTransport(SocketLink):
     def __init__(self, scene: str | Scene) -> None:
         self._scene = scene
         self._server: ThreadedFakeServer | None = None
+        self._starting: asyncio.Task[None] | None = None
 
     async def open(self) -> None:
         """Builds the simulated swarm on first use."""
-        if self._server is None:
-            self._server = await asyncio.to_thread(self._start)
-        self.socket_path = self._server.socket_path
+        if self._server is not None:
+            return
+        if self._starting is None or self._starting.done():
+            self._starting = asyncio.create_task(self._start())
+        # A thread cannot be cancelled, so the start goes on. ``close`` waits for it, and stops the engine.
+        await asyncio.shield(self._starting)
 
     async def engine_of(self, node: str) -> str:
         """Returns the socket path of the simulated Docker engine on ``node``."""
@@ -89,12 +93,18 @@ class DemoTransport(SocketLink):
         started = self._server.server.scene.night_ended if self._server is not None else None
         return None if started is None else DemoRecording(started)
 
-    def _start(self) -> ThreadedFakeServer:
+    async def _start(self) -> None:
+        self._server = await asyncio.to_thread(self._start_server)
+        self.socket_path = self._server.socket_path
+
+    def _start_server(self) -> ThreadedFakeServer:
         from backends.demo.threaded import ThreadedFakeServer
 
         return ThreadedFakeServer(self._scene).start()
 
     async def close(self) -> None:
+        if self._starting is not None:
+            await asyncio.wait([self._starting])
         if self._server is not None:
             server, self._server = self._server, None
             await asyncio.to_thread(server.stop)
