@@ -53,4 +53,4 @@ exec "${self%/*}/python" -P -m dnet_tui "$@"
 SCRIPT
 chmod 755 "$dir/bin/dnet-tui"
 # Compile to bytecode now; otherwise the first start takes half a second longer.
-"$dir/bin/python" -m compileall -q -j 0 dnet_tui.py backends tui
+"$dir/bin/python" -m compileall -q dnet_tui.py backends tui
