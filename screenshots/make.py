@@ -238,7 +238,7 @@ async def _settle(app: DnetApp, pilot: object) -> None:
     """Waits until the screen has loaded and has stopped changing."""
     last, since = "", time.monotonic()
     pause = 1.6 if app.clusters.current.nav.location.view == "overview" else 0.6  # its past incidents come later
-    deadline = since + 15
+    deadline = since + 60
     while time.monotonic() < deadline:
         await asyncio.sleep(0.1)
         seen = "\n".join(str(strip.text) for strip in app.screen._compositor.render_strips())
@@ -246,7 +246,7 @@ async def _settle(app: DnetApp, pilot: object) -> None:
             last, since = seen, time.monotonic()
         elif time.monotonic() - since > pause and not any(word in seen.lower() for word in BUSY):
             return
-    sys.exit(f"the screen is still loading or changing after 15 s:\n{last}")
+    sys.exit(f"the screen is still loading or changing after 60 s:\n{last}")
 
 
 async def main(names: Sequence[str]) -> None:

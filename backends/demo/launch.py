@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import threading
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
@@ -36,16 +37,15 @@ class DemoTransport(SocketLink):
     def __init__(self, scene: str | Scene) -> None:
         self._scene = scene
         self._server: ThreadedFakeServer | None = None
-        self._starting: asyncio.Task[None] | None = None
+        self._is_closed = False
+        self._lock = threading.Lock()
+        """Orders starting and stopping. Each runs in a thread, and so goes on if its caller is cancelled."""
 
     async def open(self) -> None:
         """Builds the simulated swarm on first use."""
-        if self._server is not None:
-            return
-        if self._starting is None or self._starting.done():
-            self._starting = asyncio.create_task(self._start())
-        # A thread cannot be cancelled, so the start goes on. ``close`` waits for it, and stops the engine.
-        await asyncio.shield(self._starting)
+        self._is_closed = False
+        server = self._server or await asyncio.to_thread(self._start)
+        self.socket_path = server.socket_path
 
     async def engine_of(self, node: str) -> str:
         """Returns the socket path of the simulated Docker engine on ``node``."""
@@ -93,21 +93,25 @@ class DemoTransport(SocketLink):
         started = self._server.server.scene.night_ended if self._server is not None else None
         return None if started is None else DemoRecording(started)
 
-    async def _start(self) -> None:
-        self._server = await asyncio.to_thread(self._start_server)
-        self.socket_path = self._server.socket_path
-
-    def _start_server(self) -> ThreadedFakeServer:
+    def _start(self) -> ThreadedFakeServer:
         from backends.demo.threaded import ThreadedFakeServer
 
-        return ThreadedFakeServer(self._scene).start()
+        with self._lock:
+            if self._is_closed:
+                raise Unreachable("The demo has ended.")
+            if self._server is None:
+                self._server = ThreadedFakeServer(self._scene).start()
+            return self._server
 
     async def close(self) -> None:
-        if self._starting is not None:
-            await asyncio.wait([self._starting])
-        if self._server is not None:
+        self._is_closed = True
+        await asyncio.to_thread(self._stop)
+
+    def _stop(self) -> None:
+        with self._lock:
             server, self._server = self._server, None
-            await asyncio.to_thread(server.stop)
+        if server is not None:
+            server.stop()
 
 
 class DemoNode(SocketLink):

@@ -18,24 +18,34 @@ def engines():
     return lambda: [one for one in threading.enumerate() if one.name == "fake-engine" and one not in earlier]
 
 
-async def test_closing_during_the_start_stops_the_engine(engines, monkeypatch) -> None:
+def test_closing_during_the_start_stops_the_engine(engines, monkeypatch) -> None:
     # GIVEN an engine that listens, but whose start has not been reported yet
-    listening, may_return, start = threading.Event(), threading.Event(), ThreadedFakeServer.start
+    listening, stopping, may_return = threading.Event(), threading.Event(), threading.Event()
+    start, stop = ThreadedFakeServer.start, DemoTransport._stop
 
     def slow_start(server):
         start(server)
         listening.set()
-        may_return.wait()
+        may_return.wait(60)
         return server
 
+    def noted_stop(transport):
+        stopping.set()
+        stop(transport)
+
     monkeypatch.setattr(ThreadedFakeServer, "start", slow_start)
-    transport = DemoTransport("demo")
-    opening = asyncio.create_task(transport.open())
-    await asyncio.to_thread(listening.wait, 60)
-    # WHEN the caller gives up and closes the connection
-    opening.cancel()
-    may_return.set()
-    await transport.close()
+    monkeypatch.setattr(DemoTransport, "_stop", noted_stop)
+
+    async def give_up():
+        transport = DemoTransport("demo")
+        for step, has_begun in ((transport.open, listening), (transport.close, stopping)):
+            task = asyncio.create_task(step())
+            assert await asyncio.to_thread(has_begun.wait, 60)
+            task.cancel()
+        may_return.set()
+
+    # WHEN the program waits neither for the start nor for the close, and exits
+    asyncio.run(give_up())
     # THEN the engine has ended
     assert engines() == []
 
