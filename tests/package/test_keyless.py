@@ -38,10 +38,12 @@ venv/bin/python -m pip install --no-index ./*.whl
 @pytest.fixture(scope="session")
 def packages() -> Path:
     """The folder that ``DNET_DIST`` names. Only a slow run falls back to ``dist/``, which may hold an old build."""
-    folder = os.environ.get("DNET_DIST") or (DIST if os.environ.get("DNET_SLOW") else None)
-    if folder is None or not (REPOSITORY / folder / f"{NAME}.tar.gz").exists():
+    if folder := os.environ.get("DNET_DIST"):
+        assert (REPOSITORY / folder / f"{NAME}.tar.gz").exists(), f"DNET_DIST={folder} has no {NAME}.tar.gz"
+        return REPOSITORY / folder
+    if not os.environ.get("DNET_SLOW") or not (DIST / f"{NAME}.tar.gz").exists():
         pytest.skip("needs the packages of make dist, or of make lab-dist with conda-forge's Python")
-    return REPOSITORY / folder
+    return DIST
 
 
 @pytest.fixture(scope="module")
