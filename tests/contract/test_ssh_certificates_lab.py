@@ -84,29 +84,29 @@ def restart(node: LabNode) -> None:
 
 
 @pytest.fixture
-async def target(ssh_lab: Lab, monkeypatch: pytest.MonkeyPatch) -> SshTarget:
+async def ssh_target(ssh_lab: Lab, monkeypatch: pytest.MonkeyPatch) -> SshTarget:
     """Logs in there with the lab's own key, from the first machine; known_hosts has the host key."""
     monkeypatch.setattr(dial, "make_socket", sockets_in(ssh_lab.manager.pid))
     return await login(ssh_lab, NODE)
 
 
-async def login_method(target: SshTarget) -> str:
+async def login_method(ssh_target: SshTarget) -> str:
     """Logs in without prompts, and returns the method as it is displayed."""
     pool = SshPool()
     try:
-        async with pool.lease(target) as link:
-            assert (await run_on(pool, target, "hostname")).stdout == f"{NODE}\n".encode()
+        async with pool.lease(ssh_target) as link:
+            assert (await run_on(pool, ssh_target, "hostname")).stdout == f"{NODE}\n".encode()
             return link.report.login
     finally:
         await pool.close()
 
 
 async def test_user_certificate_logs_in_without_authorized_keys(
-    machine: LabNode, target: SshTarget, authority: Authority
+    machine: LabNode, ssh_target: SshTarget, authority: Authority
 ) -> None:
     # GIVEN a key that no authorized_keys has, and an sshd that trusts an authority
     key = authority.make("id")
-    client = replace(target, keys=(str(key),), agent="", keys_only=True)
+    client = replace(ssh_target, keys=(str(key),), agent="", keys_only=True)
     certificate = authority.sign(key.with_suffix(".pub"), "root")
     configure(machine, "TrustedUserCAKeys", "/etc/ssh/user_ca.pub", (authority.folder / "ca.pub").read_text())
     # THEN the certificate next to the key is used
@@ -124,24 +124,24 @@ async def test_user_certificate_logs_in_without_authorized_keys(
     ids=["of another user", "out of date"],
 )
 async def test_invalid_user_certificate_is_refused(
-    machine: LabNode, target: SshTarget, authority: Authority, principal: str, options: tuple[str, ...]
+    machine: LabNode, ssh_target: SshTarget, authority: Authority, principal: str, options: tuple[str, ...]
 ) -> None:
     key = authority.make("id")
     authority.sign(key.with_suffix(".pub"), principal, options=options)
     configure(machine, "TrustedUserCAKeys", "/etc/ssh/user_ca.pub", (authority.folder / "ca.pub").read_text())
     with pytest.raises(AuthRefused) as caught:
-        await login_method(replace(target, keys=(str(key),), agent="", keys_only=True))
+        await login_method(replace(ssh_target, keys=(str(key),), agent="", keys_only=True))
     assert f"{key}" in str(caught.value)
 
 
 async def test_host_certificate_is_trusted_through_cert_authority(
-    machine: LabNode, target: SshTarget, authority: Authority, tmp_path: Path
+    machine: LabNode, ssh_target: SshTarget, authority: Authority, tmp_path: Path
 ) -> None:
     # GIVEN a host whose key no known_hosts has, with a certificate of an authority
     public = authority.folder / "host.pub"
     public.write_text(machine.run("ssh-keygen", "-y", "-f", "/etc/ssh/lab_host_key"))
     known_hosts = tmp_path / "known_hosts"
-    client = replace(target, known_hosts=(str(known_hosts),), system_known_hosts=())
+    client = replace(ssh_target, known_hosts=(str(known_hosts),), system_known_hosts=())
     certificate = authority.sign(public, machine.address, options=("-h",))
     configure(machine, "HostCertificate", "/etc/ssh/lab_host_key-cert.pub", certificate.read_text())
     # THEN it is unknown without the authority
@@ -162,7 +162,12 @@ async def test_host_certificate_is_trusted_through_cert_authority(
     ids=["of another host", "out of date"],
 )
 async def test_invalid_host_certificate_is_refused_with_a_hint(
-    machine: LabNode, target: SshTarget, authority: Authority, tmp_path: Path, principal: str, options: tuple[str, ...]
+    machine: LabNode,
+    ssh_target: SshTarget,
+    authority: Authority,
+    tmp_path: Path,
+    principal: str,
+    options: tuple[str, ...],
 ) -> None:
     public = authority.folder / "host.pub"
     public.write_text(machine.run("ssh-keygen", "-y", "-f", "/etc/ssh/lab_host_key"))
@@ -172,6 +177,6 @@ async def test_invalid_host_certificate_is_refused_with_a_hint(
     known_hosts.write_text(authority.line("*"))
     # THEN the login is refused, with no prompt to trust the host
     with pytest.raises(HostKeyRefused, match="host certificate") as caught:
-        await login_method(replace(target, known_hosts=(str(known_hosts),), system_known_hosts=()))
+        await login_method(replace(ssh_target, known_hosts=(str(known_hosts),), system_known_hosts=()))
     assert not isinstance(caught.value, HostKeyUnknown)
     assert "@cert-authority" in caught.value.hint
