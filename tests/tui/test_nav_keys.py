@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from tests.sampling import is_sampled, sample_or_all
 from tests.tui.stage import make_app, screen_text
 from tests.tui.test_app_start import shows, until
 from tui.views import tabs
@@ -12,25 +13,20 @@ from tui.views import tabs
 LEFT_OUT = {"quit", "shell", "logs", "logs.previous", "palette", "save"}
 
 
-def sample(actions, view, step):
-    """Returns the view's own actions, and every ``step``-th of those that all views share. The views take turns."""
-    shared = [one for one in actions if not one.views and not one.kinds]
-    own = [one for one in actions if one not in shared]
-    first = tabs.names().index(view) % step
-    return own + shared[first::step]
-
-
-@pytest.mark.parametrize("step", [4, pytest.param(1, marks=pytest.mark.slow)])
+@sample_or_all(4)
 @pytest.mark.parametrize("view", tabs.names())
-async def test_no_key_of_a_view_fails(view: str, step: int, caplog) -> None:
+async def test_no_key_of_a_view_fails(view: str, one_in: int, caplog) -> None:
     # GIVEN a view
     app = make_app(view=view)
     async with app.run_test(size=(120, 36)) as pilot:
         await until(pilot, shows(app, ": command  ? help"))
         workspace = app.workspace
         actions = [one for one in workspace.keymap.actions_in(view=view) if one.keys and one.id not in LEFT_OUT]
-        # WHEN each of its keys is pressed, returning to the view after each
-        for action in sample(actions, view, step):
+        # WHEN its own keys and a sample of the shared ones are pressed, returning to the view after each
+        for action in actions:
+            is_shared = not action.views and not action.kinds
+            if is_shared and not is_sampled(f"{view} {action.id}", one_in):
+                continue
             workspace.go(workspace.nav.last_in_view(view))
             workspace.press(action.keys[0])
             await pilot.pause(0)

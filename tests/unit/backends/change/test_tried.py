@@ -22,6 +22,7 @@ from tests.recorder.compare import difference
 from tests.recorder.record import stand_in as served_by
 from tests.recorder.state import FILES, RICH
 from tests.recorder.values import VALUES
+from tests.sampling import is_sampled, sample_or_all
 from tests.unit.backends.change.lines import COMPARED
 from tests.unit.backends.change.support import StandIn, command_environment, compiled, recordings
 
@@ -123,13 +124,15 @@ def test_errors_are_short_and_located(name: str) -> None:
         assert all(method == "GET" for method, _, _ in stand_in.log)
 
 
-@pytest.mark.parametrize("step", [7, pytest.param(1, marks=pytest.mark.slow)])
+@sample_or_all(7)
 @pytest.mark.parametrize("verb", COMPARED, ids=lambda verb: verb.name)
-def test_form_field_and_flag_give_the_same_error(verb: Any, step: int) -> None:
-    # GIVEN the values that are tried, right and wrong ones; in a sample, neighbouring flags get different ones
+def test_form_field_and_flag_give_the_same_error(verb: Any, one_in: int) -> None:
+    # GIVEN the values that are tried, right and wrong ones
     values = list(dict.fromkeys(value for tried in VALUES.values() for value in tried))
-    for index, flag in enumerate(verb.table.values()):
-        for value in values[index % step :: step]:
+    for flag in verb.table.values():
+        for value in values:
+            if not is_sampled(f"{flag.name}={value!r}", one_in):
+                continue
             # WHEN one is given in a field, and in a line
             field = value_error(flag, value)
             line = parse_words(["docker", *verb.words, f"--{flag.name}={value}"])

@@ -1,4 +1,4 @@
-"""A trace's summary agrees with its hops and with the services' specs, in every recording and in the demo."""
+"""A trace's summary agrees with its hops and with the services' specs, in the recordings and in the demo."""
 
 from __future__ import annotations
 
@@ -21,6 +21,7 @@ from backends.state.waiting import wait_until
 from tests.evidence import store
 from tests.evidence.replay import Player
 from tests.fake.scenario import open_scene
+from tests.sampling import is_sampled, sample_or_all
 from tests.unit.backends.diagnosis.trace.test_report import evidence_for
 from tui.actions.network.trace_endpoints import run_trace
 
@@ -61,11 +62,13 @@ def check(report: TraceReport, snapshot: Snapshot) -> None:
             assert all(hop.result == "pass" for hop in hops if hop.name == "published"), report
 
 
-@pytest.mark.parametrize("step", [5, pytest.param(1, marks=pytest.mark.slow)])
+@sample_or_all(5)
 @pytest.mark.parametrize("family", store.FAMILIES)
-def test_recorded_traces(family: str, step: int, monkeypatch) -> None:
+def test_recorded_traces(family: str, one_in: int, monkeypatch) -> None:
     monkeypatch.setattr("tests.evidence.diagnoses.trace_outcome", lambda report: report)
-    for name in list(store.load(family))[::step]:
+    for name in store.load(family):
+        if not is_sampled(name, one_in):
+            continue
         for player in (Player(one) for one in store.diagnoses(family, name) if one.command == "trace"):
             check(player.outcome(), player.snapshot)
 
