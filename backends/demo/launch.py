@@ -44,7 +44,9 @@ class DemoTransport(SocketLink):
     async def open(self) -> None:
         """Builds the simulated swarm on first use."""
         self._is_closed = False
-        server = self._server or await asyncio.to_thread(self._start)
+        server = self._server
+        if server is None:
+            server = await asyncio.to_thread(self._start)
         self.socket_path = server.socket_path
 
     async def engine_of(self, node: str) -> str:
