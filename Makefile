@@ -1,5 +1,6 @@
-# `make run` and `make test` do all the set-up on a fresh Debian or Ubuntu machine with Python 3.11+.
-PYTHON ?= python3
+# `make run` and `make test` do all the set-up on a fresh Debian or Ubuntu machine with Python 3.14+ or micromamba.
+# The Python of a new virtual environment. By default, scripts/find-python.sh chooses it.
+PYTHON ?=
 VENV   := .venv
 BIN    := $(VENV)/bin
 STAMP  := $(VENV)/.installed
@@ -7,12 +8,9 @@ DEV    := $(VENV)/.installed-dev
 # Only `test` and `test-all` set it, not the environment.
 RESULTS :=
 # With bytecode, pytest's workers and the programs that tests start do not compile the same files again.
-run_tests = PYTHONDONTWRITEBYTECODE= $(1)/bin/python -m pytest --maxfail=20 --max-worker-restart=3 -rfE $(if $(RESULTS),--results $(RESULTS)/$(2).jsonl)
+run_tests = PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest --maxfail=20 --max-worker-restart=3 -rfE $(if $(RESULTS),--results $(RESULTS)/$(1).jsonl)
 # ARGS may select tests in only one of the three runs of `make test`. The summary fails if it selects none.
 or_none_selected = $(and $(ARGS),$(RESULTS),|| [ $$? = 5 ])
-# The Python of the walks and lab tests. CI chooses the version that the packages bundle.
-LAB_PYTHON ?= $(PYTHON)
-LAB_VENV := $(if $(filter $(PYTHON),$(LAB_PYTHON)),$(VENV),.venv-$(notdir $(LAB_PYTHON)))
 # Simulated tests sometimes wait, so two cores get a third worker. A fourth would add work: tests poll in real time.
 WORKERS ?= $(if $(filter 1 2,$(shell nproc 2>/dev/null)),3,4)
 # Lab tests spend most of their time waiting for Swarm, so there are more labs than cores. Without root, all are skipped.
@@ -25,7 +23,7 @@ SUITES := tests/hygiene tests/unit tests/tui tests/fidelity $(filter-out tests/w
 $(shell $(BIN)/python -c 'import msgspec' 2>/dev/null || rm -f $(STAMP) $(DEV))
 
 .NOTPARALLEL:
-.PHONY: run demo quick test test-all test-remaining test-simulated lab-environment lab-dist test-lab mutations newest lock check lint types bench lab dist image test-dist docs screenshots clean help
+.PHONY: run demo quick test test-all test-remaining test-simulated lab-dist test-lab mutations newest lock check lint types bench lab dist image test-dist docs screenshots clean help
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## / /' | while read -r name text; do \
@@ -38,15 +36,15 @@ demo: $(STAMP) ## start dnet-tui on the built-in demo cluster
 	@$(BIN)/dnet-tui --demo $(ARGS)
 
 quick: check ## run the linters, type checks and the unit tests that need no engine or terminal
-	$(call run_tests,$(VENV),quick) -n 2 $(QUICK)
+	$(call run_tests,quick) -n 2 $(QUICK)
 
 test: ## run the checks and all but the slow tests, and list what was skipped; ARGS="-k NAME" selects tests
 	@rm -rf build/test-results/last
 	@$(MAKE) --no-print-directory test-remaining RESULTS=build/test-results/last
 
-test-all: ## install what the tests need, build the packages, and run every test that has not yet passed on this source (needs root)
+test-all: $(DEV) ## install what the tests need, build the packages, and run every test that has not yet passed on this source (needs root)
 	sh tests/lab/packages.sh all
-	@id=$$(sh scripts/source-id.sh $(PYTHON) $(LAB_PYTHON) $(ARGS)) && \
+	@id=$$(sh scripts/source-id.sh "$$($(BIN)/python -V)" $(ARGS)) && \
 	  $(MAKE) --no-print-directory dist/.source-$$id && \
 	  DNET_LAB=require DNET_SLOW=1 $(MAKE) --no-print-directory test-remaining RESULTS=build/test-results/$$id
 
@@ -57,24 +55,21 @@ test-remaining:
 	  [ $$status = 0 ] || echo "Not all tests may have run: a failed check or many failures stop a suite."; exit $$status
 
 test-simulated: check ## run the linters, type checks and the tests that need no real Swarm, except the walks
-	$(call run_tests,$(VENV),simulated) -n $(WORKERS) --dist worksteal -m "not lab" $(SUITES) $(ARGS) $(or_none_selected)
+	$(call run_tests,simulated) -n $(WORKERS) --dist worksteal -m "not lab" $(SUITES) $(ARGS) $(or_none_selected)
 
-lab-environment:
-	@$(MAKE) --silent VENV=$(LAB_VENV) PYTHON=$(LAB_PYTHON) $(LAB_VENV)/.installed-dev
+lab-dist: $(DEV) ## build packages for CI's tests in build/dist/; needs conda-forge's Python
+	bash tests/package/build_for_ci.sh $(BIN)/python
 
-lab-dist: lab-environment ## build packages for CI's tests in build/dist/; LAB_PYTHON must be conda-forge's
-	bash tests/package/build_for_ci.sh $(LAB_VENV)/bin/python
-
-test-lab: lab-environment ## run the walks, and the tests on real Swarms, one per worker (needs root); ARGS="--shuffle 7" changes their order
-	$(call run_tests,$(LAB_VENV),lab) -n $(LABS) --dist loadgroup --no-loadscope-reorder -m "lab and not alone" $(LAB_SUITES) $(ARGS) $(or_none_selected); status=$$?; \
-	  $(call run_tests,$(LAB_VENV),walks) -m "alone or not lab" tests/walk $(ARGS) $(if $(ARGS),|| [ $$? = 5 ]) && exit $$status
+test-lab: $(DEV) ## run the walks, and the tests on real Swarms, one per worker (needs root); ARGS="--shuffle 7" changes their order
+	$(call run_tests,lab) -n $(LABS) --dist loadgroup --no-loadscope-reorder -m "lab and not alone" $(LAB_SUITES) $(ARGS) $(or_none_selected); status=$$?; \
+	  $(call run_tests,walks) -m "alone or not lab" tests/walk $(ARGS) $(if $(ARGS),|| [ $$? = 5 ]) && exit $$status
 	@[ $$(id -u) = 0 ] || echo "The lab needs root, so its tests were skipped."
 
 mutations: $(DEV) ## disable each early exit of the procedures that handle data, and expect a test to fail
 	$(BIN)/python -m tests.mutations $(ARGS)
 
-newest: ## run the tests with the newest dependency versions that pyproject.toml allows, instead of the locked ones
-	@$(PYTHON) -m venv --clear .venv-newest
+newest: $(STAMP) ## run the tests with the newest dependency versions that pyproject.toml allows, instead of the locked ones
+	@$(BIN)/python -m venv --clear .venv-newest
 	@.venv-newest/bin/python -m pip install --quiet --upgrade 'pip>=25.1'
 	@.venv-newest/bin/python -m pip install --quiet --upgrade --upgrade-strategy eager -e . --group dev
 	.venv-newest/bin/python -m pytest $(ARGS)
@@ -125,10 +120,10 @@ dist/.source-%:
 	@$(MAKE) --no-print-directory dist
 	@touch $@
 
-$(STAMP): requirements.txt scripts/venv.sh
-	@sh scripts/venv.sh $(PYTHON) $(VENV) requirements.txt
+$(STAMP): requirements.txt .python-version scripts/venv.sh
+	@sh scripts/venv.sh "$(PYTHON)" $(VENV) requirements.txt
 	@touch $@
 
 $(DEV): $(STAMP) requirements-dev.txt
-	@sh scripts/venv.sh $(PYTHON) $(VENV) requirements-dev.txt
+	@sh scripts/venv.sh "$(PYTHON)" $(VENV) requirements-dev.txt
 	@touch $@

@@ -4,7 +4,7 @@
 set -eu
 cd "$(dirname "$0")/.."
 {
-  find .ci .github backends tui tests scripts docs screenshots Makefile LICENSE ./*.md ./*.py ./*.toml \
+  find .ci .github .python-version backends tui tests scripts docs screenshots Makefile LICENSE ./*.md ./*.py ./*.toml \
     requirements*.txt -type f ! -name '*.pyc' -exec sha256sum {} +
   env | grep -e ^DNET_ -e ^PYTEST_ADDOPTS= || true
   echo "$@"

@@ -1,11 +1,13 @@
 #!/bin/sh
 # Installs the packages of lock files into the virtual environment: `scripts/venv.sh PYTHON DIR LOCKFILE...`.
+# If PYTHON is empty, find-python.sh chooses one.
 # The environment does not depend on the checkout's path, so the two can be moved together.
 set -eu
-python=$1 dir=$2
+python=${1:-$(sh scripts/find-python.sh)} dir=$2
 shift 2
-if ! "$python" -c 'import sys; sys.exit(sys.version_info < (3, 11))'; then
-  echo "dnet-tui needs Python 3.11 or newer; $python is $("$python" -V 2>&1 || echo missing)." >&2
+is_new_enough() { "$1" -c 'import sys; sys.exit(sys.version_info < (3, 14))' 2>/dev/null; }
+if ! is_new_enough "$python"; then
+  echo "dnet-tui needs Python 3.14 or newer; $python is $("$python" -V 2>&1 || echo missing)." >&2
   exit 1
 fi
 
@@ -27,7 +29,7 @@ install_debian_pip() (
   "$target" "$1/pip" install --quiet --no-index "$1"
 )
 
-if ! "$dir/bin/python" -m pip --version >/dev/null 2>&1; then
+if ! is_new_enough "$dir/bin/python" || ! "$dir/bin/python" -m pip --version >/dev/null 2>&1; then
   echo "Making the environment $dir …" >&2
   if "$python" -c 'import ensurepip' >/dev/null 2>&1; then
     "$python" -m venv --clear "$dir"

@@ -20,7 +20,10 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: make quick
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.15"
+      - run: make quick PYTHON=python3.15
 
   test:
     runs-on: ubuntu-24.04
@@ -31,9 +34,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v5
         with:
-          python-version: |
-            3.11
-            3.13
+          python-version-file: .python-version
       # The lab installs the distribution's docker.io, which conflicts with the runner's Docker packages.
       - run: sudo apt-get remove -y docker-ce docker-ce-cli containerd.io
       # The lab gives each node its own /home, so the checkout must be outside it.

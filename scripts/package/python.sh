@@ -2,8 +2,10 @@
 # Compiles the Python of the self-contained build: `python.sh FOLDER`, as root. It does so in a Debian 11 root, since a
 # program needs the glibc that it was built with. The result is FOLDER/python, which needs no other library.
 set -euo pipefail
-# Python, OpenSSL and SQLite come as sources of Debian 13: those of Debian 11 are too old, and get no fixes.
-suite=trixie python=python3.13
+# OpenSSL and SQLite come as sources of Debian 13: those of Debian 11 are too old, and get no fixes.
+suite=trixie
+# Debian 13 lacks the Python of .python-version, so its source comes from Debian unstable.
+python_suite=sid python=python3.14
 mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
 keyring=/usr/share/keyrings/debian-archive-keyring.gpg
 
@@ -17,6 +19,7 @@ if [ "$1" != --inside ]; then
   cp $keyring "$root/etc/apt/trusted.gpg.d/newer.gpg"
   printf 'deb-src %s main\n' "$mirror $suite" "${DEBIAN_SECURITY_MIRROR:-http://deb.debian.org/debian-security} $suite-security" \
     >"$root/etc/apt/sources.list"
+  echo "deb-src $mirror $python_suite main" >"$root/python.list"
   cp "$0" "$root/python.sh"
   chroot "$root" /usr/bin/env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin JOBS="$(nproc)" ${http_proxy:+"http_proxy=$http_proxy"} \
     bash /python.sh --inside
@@ -42,6 +45,8 @@ cd /build
 apt-get update
 fetch openssl
 fetch sqlite3
+mv /python.list /etc/apt/sources.list
+apt-get update
 fetch $python
 dpkg-source -x openssl_*.dsc openssl
 

@@ -32,6 +32,8 @@ class _Tunnel(asyncio.Transport):
         self._read, self._write, self._close = read, write, close
         self._unsent: list[bytes] = []
         self._has_unsent = asyncio.Event()
+        self._may_read = asyncio.Event()
+        self._may_read.set()
         self._tasks: tuple[asyncio.Task[None], ...] = ()
 
     async def create_connection(self, factory: Callable[[], Any], host: str, port: int) -> tuple[_Tunnel, Any]:
@@ -47,6 +49,12 @@ class _Tunnel(asyncio.Transport):
         self._unsent.append(bytes(data))
         self._has_unsent.set()
 
+    def pause_reading(self) -> None:
+        self._may_read.clear()
+
+    def resume_reading(self) -> None:
+        self._may_read.set()
+
     def abort(self) -> None:
         for task in self._tasks:
             task.cancel()
@@ -56,6 +64,7 @@ class _Tunnel(asyncio.Transport):
         with contextlib.suppress(OSError, BackendError):
             while data := await self._read():
                 connection.data_received(data)
+                await self._may_read.wait()
 
     async def _send(self) -> None:
         with contextlib.suppress(OSError, BackendError):

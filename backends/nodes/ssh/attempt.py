@@ -84,6 +84,7 @@ class Attempt:
         try:
             trust = self._known_hosts.trust(self._target)
             algorithms = _algorithms(self._target, trust)
+            self.login.host_key_algorithms = algorithms["server_host_key_algs"]
             if tunnel is None:
                 dial.require_spare_files()
             async with asyncio.timeout(None) as self._timeout:

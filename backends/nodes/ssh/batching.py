@@ -1,4 +1,4 @@
-"""Patches that make asyncssh handle runs of channel data with fewer copies and system calls."""
+"""A patch that makes asyncssh send runs of channel data with fewer copies and system calls."""
 
 from __future__ import annotations
 
@@ -7,55 +7,17 @@ import struct
 from typing import Any
 
 from asyncssh.channel import SSHChannel
-from asyncssh.connection import SSHConnection
 from asyncssh.constants import MSG_CHANNEL_DATA
 from asyncssh.encryption import GCMEncryption
-from asyncssh.misc import ProtocolError
-from asyncssh.packet import PacketDecodeError, SSHPacket
-from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 #: Less data than this is left to asyncssh.
 _MIN_BYTES = 32 * 1024
-_TAG = 16
-_receive_header, _flush = SSHConnection._recv_pkthdr, SSHChannel._flush_send_buf
+_flush = SSHChannel._flush_send_buf
 
 
 def install() -> None:
-    SSHConnection._recv_pkthdr = _receive  # type: ignore[method-assign]
     SSHChannel._flush_send_buf = _flush_at_once  # type: ignore[method-assign]
-
-
-def _receive(self: Any) -> bool:
-    is_plain_gcm = isinstance(self._recv_encryption, GCMEncryption) and not self._decompressor
-    if len(self._inpbuf) >= _MIN_BYTES and is_plain_gcm and self._auth_final and self._kex_complete:
-        _deliver_channel_data(self)
-    return _receive_header(self)
-
-
-def _deliver_channel_data(connection: Any) -> None:
-    """Consumes the authentic data packets (RFC 5647) at the start of the input, and leaves all else to asyncssh.
-
-    asyncssh would copy the whole remaining input twice per packet.
-    """
-    cipher, rest = connection._recv_encryption._cipher, memoryview(connection._inpbuf)
-    decrypt = AESGCM(cipher._key).decrypt
-    try:
-        while (size := int.from_bytes(rest[:4])) <= min(len(rest) - 4 - _TAG, connection._max_recv_pktlen):
-            packet = decrypt(cipher._iv, rest[4 : 4 + size + _TAG], rest[:4])
-            channel = connection._channels.get(int.from_bytes(packet[2:6]))
-            if size < 6 or packet[1] != MSG_CHANNEL_DATA or channel is None:
-                break
-            cipher._update_iv()
-            rest, sequence = rest[4 + size + _TAG :], connection._recv_seq
-            channel._process_data(MSG_CHANNEL_DATA, sequence, SSHPacket(packet[6 : -packet[0]]))
-            connection._finish_recv_packet(MSG_CHANNEL_DATA, sequence)
-    except InvalidTag:
-        pass  # asyncssh rejects the packet too, and disconnects
-    except PacketDecodeError as error:
-        raise ProtocolError(str(error)) from None
-    finally:
-        connection._inpbuf = connection._inpbuf[len(connection._inpbuf) - len(rest) :]
 
 
 def _flush_at_once(self: Any) -> None:
@@ -67,13 +29,21 @@ def _flush_at_once(self: Any) -> None:
     packets: list[bytes] = []
     connection._send = packets.append
     try:
-        is_plain_gcm = isinstance(connection._send_encryption, GCMEncryption) and not connection._compressor
-        if is_plain_gcm and connection._auth_complete and connection._kex_complete and self._send_chan is not None:
+        if self._send_chan is not None and _can_send_directly(connection):
             _send_full_packets(self, connection)
         _flush(self)
     finally:
         del connection._send
         connection._send(b"".join(packets))
+
+
+def _can_send_directly(connection: Any) -> bool:
+    if not isinstance(connection._send_encryption, GCMEncryption) or connection._compressor:
+        return False
+    if not connection._auth_complete or not connection._kex_complete:
+        return False
+    # asyncssh queues packets while the socket is full. Ours must not overtake them.
+    return not (connection._deferred_packets or connection._send_paused or connection._send_yielded)
 
 
 def _send_full_packets(channel: Any, connection: Any) -> None:
@@ -98,3 +68,4 @@ def _send_full_packets(channel: Any, connection: Any) -> None:
     channel._send_window -= count * size
     connection._send_seq = (connection._send_seq + count) & 0xFFFFFFFF
     connection._rekey_bytes_sent += count * int.from_bytes(length)
+    connection._rekey_packets_sent += count

@@ -9,12 +9,11 @@ import fnmatch
 import os
 from collections.abc import Callable
 from functools import partial
-from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
 #: Options whose raw values we need, but that asyncssh ignores or converts.
-_AS_WRITTEN = ("addressfamily", "batchmode", "hashknownhosts", "identityagent", "revokedhostkeys")
+_AS_WRITTEN = ("addressfamily", "batchmode", "hashknownhosts", "identityagent", "proxycommand", "revokedhostkeys")
 _DEFAULT_KEYS = ("id_rsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519", "id_ed25519_sk")
 Values = dict[str, tuple[str, ...]]
 
@@ -30,14 +29,12 @@ def read_config(file: Path, local_user: str, host: str, user: str, port: int) ->
     from asyncssh.config import SSHClientConfig
 
     config_class: Any = SSHClientConfig
-    reader = config_class(None, False, False, False, local_user, user or (), host, port or ())
+    reader = config_class(None, False, False, False, local_user, user or (), host, port or (), (), ())
     written: Values = {}
     matched: list[str] = []
 
     def handle(handler: Callable[..., None] | None, _: object, option: str, args: list[str]) -> None:
-        args[:] = arguments = list(takewhile(lambda word: not word.startswith("#"), args))
-        if not arguments:
-            raise ValueError(f"{option} has no value")
+        arguments = list(args)  # the handler consumes them
         if handler is None:
             written.setdefault(option, tuple(arguments))
             args.clear()
@@ -67,6 +64,8 @@ def _texts(value: object) -> tuple[str, ...]:
         return tuple(str(part) for part in value)
     if isinstance(value, bool):
         return ("yes" if value else "no",)
+    if isinstance(value, float):  # a time, which ssh prints in whole seconds
+        return (str(round(value)),)
     return () if value is None else (str(value),)
 
 

@@ -75,13 +75,14 @@ class Trust:
         All other types are offered too. Otherwise, a host that changed its key type would cause a negotiation failure
         instead of a "host key changed" error.
         """
-        from asyncssh.public_key import get_default_certificate_algs, get_default_public_key_algs
+        from asyncssh import public_key
 
-        certificates = [name.decode() for name in get_default_certificate_algs()]
-        plain = [name.decode() for name in get_default_public_key_algs()]
-        if configured:
-            certificates = [name for name in configured if name in certificates]
-            plain = [name for name in configured if name in plain]
+        if configured:  # it may include legacy algorithms, such as ssh-rsa
+            certificates = [name for name in configured if name.encode() in public_key.get_certificate_algs()]
+            plain = [name for name in configured if name.encode() in public_key.get_public_key_algs()]
+        else:
+            certificates = [name.decode() for name in public_key.get_default_certificate_algs()]
+            plain = [name.decode() for name in public_key.get_default_public_key_algs()]
         known = [name.decode() for key in self.keys for name in key.sig_algorithms]
         first = [name for name in plain if name in known]
         ordered = [*first, *(name for name in plain if name not in known)]

@@ -57,17 +57,17 @@ def _patch() -> None:
     from asyncssh.logging import SSHLogger
     from asyncssh.packet import SSHPacketLogger
 
-    send, log = SSHConnection.send_packet, SSHLogger.log
+    send, log = SSHConnection._send_packet, SSHLogger.log
 
     def log_if_enabled(self: SSHLogger, level: int, *args: Any, **kwargs: Any) -> None:
         if self.logger.isEnabledFor(level):
             log(self, level, *args, **kwargs)
 
-    def send_packet(self: SSHConnection, pkttype: int, *args: bytes, **kwargs: Any) -> None:
+    def send_packet(self: SSHConnection, pkttype: int, *args: Any, **kwargs: Any) -> None:
         if pkttype != MSG_IGNORE or "cbc" in self.get_extra_info("send_cipher", "cbc"):
             send(self, pkttype, *args, **kwargs)
 
-    SSHConnection.send_packet = send_packet  # type: ignore[method-assign]
+    SSHConnection._send_packet = send_packet  # type: ignore[method-assign]
     SSHLogger.log = log_if_enabled  # type: ignore[method-assign]
     SSHPacketLogger.log_sent_packet = SSHPacketLogger.log_received_packet = lambda *_, **__: None  # type: ignore[method-assign]
 

@@ -53,6 +53,8 @@ class Login(SSHClient):
 
         It stays open if the connection ends, so that the next login attempt can use the answer.
         """
+        self.host_key_algorithms: Sequence[str] = ()
+        """Those to offer. asyncssh alone would offer only the known key types, and so miss that a key has changed."""
         self.untrusted_key: SSHKey | None = None
         self.server = ""
         """Software version of the SSH server, recorded if it presents an untrusted host key."""
@@ -72,6 +74,7 @@ class Login(SSHClient):
 
     def connection_made(self, conn: SSHClientConnection) -> None:
         self._connection = conn
+        conn._server_host_key_algs = [name.encode() for name in self.host_key_algorithms]
 
     def connection_lost(self, exc: Exception | None) -> None:
         if self.on_end is not None:

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from backends.util.errors import Unreachable
-from tests.unit.backends.nodes.ssh.ssh_double import ssh_host
+from tests.unit.backends.nodes.ssh.ssh_double import rsa_key, ssh_host
 from tests.unit.backends.nodes.ssh.test_link import open_pool
 from tests.unit.backends.nodes.ssh.test_resolve import resolver
 
@@ -42,3 +42,12 @@ async def test_a_list_that_excludes_everything(tmp_path: Path, program: str, opt
 async def test_patterns_are_expanded_without_ssh(tmp_path: Path) -> None:
     (target,) = (await resolver(tmp_path, "", "HostKeyAlgorithms rsa-sha2-???\n").node("worker-1")).targets
     assert set(target.host_key_types) == {"rsa-sha2-256", "rsa-sha2-512"}
+
+
+async def test_a_configured_legacy_host_key_algorithm_is_used(tmp_path: Path) -> None:
+    server = ssh_host(host_key=rsa_key("host"), signature_algs=["ssh-rsa"], server_host_key_algs=["ssh-rsa"])
+    async with server as host, open_pool() as pool:
+        host.known(tmp_path)
+        async with pool.lease(host.target(tmp_path, host_key_types=("ssh-rsa",))) as link:
+            await link.connect()
+        assert host.connections

@@ -53,3 +53,28 @@ async def test_data_arrives_intact_or_not_at_all(cipher: str, is_damaged: bool) 
         # THEN it is complete, or the damage is detected
         with pytest.raises(asyncssh.MACError) if is_damaged else contextlib.nullcontext():
             assert (await process.stdout.read(), await process.stderr.read()) == (_DATA, b"end")
+
+
+async def test_data_does_not_overtake_packets_that_wait_for_the_socket() -> None:
+    await library.load()
+    both = {"encryption_algs": ["aes128-gcm@openssh.com"], "compression_algs": None, "encoding": None}
+    keys = [asyncssh.generate_private_key("ssh-ed25519")]
+    serving = {"server_factory": _OpenServer, "server_host_keys": keys, "process_factory": _echo}
+    async with (
+        asyncio.timeout(60),
+        asyncssh.listen("127.0.0.1", 0, **serving, **both) as server,
+        asyncssh.connect(
+            "127.0.0.1", server.get_port(), config=None, known_hosts=None, client_keys=None, **both
+        ) as connection,
+    ):
+        process = await connection.create_process()
+        # GIVEN a packet that was queued while the socket was full
+        connection.pause_writing()
+        process.stdin.write(_DATA[:100])
+        # WHEN a large write follows, before and after the socket has room again
+        process.stdin.write(_DATA[100:200_000])
+        connection.resume_writing()
+        process.stdin.write(_DATA[200_000:])
+        process.stdin.write_eof()
+        # THEN all arrives in order
+        assert await process.stdout.read() == _DATA

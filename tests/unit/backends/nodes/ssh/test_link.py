@@ -77,10 +77,10 @@ async def test_packets_are_not_logged_and_only_cbc_sends_empty_ones(
 
 @pytest.mark.parametrize("moved", ["asyncssh.packet.SSHPacketLogger", "asyncssh.constants.MSG_IGNORE"])
 def test_asyncssh_is_used_unpatched_if_its_internals_have_moved(monkeypatch: pytest.MonkeyPatch, moved: str) -> None:
-    before = SSHConnection.send_packet
+    before = SSHConnection._send_packet
     monkeypatch.delattr(moved)
     library._import_and_patch()
-    assert SSHConnection.send_packet is before
+    assert SSHConnection._send_packet is before
 
 
 async def test_concurrent_handshakes_are_limited(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

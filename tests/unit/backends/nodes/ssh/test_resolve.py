@@ -240,6 +240,18 @@ async def test_a_proxy_command_gets_its_tokens(tmp_path: Path, program: str) -> 
     assert target.via == "ProxyCommand"
 
 
+async def test_a_proxy_command_keeps_its_quotes(tmp_path: Path, program: str) -> None:
+    command = """sh -c 'nc "$GATE" 22 | cat'"""
+    (target,) = (await resolver(tmp_path, program, f"ProxyCommand {command}\n").node("worker-1")).targets
+    assert target.proxy_command == command
+
+
+@pytest.mark.parametrize(("text", "seconds"), [("7", 7), ("1m", 60)])
+async def test_connect_timeout(tmp_path: Path, program: str, text: str, seconds: int) -> None:
+    (target,) = (await resolver(tmp_path, program, f"ConnectTimeout {text}\n").node("worker-1")).targets
+    assert target.connect_timeout == seconds
+
+
 @pytest.mark.parametrize(
     ("directive", "socket_path"),
     [
