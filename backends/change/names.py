@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import TypeVar
 
 from backends.change.cli.flag_error import BadCommand, FlagError, Miss, closest, did_you_mean, refuse
 from backends.change.cli.image_reference import with_tag
@@ -26,10 +25,9 @@ _MAX_NAME, _MAX_DATA_NAME = 63, 64
 # digit, to avoid slow backtracking.
 _NAME = re.compile(r"[a-zA-Z0-9](?:[-_]*[A-Za-z0-9])*\Z")
 _DATA = re.compile(r"[a-zA-Z0-9](?:[\w.-]*[a-zA-Z0-9])?\Z", re.ASCII)
-_Object = TypeVar("_Object", bound=Findable)
 
 
-def _named(objects: Iterable[_Object], text: str) -> list[_Object]:
+def _named[Object: Findable](objects: Iterable[Object], text: str) -> list[Object]:
     """Returns the objects whose ID or name is ``text``, or else those whose ID starts with ``text``.
 
     An image's tags and digests all count as its names.
@@ -77,10 +75,10 @@ def find(snapshot: Snapshot, kind: Kind, text: str) -> Findable | None:
     return matches[0] if len(matches) == 1 else None
 
 
-def _finder(kind: Kind, cls: type[_Object]) -> Callable[[Snapshot, str], _Object | None]:
+def _finder[Object: Findable](kind: Kind, cls: type[Object]) -> Callable[[Snapshot, str], Object | None]:
     """Returns a version of ``find`` for one kind of object, with a precise return type."""
 
-    def finder(snapshot: Snapshot, text: str) -> _Object | None:
+    def finder(snapshot: Snapshot, text: str) -> Object | None:
         match = find(snapshot, kind, text)
         return match if isinstance(match, cls) else None
 
@@ -92,9 +90,9 @@ find_network, find_container = _finder(Kind.NETWORK, Network), _finder(Kind.CONT
 find_volume, find_image = _finder(Kind.VOLUME, Volume), _finder(Kind.IMAGE, Image)
 
 
-def found(
-    find_one: Callable[[Snapshot, str], _Object | None], names: Iterable[str], snapshot: Snapshot
-) -> list[_Object]:
+def found[Object: Findable](
+    find_one: Callable[[Snapshot, str], Object | None], names: Iterable[str], snapshot: Snapshot
+) -> list[Object]:
     """Returns the objects that ``names`` refer to, leaving out unknown and ambiguous names."""
     return [match for name in names if (match := find_one(snapshot, name)) is not None]
 

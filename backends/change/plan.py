@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import dataclass, field, fields, replace
 from enum import IntEnum
 from functools import partial
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from backends.change.check_values import check_values
 from backends.change.cli.environment import CommandEnvironment
@@ -44,8 +44,6 @@ from backends.model.spec import Spec, as_object
 from backends.state.data.advice import advised_pin
 from backends.util.quoting import command_line
 from backends.util.redaction import HIDDEN, NO_SECRETS, masked, secrets_of
-
-_Summary = TypeVar("_Summary", bound=PlanSummary)
 
 
 class ConfirmationLevel(IntEnum):
@@ -309,9 +307,9 @@ async def plan_of(
     return preview(compiled.request, inspector.snapshot, compiled, env=env, undo=undo)
 
 
-def with_warnings(
-    plan: _Summary, effects: Sequence[PredictedEffect], *, moves: bool = True, from_file: bool = False
-) -> _Summary:
+def with_warnings[Summary: PlanSummary](
+    plan: Summary, effects: Sequence[PredictedEffect], *, moves: bool = True, from_file: bool = False
+) -> Summary:
     """Puts the warnings about ``effects`` before a plan's own losses and cautions."""
     lost = [effect for effect in effects if effect.risk_level is RiskLevel.LOSES]
     rest = [effect for effect in effects if effect.risk_level is not RiskLevel.LOSES]

@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Se
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 from backends.change.cli import value_types as types
 from backends.change.cli.environment import CommandEnvironment
@@ -77,9 +77,6 @@ class Prune(Request):
         ``("env",)``.
         """
         return ()
-
-
-P = TypeVar("P", bound=Prune)
 
 
 @dataclass(frozen=True, slots=True)
@@ -183,7 +180,7 @@ def _keeps_nothing(request: Prune, label: str, snapshot: Snapshot) -> Iterator[D
     yield warning(f"No {request.kind} here has the label {label}{effect}.", "filter", advice)
 
 
-def with_default_filters(request: P, environ: Mapping[str, str]) -> P:
+def with_default_filters[P: Prune](request: P, environ: Mapping[str, str]) -> P:
     """Returns a prune command with the ``pruneFilters`` from docker's ``config.json`` added as ``--filter`` flags.
 
     This lets the user see those filters before confirming.
@@ -209,7 +206,9 @@ def default_matcher(snapshot: Snapshot) -> Callable[[Container | Image | Network
     return with_default_filters(Prune(), os.environ).validate(snapshot).matches
 
 
-async def fetch_inputs(request: P, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment) -> tuple[P, Snapshot]:
+async def fetch_inputs[P: Prune](
+    request: P, snapshot: Snapshot, lookup: Lookup, env: CommandEnvironment
+) -> tuple[P, Snapshot]:
     """Adds the ``pruneFilters`` from Docker's ``config.json`` to a prune command, and validates all filters.
 
     dnet-tui usually prunes by deleting objects one by one, so the engine never sees the filters and cannot validate

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from types import MappingProxyType
-from typing import Any, ClassVar, Self, TypeVar
+from typing import Any, ClassVar, Self
 
 from backends.change.cli.flags import FlagTable, OptionSet
 from backends.change.cli.secrets import secrets_in_flags, without_secret
@@ -179,10 +179,7 @@ def render(request: Request) -> str:
     return quoting.join(rendered_words(request))
 
 
-_R = TypeVar("_R", bound=Request)
-
-
-def knowing(request: _R, secrets: SecretValues) -> _R:
+def knowing[R: Request](request: R, secrets: SecretValues) -> R:
     """Returns the same command, in whose redacted form ``secrets`` are hidden too."""
     return replace(request, known_secrets=request.known_secrets | secrets) if secrets else request
 

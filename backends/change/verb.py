@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import FlagError
@@ -22,7 +22,6 @@ from backends.change.steps import ApiCall, Compiled, Lookup, Recorder, WriteResu
 from backends.model import Kind, Snapshot
 from backends.model.ip_routes import SubnetRoute
 
-R = TypeVar("R", bound=Request)
 PreflightCheck = Callable[[Compiled, Inspector], Awaitable[Compiled]]
 
 
@@ -39,7 +38,7 @@ class CheckContext:
 
 
 @dataclass(frozen=True, slots=True)
-class Verb(Generic[R]):
+class Verb[R: Request]:
     """The definition of a docker subcommand, such as ``service create``.
 
     The optional fields are hooks for behavior specific to the subcommand.

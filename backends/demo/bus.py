@@ -25,7 +25,7 @@ class Bus:
         for tap in self.taps:
             tap(event)
 
-    async def follow(self, since: int) -> AsyncGenerator[list[Obj], None]:
+    async def follow(self, since: int) -> AsyncGenerator[list[Obj]]:
         """Yields batches of Docker events as they are published.
 
         The first batch replays past events, like ``docker events --since``. The parameter ``since`` is a Unix time in

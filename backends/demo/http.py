@@ -96,7 +96,7 @@ async def read_request(reader: asyncio.StreamReader) -> HttpRequest | None:
     """Reads the next request from a connection. Returns ``None`` at EOF or if the request is malformed."""
     try:
         head = await reader.readuntil(b"\r\n\r\n")
-    except (asyncio.IncompleteReadError, asyncio.LimitOverrunError, ConnectionError):
+    except asyncio.IncompleteReadError, asyncio.LimitOverrunError, ConnectionError:
         return None
     first, *lines = head.decode("latin-1").split("\r\n")
     parts = first.split(" ")
@@ -108,7 +108,7 @@ async def read_request(reader: asyncio.StreamReader) -> HttpRequest | None:
             body = await _chunks(reader)
         else:
             body = await reader.readexactly(int(headers.get("content-length") or 0))
-    except (asyncio.IncompleteReadError, ConnectionError, ValueError):
+    except asyncio.IncompleteReadError, ConnectionError, ValueError:
         return None
     url = urlsplit(parts[1])
     return HttpRequest(parts[0], unquote(url.path), dict(parse_qsl(url.query, keep_blank_values=True)), headers, body)

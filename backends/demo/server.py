@@ -156,7 +156,7 @@ class FakeServer:
         try:
             while await self._handle_request(reader, writer):
                 pass
-        except (ConnectionError, asyncio.CancelledError):
+        except ConnectionError, asyncio.CancelledError:
             pass
         except Exception:
             _LOG.exception("a simulated stream failed")

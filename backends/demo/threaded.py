@@ -7,12 +7,10 @@ import contextlib
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from backends.demo.server import FakeServer
 from backends.demo.world import World
-
-_T = TypeVar("_T")
 
 
 class ThreadedFakeServer:
@@ -58,16 +56,16 @@ class ThreadedFakeServer:
         loop = self._loop.result()
         return self._result(self.call(lambda server: asyncio.run_coroutine_threadsafe(server.engine_of(node), loop)))
 
-    async def simulate(self, function: Callable[[World], _T]) -> _T:
+    async def simulate[T](self, function: Callable[[World], T]) -> T:
         """Runs ``function`` on the simulated swarm in the server's thread, without blocking the caller's event loop."""
         return await asyncio.to_thread(self.call, lambda server: function(server.world))
 
-    def call(self, function: Callable[[FakeServer], _T]) -> _T:
+    def call[T](self, function: Callable[[FakeServer], T]) -> T:
         """Runs ``function(server)`` in the server's thread and returns its result.
 
         Use this to read or change the simulation safely. Raises ``RuntimeError`` if the server has ended.
         """
-        done: Future[_T] = Future()
+        done: Future[T] = Future()
 
         def run_in_loop() -> None:
             try:
@@ -78,7 +76,7 @@ class ThreadedFakeServer:
         self._loop.result().call_soon_threadsafe(run_in_loop)
         return self._result(done)
 
-    def _result(self, done: Future[_T]) -> _T:
+    def _result[T](self, done: Future[T]) -> T:
         """Waits for a future that the server's thread completes. Raises ``RuntimeError`` if that thread has exited.
 
         The thread is checked because an event loop that is closing still accepts callbacks, but never runs them.

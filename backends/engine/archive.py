@@ -14,7 +14,7 @@ import json
 import socket
 import tarfile
 from collections.abc import Callable, Coroutine, Mapping
-from typing import TYPE_CHECKING, Any, BinaryIO, TypeVar, cast
+from typing import TYPE_CHECKING, Any, BinaryIO, cast
 
 from backends.engine.chunks import ResponseParser
 from backends.engine.exec import Caller
@@ -29,7 +29,6 @@ from backends.util.versions import is_older
 if TYPE_CHECKING:
     from backends.engine.sdk import SdkRequest
 
-_T = TypeVar("_T")
 #: Seconds without data after which a stream counts as lost; writing a large file to a slow disk takes a while.
 _IDLE_TIMEOUT = 120.0
 _BUFFER = 1024 * 1024
@@ -150,14 +149,14 @@ class _ArchiveConnection(io.RawIOBase):
         self._body = memoryview(self._parser.feed(data))
         return bool(data)
 
-    def _on_loop(self, work: Callable[[], Coroutine[Any, Any, _T]], limit: float | None = _IDLE_TIMEOUT) -> _T:
-        async def limited() -> _T:
+    def _on_loop[T](self, work: Callable[[], Coroutine[Any, Any, T]], limit: float | None = _IDLE_TIMEOUT) -> T:
+        async def limited() -> T:
             async with asyncio.timeout(limit):
                 return await work()
 
         try:
             return self._calls.run(limited)
-        except (ConnectionError, TimeoutError):
+        except ConnectionError, TimeoutError:
             raise
         except OSError as error:
             raise ConnectionError(str(error)) from error  # not to be mistaken for a problem with a local file
@@ -213,13 +212,13 @@ async def stat(engine: Caller, container_id: str, path: str) -> PathStat | None:
         return None
 
 
-async def read(engine: Caller, container_id: str, path: str, consume: Callable[[BinaryIO], _T]) -> _T:
+async def read[T](engine: Caller, container_id: str, path: str, consume: Callable[[BinaryIO], T]) -> T:
     """Streams a container's file or directory as a tar archive to ``consume``, which runs in a thread.
 
     The download stops when ``consume`` returns, even if it has not read everything.
     """
 
-    def request(connection: _ArchiveConnection) -> _T:
+    def request(connection: _ArchiveConnection) -> T:
         connection.perform("GET", _archive(container_id), {"path": path})
         return consume(io.BufferedReader(connection))
 
@@ -239,10 +238,10 @@ async def write(
     await _in_thread(engine, lambda connection: connection.perform("PUT", _archive(container_id), params, produce))
 
 
-async def _in_thread(engine: Caller, work: Callable[[_ArchiveConnection], _T]) -> _T:
+async def _in_thread[T](engine: Caller, work: Callable[[_ArchiveConnection], T]) -> T:
     connection = _ArchiveConnection(engine)
 
-    def run() -> _T:
+    def run() -> T:
         try:
             return work(connection)
         except (ConnectionError, TimeoutError, ValueError) as error:

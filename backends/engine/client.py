@@ -14,7 +14,7 @@ import time
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Any, BinaryIO, TypeVar
+from typing import TYPE_CHECKING, Any, BinaryIO
 
 import msgspec
 
@@ -73,10 +73,8 @@ def log_request(method: str, path: str) -> Iterator[None]:
             _log.debug("%s: %s after %.0f ms", paths.request_name(method, path), outcome, elapsed_ms)
 
 
-_T = TypeVar("_T")
-_B = TypeVar("_B")
-_Shape = Callable[[list[_T], int], _B]
-_Decoder = Callable[[bytes, str, float], _T]
+type _Shape[T, B] = Callable[[list[T], int], B]
+type _Decoder[T] = Callable[[bytes, str, float], T]
 
 
 class SdkEngine:
@@ -272,7 +270,7 @@ class SdkEngine:
         async with self._stream("log", response, parser, batch, LOG_CAPACITY) as batches:
             yield batches
 
-    async def output(self, container_id: str) -> AsyncGenerator[tuple[str, bytes], None]:
+    async def output(self, container_id: str) -> AsyncGenerator[tuple[str, bytes]]:
         from backends.engine.chunks import Frames
 
         params = dict.fromkeys(("follow", "stdout", "stderr"), "1")
@@ -352,7 +350,7 @@ class SdkEngine:
 
         return await archive.stat(self, container_id, path)
 
-    async def read_files(self, container_id: str, path: str, take: Callable[[BinaryIO], _T]) -> _T:
+    async def read_files[T](self, container_id: str, path: str, take: Callable[[BinaryIO], T]) -> T:
         from backends.engine import archive
 
         return await archive.read(self, container_id, path, take)
@@ -394,10 +392,10 @@ class SdkEngine:
             await self.info()
         return self._node_id or ""
 
-    async def _fetch(self, path: str, limit: float, parse: Callable[[bytes], _T], *, prefix: bool = True) -> _T:
+    async def _fetch[T](self, path: str, limit: float, parse: Callable[[bytes], T], *, prefix: bool = True) -> T:
         return await self._fetch_timed(path, limit, lambda body, date, sent: parse(body), prefix=prefix)
 
-    async def _fetch_timed(self, path: str, limit: float, parse: _Decoder[_T], *, prefix: bool = True) -> _T:
+    async def _fetch_timed[T](self, path: str, limit: float, parse: _Decoder[T], *, prefix: bool = True) -> T:
         """Sends a ``GET`` request and returns ``parse(body, date_header, time_sent)``.
 
         ``date_header`` is the response's ``Date`` header. ``time_sent`` is this machine's time when the request was
@@ -422,12 +420,12 @@ class SdkEngine:
             await self._helpers.compute(partial(prefetch.shown.wait, FIRST_PAINT_TIMEOUT))
             prefetch.shown.set()
 
-    async def _decode(self, response: EngineResponse, decode: Callable[[EngineResponse], _T]) -> _T:
+    async def _decode[T](self, response: EngineResponse, decode: Callable[[EngineResponse], T]) -> T:
         if len(response.body) <= _MAX_INLINE_BYTES:
             return decode(response)
         return await self._decode_on_thread(partial(decode, response))
 
-    async def _decode_on_thread(self, decode: Callable[[], _T]) -> _T:
+    async def _decode_on_thread[T](self, decode: Callable[[], T]) -> T:
         with self._counter.decoding():
             return await self._helpers.compute(decode)
 
@@ -511,9 +509,9 @@ class SdkEngine:
             calls.stop(interrupt=interrupt)
 
     @contextlib.asynccontextmanager
-    async def _stream(
-        self, what: str, response: OpenResponse, parser: Parser[_T], shape: _Shape[_T, _B], capacity: int
-    ) -> AsyncIterator[AsyncIterator[_B]]:
+    async def _stream[T, B](
+        self, what: str, response: OpenResponse, parser: Parser[T], shape: _Shape[T, B], capacity: int
+    ) -> AsyncIterator[AsyncIterator[B]]:
         """Yields an iterator over batches of the items in a streaming response. Closes the response afterwards.
 
         The argument ``what`` is the stream's name for error messages. The stream named ``"events"`` is special: its
@@ -522,7 +520,7 @@ class SdkEngine:
         from backends.engine.streams import Batches, Channel, Reader
 
         endless = what == "events"
-        channel: Channel[_T] = Channel(capacity, dropping=not endless)
+        channel: Channel[T] = Channel(capacity, dropping=not endless)
         reader = Reader(
             response, parser, channel, what=what, endless=endless, count=self._counter.received, threads=self._helpers
         )

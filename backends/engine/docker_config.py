@@ -14,9 +14,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import NoneType
-from typing import TypeVar
 
-_T = TypeVar("_T")
 _TYPE_NAMES: dict[type, str] = {str: "a string", list: "a list", dict: "an object"}
 #: Characters allowed in a header name (RFC 9110, 5.6.2), and those forbidden in a value.
 _NAME = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+\Z")
@@ -91,7 +89,7 @@ class _ConfigReader:
     def __init__(self, where: str, values: Mapping[str, object], problems: list[str]) -> None:
         self._where, self._values, self._problems = where, values, problems
 
-    def get(self, name: str, kind: type[_T]) -> _T:
+    def get[T](self, name: str, kind: type[T]) -> T:
         """Returns the setting ``name``. If it is missing or not of type ``kind``, returns an empty value such as
         ``""``.
         """

@@ -12,13 +12,11 @@ from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future
 from functools import partial
-from typing import TypeVar
 
 from backends.engine.limits import Deadline
 from backends.engine.threads import THREAD_POOL, ThreadPool, Work
 from backends.util.errors import Disconnected, TimedOut
 
-_T = TypeVar("_T")
 #: Seconds past a call's timeout after which its thread is abandoned.
 _GRACE = 0.5
 #: Timeout in seconds for local work such as decoding, which is slow only on an overloaded machine.
@@ -42,7 +40,7 @@ class CallPool:
         self._working = 0
         self._closed = False
 
-    async def run(self, function: Callable[[float], _T], limit: float, what: str) -> _T:
+    async def run[T](self, function: Callable[[float], T], limit: float, what: str) -> T:
         """Runs ``function`` on a thread and returns its result.
 
         ``function`` receives the number of seconds left until the timeout. The ``what`` argument names the call in
@@ -55,7 +53,7 @@ class CallPool:
         """
         if self._closed:
             raise Disconnected("The connection to the engine has been closed.")
-        job: Future[_T] = Future()
+        job: Future[T] = Future()
         future = asyncio.wrap_future(job)
         deadline = Deadline(limit, self._excluded_time)
         with self._lock:
@@ -74,7 +72,7 @@ class CallPool:
             future.cancel()
         raise TimedOut(f"The engine did not respond to {what} within {limit:.3g} s.", request=what)
 
-    async def compute(self, function: Callable[[], _T]) -> _T:
+    async def compute[T](self, function: Callable[[], T]) -> T:
         """Runs a slow function on a thread, so that it does not stall the event loop, and returns its result."""
         return await self.run(lambda _: function(), _COMPUTE_TIMEOUT, "the request")
 
@@ -96,7 +94,7 @@ class CallPool:
             return None
 
 
-def _run_job(job: Future[_T], function: Callable[[float], _T], deadline: Deadline) -> None:
+def _run_job[T](job: Future[T], function: Callable[[float], T], deadline: Deadline) -> None:
     if not job.set_running_or_notify_cancel():
         return
     try:

@@ -136,7 +136,7 @@ def _fetch(
             if is_too_new(version.body):
                 body, arrived = get(socket_path, defaults, f"/v{HIGHEST_API}{path}", timeout), time.monotonic()
         response.body, response.arrived = body, arrived
-    except (OSError, ValueError):
+    except OSError, ValueError:
         pass  # the regular client repeats the request and reports the error
     finally:
         response.done.set()

@@ -85,7 +85,7 @@ def is_too_new(body: bytes) -> bool:
 def _version_field(body: bytes, field: str) -> str:
     try:
         version = json.loads(body)[field]
-    except (ValueError, LookupError, TypeError, RecursionError):
+    except ValueError, LookupError, TypeError, RecursionError:
         return ""
     return version if isinstance(version, str) and re.fullmatch(r"\d{1,4}\.\d{1,4}", version) else ""
 

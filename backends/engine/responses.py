@@ -147,7 +147,7 @@ def error_message(body: bytes) -> str:
     """Extracts the message from an error body: ``{"message": …}``, or plain text from a proxy."""
     try:
         decoded = msgspec.json.decode(body)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         decoded = None
     if isinstance(decoded, dict) and isinstance(decoded.get("message"), str):
         return str(decoded["message"]).strip()
@@ -214,7 +214,7 @@ def clock_offset(engine_time: float | None, date: str, sent: float, received: fl
 
     try:
         return measure_offset(parsedate_to_datetime(date).timestamp(), sent, received, _HEADER_RESOLUTION)
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         return None
 
 

@@ -12,7 +12,7 @@ import time
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from functools import partial
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 import msgspec
 
@@ -24,9 +24,6 @@ from backends.model.api import Json, LogLine
 from backends.model.wire import decode
 from backends.util.errors import BackendError, BadResponse, Disconnected
 
-_T = TypeVar("_T")
-_B = TypeVar("_B")
-_P = TypeVar("_P", covariant=True)
 #: Maximum items per batch: processing a batch blocks the event loop, and with it keyboard input.
 MAX_BATCH_SIZE = 4_000
 #: Maximum bytes of log lines queued for the consumer.
@@ -41,7 +38,7 @@ def _log_bytes(items: Iterable[object]) -> int:
     return sum(sys.getsizeof(item.text) for item in items if isinstance(item, LogLine))
 
 
-class Channel(Generic[_T]):
+class Channel[T]:
     """Bounded queue between the task that reads a stream and the task that consumes it.
 
     The queue holds at most ``capacity`` items, and at most ``CHANNEL_BYTES`` of log lines. ``dropping`` decides what
@@ -50,13 +47,13 @@ class Channel(Generic[_T]):
 
     def __init__(self, capacity: int, *, dropping: bool) -> None:
         self._capacity, self._dropping = capacity, dropping
-        self._items: deque[_T] = deque()
+        self._items: deque[T] = deque()
         self._skipped = self._bytes = 0
         self._ready = asyncio.Event()
         self._ended = False
         self._error: BaseException | None = None
 
-    def put(self, items: Sequence[_T]) -> None:
+    def put(self, items: Sequence[T]) -> None:
         self._items.extend(items)
         self._bytes += _log_bytes(items)
         while len(self._items) > self._capacity or self._bytes > CHANNEL_BYTES:
@@ -76,7 +73,7 @@ class Channel(Generic[_T]):
             self._ended, self._error = True, error
             self._ready.set()
 
-    async def get(self) -> tuple[list[_T], int] | None:
+    async def get(self) -> tuple[list[T], int] | None:
         """Waits for items and returns ``(items, dropped)``.
 
         ``items`` has at most ``MAX_BATCH_SIZE`` entries. ``dropped`` is the number of earlier items that were lost
@@ -97,16 +94,16 @@ class Channel(Generic[_T]):
         return items, skipped
 
 
-class Parser(Protocol[_P]):
+class Parser[P](Protocol):
     """Incrementally parses a response body into items."""
 
-    def feed(self, data: bytes, ends: Sequence[int] = ()) -> Sequence[_P]:
+    def feed(self, data: bytes, ends: Sequence[int] = ()) -> Sequence[P]:
         """Parses more of the response body, and returns any items that are now complete, such as log lines.
 
         ``ends`` are the offsets in ``data`` where HTTP chunks end.
         """
 
-    def finish(self) -> Sequence[_P]:
+    def finish(self) -> Sequence[P]:
         """Returns the items still buffered once the response body has ended normally; by default, none."""
         return ()
 
@@ -202,7 +199,7 @@ class ReadThrottle:
             self._size = 0
 
 
-class Reader(Generic[_T]):
+class Reader[T]:
     """Reads the body of a streaming response in the background, and queues the parsed items in ``channel``.
 
     Set ``endless`` for a stream that should never end, such as ``/events``. Any EOF then counts as a lost connection.
@@ -211,8 +208,8 @@ class Reader(Generic[_T]):
     def __init__(
         self,
         response: OpenResponse,
-        parser: Parser[_T],
-        channel: Channel[_T],
+        parser: Parser[T],
+        channel: Channel[T],
         *,
         what: str,
         endless: bool,
@@ -262,29 +259,29 @@ class Reader(Generic[_T]):
             raise Disconnected(f"The engine closed the connection while sending the {self._what}.") from None
         self._channel.put(self._parser.finish())
 
-    def parse(self, data: bytes) -> Sequence[_T]:
+    def parse(self, data: bytes) -> Sequence[T]:
         """Parses newly received bytes, and returns the items, such as log lines or events, that are now complete."""
         http = self._response.parser
         body = http.feed(data)
         return self._parser.feed(body, http.ends)
 
 
-class Batches(Generic[_T, _B]):
+class Batches[T, B]:
     """Async iterator that yields a queue's items in batches, at least ``BATCH_INTERVAL`` seconds apart.
 
     Each batch is the result of ``shape(items, dropped)``. ``dropped`` is the number of items that were lost because the
     queue was full.
     """
 
-    def __init__(self, channel: Channel[_T], shape: Callable[[list[_T], int], _B]) -> None:
+    def __init__(self, channel: Channel[T], shape: Callable[[list[T], int], B]) -> None:
         self._channel, self._shape = channel, shape
         self._loop = asyncio.get_running_loop()
         self._not_before = 0.0
 
-    def __aiter__(self) -> AsyncIterator[_B]:
+    def __aiter__(self) -> AsyncIterator[B]:
         return self
 
-    async def __anext__(self) -> _B:
+    async def __anext__(self) -> B:
         wait = self._not_before - self._loop.time()
         if wait > 0:
             await asyncio.sleep(wait)

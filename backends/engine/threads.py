@@ -11,9 +11,8 @@ import queue
 import threading
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
-from typing import Any, TypeVar
+from typing import Any
 
-_T = TypeVar("_T")
 Work = Callable[[], None]
 #: Seconds that an idle thread waits for more work before it ends.
 IDLE_TIMEOUT = 5.0
@@ -68,12 +67,12 @@ class LoopCalls:
         self._task: asyncio.Task[Any] | None = None
         self._stopped = False
 
-    def run(self, work: Callable[[], Coroutine[Any, Any, _T]]) -> _T:
+    def run[T](self, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
         """Runs the coroutine ``work()`` on the event loop, blocks until it finishes, and returns its result.
 
         The coroutine's exceptions propagate. Raises ``ConnectionAbortedError`` if ``stop`` prevented or cancelled it.
         """
-        finished: Future[asyncio.Task[_T] | None] = Future()
+        finished: Future[asyncio.Task[T] | None] = Future()
 
         def start() -> None:
             if self._stopped:

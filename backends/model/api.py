@@ -10,7 +10,7 @@ import enum
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, BinaryIO, Protocol, TypeVar
+from typing import TYPE_CHECKING, BinaryIO, Protocol
 
 import msgspec
 from msgspec import Struct
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
 
     from backends.model.access.status import NodeAccessStatus
 
-_T = TypeVar("_T")
 #: Decoded JSON value, as from ``json.loads``.
 Json = None | bool | int | float | str | list["Json"] | dict[str, "Json"]
 #: Engine API filters: ``{"service": ["id1", "id2"]}``.
@@ -456,7 +455,7 @@ class Engine(Protocol):
     def logs(self, key: Key, options: LogOptions) -> AbstractAsyncContextManager[AsyncIterator[LogBatch]]:
         """Streams the log lines of a container, task or service. The iterator stops at the end of the log."""
 
-    def output(self, container_id: str) -> AsyncGenerator[tuple[str, bytes], None]:
+    def output(self, container_id: str) -> AsyncGenerator[tuple[str, bytes]]:
         """Yields a container's raw output as (stream name, data) pairs, until the container exits.
 
         The container must not have a TTY.
@@ -489,7 +488,7 @@ class Engine(Protocol):
     async def path_stat(self, container_id: str, path: str) -> PathStat | None:
         """Returns the size, type and mode of a path in a container, or ``None`` if it does not exist."""
 
-    async def read_files(self, container_id: str, path: str, take: Callable[[BinaryIO], _T]) -> _T:
+    async def read_files[T](self, container_id: str, path: str, take: Callable[[BinaryIO], T]) -> T:
         """Reads a file or directory from a container as a tar stream, and returns ``take(stream)``.
 
         ``take`` runs in a thread. If it stops reading early, the rest is not downloaded.

@@ -113,7 +113,7 @@ class Host:
             status=int(values["status"]) if values.get("status", "").isdecimal() else None,
         )
 
-    def follow(self, job: str, command: str) -> AsyncGenerator[str, None]:
+    def follow(self, job: str, command: str) -> AsyncGenerator[str]:
         """Starts any ``command``, unless it was started before. Yields all output until the job or the link ends."""
         return self._lines("follow", job, command)
 
@@ -143,7 +143,7 @@ class Host:
         except TimeoutError:
             raise TimedOut(f"The node did not respond within {_TIMEOUT:g} s.") from None
 
-    async def _lines(self, *arguments: str) -> AsyncGenerator[str, None]:
+    async def _lines(self, *arguments: str) -> AsyncGenerator[str]:
         # Unlike ``quoting.join``, this needs no Bash for a command of several lines.
         script, rest = f"set -- {shlex.join(arguments)}\n{{{SCRIPT}}} </dev/null 2>&1; exit\n", b""
         async with self.probes.root_shell(self.node_id, self.method) as shell:

@@ -126,7 +126,7 @@ def _addresses6(files: Mapping[str, str]) -> Iterator[tuple[str, IPv6Interface]]
     for row in (line.split() for line in files.get("if_inet6", "").splitlines()):
         try:
             name, address = row[5], IPv6Interface((int(row[0], 16), int(row[2], 16)))
-        except (IndexError, ValueError):
+        except IndexError, ValueError:
             continue
         if not address.ip.is_link_local:
             yield name, address

@@ -22,14 +22,13 @@ import zlib
 from collections.abc import AsyncGenerator, AsyncIterator, Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Literal, Protocol, TypeVar
+from typing import Any, Literal, Protocol
 
 import msgspec
 
 from backends.model.node_reports import Hello
 from backends.util.errors import BackendError, BadResponse, Disconnected, TimedOut, Unreachable
 
-_Response = TypeVar("_Response")
 #: Seconds that the program may take to start. An overloaded node needs many, and is the one to examine.
 _START_TIMEOUT = 30.0
 
@@ -253,15 +252,15 @@ class NodeProgram:
         """True once the script that dnet-tui started on the node has exited or disconnected."""
         return self._exited or self._reader.done()
 
-    async def request(
+    async def request[Response](
         self,
-        kind: type[_Response],
+        kind: type[Response],
         do: str,
         *,
         started: asyncio.Event | None = None,
-        until: Callable[[_Response], bool] | None = None,
+        until: Callable[[Response], bool] | None = None,
         **values: Any,
-    ) -> _Response:
+    ) -> Response:
         """Asks dnet-tui's script on the node to run an operation, and returns the decoded response.
 
         ``kind`` is the class to decode the response into. ``do`` is the operation's name, such as ``"ping"``.
@@ -284,7 +283,7 @@ class NodeProgram:
 
     async def stream_request(
         self, do: str, *, at: str = "", limit: float = 2.0, **values: object
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         """Asks dnet-tui's script on the node to run an operation. Yields each line of the response as raw JSON.
 
         ``do`` is the operation's name, such as ``"ping"``. ``at`` is the network namespace to run it in. ``limit`` is

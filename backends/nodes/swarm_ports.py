@@ -11,13 +11,12 @@ import math
 import secrets
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from backends.model import Node, Snapshot
 from backends.nodes.probe import responses
 from backends.util.errors import BackendError, TimedOut, Unsupported
 
-_Response = TypeVar("_Response")
 #: Default manager port, and the gossip port of all nodes.
 MANAGER_PORT, GOSSIP_PORT = 2377, 7946
 #: Names of ports. ``ESP`` stands for encrypted packets, which have no port.
@@ -76,10 +75,10 @@ class PortTester:
         self._request, self._problem = request, problem
         self.can_send = request is not None
 
-    async def request(self, kind: type[_Response], do: str, **values: object) -> _Response:
+    async def request[Response](self, kind: type[Response], do: str, **values: object) -> Response:
         if self._request is None:
             raise Unsupported(self._problem)
-        response: _Response | None = await self._request(kind, do, **values)
+        response: Response | None = await self._request(kind, do, **values)
         if response is None:
             raise TimedOut("no response")
         return response

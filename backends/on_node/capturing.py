@@ -101,10 +101,11 @@ def build_filter(port: int, protocol: str, snaplen: int) -> "list[tuple[int, int
     labels = {line[0]: at for at, line in enumerate(lines)}
     first, second = {"tcp": (6, 6), "udp": (17, 17)}.get(protocol, (6, 17))
     values = {"port": port, "snaplen": snaplen, "first": first, "second": second}
-    return [
-        (_CODES[code], *(labels[mark] - at - 1 if mark else 0 for mark in goes), values.get(value, value))
-        for at, (_, code, value, *goes) in enumerate(lines)
-    ]
+    program = []
+    for at, (_, code, value, *targets) in enumerate(lines):
+        if_true, if_false = (labels[label] - at - 1 if label else 0 for label in targets)
+        program.append((_CODES[code], if_true, if_false, values.get(value, value)))
+    return program
 
 
 def _listen(namespace: str, program: "list[tuple[int, int, int, int]]") -> socket.socket:

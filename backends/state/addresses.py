@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from ipaddress import IPv4Network, ip_address, ip_network
+from ipaddress import IPv4Address, IPv4Network, ip_address, ip_network
 from itertools import islice
 
 from msgspec import Struct
@@ -64,7 +64,7 @@ def pool_size(configs: Iterable[IpamConfig]) -> int | None:
                 address = ip_address(text.partition("/")[0])
             except ValueError:
                 continue
-            if address.version == 4:
+            if isinstance(address, IPv4Address):
                 taken.add(address)
         total = (total or 0) + max(0, pool.num_addresses - sum(1 for a in taken if a in pool))
     return total

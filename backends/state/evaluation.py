@@ -69,7 +69,7 @@ class _ServiceHealthCache:
         sources = _HealthInputs.of(snapshot)
         for known in (*self._reused, self._last):
             # Every container event changes ``as_of``, so that alone is no reason to look.
-            if all(map(is_, sources[:-1], known.seen)):
+            if all(map(is_, sources[:-1], known.seen, strict=False)):
                 if known in self._reused:
                     self._reused.remove(known)
                 self._reused.appendleft(known)

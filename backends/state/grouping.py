@@ -13,26 +13,22 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 from itertools import compress
 from operator import attrgetter, is_not
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from backends.model import Snapshot
 
-K = TypeVar("K")
-V = TypeVar("V")
-R = TypeVar("R")
 
-
-def differing(old: Mapping[K, V], new: Mapping[K, V]) -> set[K]:
+def differing[K, V](old: Mapping[K, V], new: Mapping[K, V]) -> set[K]:
     """Returns the keys that were added or removed, or whose value is another object."""
     if old is new:
         return set()
-    keys = set(compress(new, map(is_not, new.values(), map(old.get, new))))
+    keys = set(compress(new, map(is_not, new.values(), map(old.get, new), strict=True)))
     if len(old) + sum(key not in old for key in keys) > len(new):
         keys |= old.keys() - new.keys()
     return keys
 
 
-class Grouping(Generic[V]):
+class Grouping[V]:
     """Declares an index for looking up a snapshot's objects by group, such as all tasks of one service."""
 
     def __init__(self, field: str, names: Callable[[V], Iterable[str]], order: Callable[[V], Any]) -> None:
@@ -66,7 +62,7 @@ class Grouping(Generic[V]):
 
     def changed(self, snapshot: Snapshot, known: Mapping[str, tuple[V, ...]]) -> Iterable[str]:
         """Returns at least those groups for which ``of()`` would no longer return the tuple in ``known``."""
-        return compress(known, map(is_not, known.values(), map(self._index(snapshot).resolved.get, known)))
+        return compress(known, map(is_not, known.values(), map(self._index(snapshot).resolved.get, known), strict=True))
 
     def sizes(self, snapshot: Snapshot) -> dict[str, int]:
         ids = self._index(snapshot).ids
@@ -79,7 +75,7 @@ class Grouping(Generic[V]):
         return index
 
 
-class _Index(Generic[V]):
+class _Index[V]:
     """Stores an index, such as task IDs by service, for one cluster. Each lookup first updates the index to match the
     snapshot being queried.
     """
@@ -178,7 +174,7 @@ def replaced(snapshot: Snapshot, old: Mapping[str, Any], new: Mapping[str, Any],
             cache.note(old, new, ids)
 
 
-class Memo(Generic[R]):
+class Memo[R]:
     """Caches a value that is computed from the cluster state, until its inputs change.
 
     Each open cluster has its own cached value. A ``Memo`` can also cache one value per Docker object, such as per
@@ -207,7 +203,12 @@ class Memo(Generic[R]):
         """
         entries: dict[str, tuple[tuple[object, ...], int, R]] = snapshot.caches[self._key]
         old = entries.get(id)
-        if old is not None and old[1] == tick and len(old[0]) == len(inputs) and not any(map(is_not, old[0], inputs)):
+        if (
+            old is not None
+            and old[1] == tick
+            and len(old[0]) == len(inputs)
+            and not any(map(is_not, old[0], inputs, strict=True))
+        ):
             return old[2]
         value = build()
         if self._stable and old is not None and old[2] == value:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import TypeVar, cast
+from typing import cast
 
 from msgspec.structs import replace
 
@@ -11,8 +11,6 @@ from backends.model import STACK_LABEL, Event, Kind, Service, Snapshot, Task, Vo
 from backends.state.grouping import Memo
 from backends.util.redaction import NO_SECRETS, RedactionCache, SecretValues, redacted, secrets_of
 from backends.util.redaction.values import FINGERPRINTS_LABEL, fingerprints_in
-
-T = TypeVar("T")
 
 _SECRETS: Memo[SecretValues] = Memo(per="services")
 
@@ -63,12 +61,12 @@ def service_secrets(subject: object, snapshot: Snapshot) -> SecretValues:
     return _SECRETS.get(snapshot, (service,), lambda: secrets_of(service, cache=cache), id=service.id)
 
 
-def redacted_in(subject: T, snapshot: Snapshot) -> T:
+def redacted_in[T](subject: T, snapshot: Snapshot) -> T:
     """Returns an object without its own secrets and those of its service."""
     return redacted(subject, service_secrets(subject, snapshot), snapshot.caches[RedactionCache])
 
 
-def redacted_field(field: str, value: T, subject: object, snapshot: Snapshot) -> T:
+def redacted_field[T](field: str, value: T, subject: object, snapshot: Snapshot) -> T:
     """Redacts a value that is taken from ``subject``. ``field`` is its name in the Engine API, such as ``Labels``."""
     if not value:
         return value

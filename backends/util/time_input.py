@@ -28,7 +28,7 @@ def parse_time(text: str, now: float) -> float:
     """
     try:
         at = _parse(" ".join(text.split()), now) if len(text) <= _MAX_LENGTH else -1.0
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         at = -1.0
     if not 0 <= at <= _LATEST:
         raise ValueError(f"takes {EXAMPLES}, not {text[:_MAX_LENGTH]}")

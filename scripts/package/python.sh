@@ -20,6 +20,8 @@ if [ "$1" != --inside ]; then
   printf 'deb-src %s main\n' "$mirror $suite" "${DEBIAN_SECURITY_MIRROR:-http://deb.debian.org/debian-security} $suite-security" \
     >"$root/etc/apt/sources.list"
   echo "deb-src $mirror $python_suite main" >"$root/python.list"
+  # The lists of a snapshot mirror expire. They are accepted only if this machine's apt is set to accept them.
+  apt-config dump Acquire::Check-Valid-Until >"$root/etc/apt/apt.conf.d/machine"
   cp "$0" "$root/python.sh"
   chroot "$root" /usr/bin/env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin JOBS="$(nproc)" ${http_proxy:+"http_proxy=$http_proxy"} \
     bash /python.sh --inside

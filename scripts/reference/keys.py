@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
-from typing import TypeVar
 
 from scripts.reference import table
 from tui.actions.keys.modes import MODES
@@ -16,8 +15,6 @@ from tui.actions.spec import ActionSpec
 from tui.views.catalog import LISTS, VIEWS
 from tui.views.tables.registry import TABLES
 from tui.views.tabs import title
-
-T = TypeVar("T")
 
 _HEAD = """# Keys and commands
 
@@ -67,7 +64,7 @@ def _without_repetition(actions: Iterable[ActionSpec]) -> Iterator[ActionSpec]:
         yield replace(action, help=text)
 
 
-def _grouped(items: Iterable[T], key: Callable[[T], str]) -> dict[str, list[T]]:
+def _grouped[T](items: Iterable[T], key: Callable[[T], str]) -> dict[str, list[T]]:
     groups: dict[str, list[T]] = {}
     for item in items:
         groups.setdefault(key(item), []).append(item)

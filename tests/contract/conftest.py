@@ -96,7 +96,7 @@ async def over_tcp(socket_path: str, tls: ssl.SSLContext | None = None) -> Async
         engine = PlainPipe(*await asyncio.open_unix_connection(socket_path))
         try:
             await relay(client, engine)
-        except (OSError, asyncio.CancelledError):
+        except OSError, asyncio.CancelledError:
             pass
         finally:
             client.close()

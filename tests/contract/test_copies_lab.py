@@ -150,7 +150,7 @@ async def test_path_semantics_match_docker_cp(bench: Bench, tmp_path: Path, into
                 else:
                     bench.node.docker("cp", *option.split(), *args)
                 succeeded[who] = True
-            except (BackendError, CommandError):
+            except BackendError, CommandError:
                 succeeded[who] = False
         assert succeeded["ours"] == succeeded["docker"], _CASES[number]
     # THEN names, kinds, modes, links and contents are the same, and the owners of what was copied in

@@ -82,7 +82,7 @@ async def test_restarted_engine_disconnects_and_reconnects(lab: Lab) -> None:
                 try:
                     await engine.connect()
                     break
-                except (Unreachable, Disconnected):
+                except Unreachable, Disconnected:
                     await asyncio.sleep(0.1)
         assert (await engine.info()).name == worker.name
     finally:

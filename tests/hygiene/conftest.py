@@ -10,8 +10,7 @@ import pytest
 
 @pytest.fixture(autouse=True)
 def _no_garbage_collection() -> Iterator[None]:
-    """Syntax trees are many objects and no cycles. And in Python 3.11 ``ast.parse`` raises ``SystemError`` if a
-    collection interrupts it and an earlier test's garbage logs a traceback, which parses too."""
+    """Syntax trees are many objects and no cycles."""
     gc.disable()
     yield
     gc.enable()

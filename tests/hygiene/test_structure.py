@@ -73,12 +73,6 @@ def test_unit_tests_mirror_the_source_tree() -> None:
     }
 
 
-def test_no_pattern_repeats_a_group_possessively() -> None:
-    """Debian 12's Python 3.11.2 matches ``(?:...)*+`` wrongly. ``(?>(?:...)*)`` means the same."""
-    possessive = re.compile(r"(?<!\\)\)(?:[*+?]|\{+[\d,]+\}+)\+(?!,;=)")  # not the characters allowed in a URL
-    assert [str(path.relative_to(ROOT)) for path in SOURCES if possessive.search(path.read_text())] == []
-
-
 def test_textual_is_the_reviewed_version() -> None:
     assert version("textual") == REVIEWED, (
         "Textual has changed. Compare every use in tui/terminal/textual_internals with its source, check that "

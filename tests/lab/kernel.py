@@ -1,4 +1,4 @@
-"""The few system calls that Python 3.11 has no function for."""
+"""The few system calls that Python has no function for, and a way into a network namespace."""
 
 from __future__ import annotations
 
@@ -7,12 +7,6 @@ import ctypes
 import os
 import threading
 from collections.abc import Iterator
-
-CLONE_NEWNS = 0x00020000
-CLONE_NEWUTS = 0x04000000
-CLONE_NEWIPC = 0x08000000
-CLONE_NEWPID = 0x20000000
-CLONE_NEWNET = 0x40000000
 
 MS_BIND = 0x1000
 MS_MOVE = 0x2000
@@ -30,21 +24,16 @@ def _check(result: int, what: str) -> None:
         raise OSError(number, f"{what}: {os.strerror(number)}")
 
 
-def unshare(flags: int) -> None:
-    """Leave the namespaces that ``flags`` names for new ones."""
-    _check(_libc.unshare(ctypes.c_int(flags)), "unshare")
-
-
 @contextlib.contextmanager
 def network_of(pid: int) -> Iterator[None]:
     """Be in another process's network namespace, with this thread, for as long as it takes to make a socket: that
     one stays there. Nothing may be awaited meanwhile."""
     with open(f"/proc/self/task/{threading.get_native_id()}/ns/net") as here, open(f"/proc/{pid}/ns/net") as there:
-        _check(_libc.setns(ctypes.c_int(there.fileno()), ctypes.c_int(CLONE_NEWNET)), "setns")
+        os.setns(there, os.CLONE_NEWNET)
         try:
             yield
         finally:
-            _check(_libc.setns(ctypes.c_int(here.fileno()), ctypes.c_int(CLONE_NEWNET)), "setns")
+            os.setns(here, os.CLONE_NEWNET)
 
 
 def mount(source: str, target: str, kind: str = "", flags: int = 0, data: str = "") -> None:

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from tests.lab import cgroups, engine_api, engines, images, node_files, processes, requirements, sample, seed_images
 from tests.lab import state as states
@@ -21,9 +21,6 @@ from tests.lab.node import LabNode
 from tests.lab.spec import ANCHOR_VARIABLE, HOME_VARIABLE, REPOSITORY, LabSpec, base_folder
 from tests.lab.state import Process, State
 from tests.lab.wire import BRIDGE
-
-_T = TypeVar("_T")
-_R = TypeVar("_R")
 
 
 class LabError(Exception):
@@ -307,6 +304,6 @@ def _remove(name: str) -> bool:
     return had_leftovers
 
 
-def _at_once(function: Callable[[_T], _R], items: Iterable[_T]) -> list[_R]:
+def _at_once[T, R](function: Callable[[T], R], items: Iterable[T]) -> list[R]:
     with ThreadPoolExecutor() as pool:
         return list(pool.map(function, items))

@@ -23,9 +23,7 @@ from tests.lab.spec import EMPTY_FOLDERS, OWN_FOLDERS, REPOSITORY
 def main() -> int:
     """Start the node's first process and wait until it is ready."""
     config = json.loads(Path(sys.argv[1]).read_text())
-    kernel.unshare(
-        kernel.CLONE_NEWNS | kernel.CLONE_NEWUTS | kernel.CLONE_NEWIPC | kernel.CLONE_NEWNET | kernel.CLONE_NEWPID
-    )
+    os.unshare(os.CLONE_NEWNS | os.CLONE_NEWUTS | os.CLONE_NEWIPC | os.CLONE_NEWNET | os.CLONE_NEWPID)
     reading, writing = os.pipe()
     child = os.fork()
     if child == 0:

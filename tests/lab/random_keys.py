@@ -208,7 +208,7 @@ class Monkey:
             try:
                 status = dict(re.findall(r"(\w+):\s+(\d+)", Path(f"/proc/{pid}/status").read_text()))
                 memory, files = int(status["VmRSS"]) / 1024, len(os.listdir(f"/proc/{pid}/fd"))
-            except (OSError, KeyError):
+            except OSError, KeyError:
                 yield f"the program exited:\n{self.screen}"
                 return
             if time.time() - moved > _FREEZE:

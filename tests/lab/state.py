@@ -79,7 +79,7 @@ def load(name: str) -> State | None:
             owner=Process(**document["owner"]) if document["owner"] else None,
             complete=document["complete"],
         )
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return None
 
 

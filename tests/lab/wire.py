@@ -19,7 +19,6 @@ import time
 from pathlib import Path
 from typing import NoReturn
 
-from tests.lab import kernel
 from tests.lab import state as states
 from tests.lab.spec import ANCHOR_VARIABLE, REPOSITORY
 
@@ -32,7 +31,7 @@ def main() -> int:
     """Make the namespace and stay in it as a daemon."""
     config = json.loads(Path(sys.argv[1]).read_text())
     gateway = str(config["gateway"])
-    kernel.unshare(kernel.CLONE_NEWNET)
+    os.unshare(os.CLONE_NEWNET)
     commands = [
         "link set lo up",
         f"link add {BRIDGE} type bridge",

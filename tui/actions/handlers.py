@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from msgspec import Struct
 
@@ -15,8 +15,6 @@ from backends.model import Key, Kind, Value
 from tui.actions.spec import ActionContext, ActionSpec, Applies, LineBuilder
 from tui.views.details.objects import get
 from tui.views.locations import Location
-
-_Parsed = TypeVar("_Parsed")
 
 
 class CallHandler(Struct, frozen=True):
@@ -96,8 +94,8 @@ class GoToFound(Struct, frozen=True):
             context.ui.go(located)
 
 
-def with_arguments(
-    parse: Callable[[ActionContext], _Parsed], run: Callable[[ActionContext, _Parsed], None]
+def with_arguments[Parsed](
+    parse: Callable[[ActionContext], Parsed], run: Callable[[ActionContext, Parsed], None]
 ) -> Callable[[ActionContext], None]:
     """Returns an action handler that calls ``parse`` on the typed arguments, and then ``run`` with the result.
 

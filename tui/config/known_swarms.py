@@ -47,7 +47,7 @@ class KnownSwarms:
         self.is_unreadable, self.problem = False, ""
         try:
             self.seen = msgspec.json.decode(self._path.read_bytes(), type=_SeenIds)
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             pass
         except (OSError, ValueError, msgspec.DecodeError) as error:
             why = error.strerror if isinstance(error, OSError) else "damaged, or from a newer dnet-tui"

@@ -276,7 +276,7 @@ def load(path: Path, environ: Mapping[str, str]) -> tuple[Settings, tuple[Settin
     try:
         text = path.read_text(encoding="utf-8-sig")  # drops a byte-order mark
         table = tomllib.loads(text)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         if broken := next((part for part in (path, *path.parents) if part.is_symlink() and not part.exists()), None):
             text = f"Symlink to a {'file' if broken == path else 'directory'} that does not exist."
             problems.append(SettingsProblem(folders.abbreviate(str(broken)), text, True))

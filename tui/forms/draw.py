@@ -325,7 +325,7 @@ def _shortened(message: str, values: Iterable[str], room: int) -> str:
     for value in values:
         if width(value) > _QUOTED_VALUE and (start := message.find(value[:_QUOTED_VALUE])) >= 0:
             # The message may quote only the start of the value.
-            end = start + sum(takewhile(bool, map(str.__eq__, value, message[start:])))
+            end = start + sum(takewhile(bool, map(str.__eq__, value, message[start:], strict=False)))
             message = message[:start] + cut_text(value, _QUOTED_VALUE, "m") + message[end:].removeprefix("…")
     return " ".join(cut_text(word, _QUOTED_VALUE, "m") if width(word) > room else word for word in message.split(" "))
 

@@ -221,7 +221,7 @@ def _keyed(name: str, texts: Sequence[str]) -> dict[str, str] | None:
     key: Callable[[str], str] = _KEYS.get(name, str)
     try:
         by_key = {key(text): text for text in texts}
-    except (BadValue, KeyError):
+    except BadValue, KeyError:
         return None
     return by_key if len(by_key) == len(texts) else None
 

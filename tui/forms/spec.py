@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import wraps
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from backends.change.candidates import Candidate, CompletionContext
 from backends.change.cli.environment import CommandEnvironment
@@ -26,7 +26,6 @@ if TYPE_CHECKING:
     from backends.change.run.outcome import Outcome
     from backends.nodes.cluster_api import Cluster
 
-_T = TypeVar("_T")
 #: Maps a field name to its values. The name is that of a flag without the leading dashes (``env``), or of a positional
 #: argument in capitals (``IMAGE``). Empty fields are omitted.
 Values = Mapping[str, tuple[str, ...]]
@@ -127,14 +126,14 @@ class FormView:
         return bool(self.list(name)) and not any(f.severity is DiagnosticLevel.ERROR for f in self.errors(name))
 
 
-def cached(compute: Callable[[FormView], _T]) -> Callable[[FormView], _T]:
+def cached[T](compute: Callable[[FormView], T]) -> Callable[[FormView], T]:
     """Decorates a function of a form's state, so that it runs only once per ``FormView``."""
 
     @wraps(compute)
-    def lookup(view: FormView) -> _T:
+    def lookup(view: FormView) -> T:
         if compute not in view.memo:
             view.memo[compute] = compute(view)
-        return cast(_T, view.memo[compute])
+        return cast(T, view.memo[compute])
 
     return lookup
 

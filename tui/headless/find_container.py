@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import TypeVar
 
 from backends.model import Container, Key, Kind, Snapshot, Task
 from backends.model.api import Interest
@@ -28,7 +27,6 @@ _ORDER = (Kind.CONTAINER, Kind.TASK, Kind.SERVICE)
 #: Minimum length of an ID prefix, the same as in the UI.
 _MIN_ID_LENGTH = 4
 _MAX_LISTED = 6
-_T = TypeVar("_T", Container, Task)
 
 
 @dataclass(frozen=True, slots=True)
@@ -237,7 +235,7 @@ def node_id(snapshot: Snapshot, node: str) -> str:
     return candidates[0].id
 
 
-def _filter_by_node(objects: Mapping[str, _T], node_id: str) -> dict[str, _T]:
+def _filter_by_node[T: (Container, Task)](objects: Mapping[str, T], node_id: str) -> dict[str, T]:
     return {id: obj for id, obj in objects.items() if obj.node_id == node_id}
 
 

@@ -68,7 +68,7 @@ class Style:
         colour = not no_color and not environ.get("NO_COLOR") and environ.get("TERM", "dumb") != "dumb"
         try:
             width = 0 if wide else os.get_terminal_size(sys.stdout.fileno()).columns
-        except (OSError, ValueError):
+        except OSError, ValueError:
             width = 0
         return Style(colour, width)
 

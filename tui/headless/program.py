@@ -59,7 +59,7 @@ def run(options: StartOptions, args: ConfiguredCommand) -> int:
         if not isinstance(args, EngineCommand):
             return int(args.load_runner()(config, problems, args))
         return asyncio.run(_with_signal_handlers(_run(options, config, args), caught))
-    except (asyncio.CancelledError, KeyboardInterrupt):
+    except asyncio.CancelledError, KeyboardInterrupt:
         code = _BY_SIGNAL + (caught[0] if caught else int(signal.SIGINT))
         if args.is_monitor:
             return report_failure(args.name, options.args, "interrupted before a result was available", code)

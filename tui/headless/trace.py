@@ -51,7 +51,7 @@ async def run(connection: ConnectedCluster, args: TraceCommand) -> int:
         result = await _load(cluster, first, to, args.timeout)
         source = resolve_name(result.snapshot, first[0], KINDS, result.skipped) if first else None
         report = await run_trace(cluster, source, to)
-    except (IndexError, KeyError):
+    except IndexError, KeyError:
         raise  # a bug, not a message for the user
     except LookupError as error:
         raise UsageError(str(error.args[0])) from None

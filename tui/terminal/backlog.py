@@ -41,7 +41,7 @@ def tcp_progress(connection: str) -> tuple[int, int]:
             at += max(4, (attribute[0] + 3) & ~3)
         (arrived,) = struct.unpack_from("=Q", response[at + 4 : at + attribute[0]], _ARRIVED_AT)
         return arrived, struct.unpack_from("=I", response, _WAITING_AT)[0]
-    except (AttributeError, OSError, ValueError, struct.error):
+    except AttributeError, OSError, ValueError, struct.error:
         return 0, 0
 
 

@@ -99,7 +99,7 @@ _MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct",
 def _to_datetime(when: float, zone: tzinfo | None) -> datetime:
     try:
         return datetime.fromtimestamp(when, zone).astimezone(zone)
-    except (OverflowError, OSError, ValueError):
+    except OverflowError, OSError, ValueError:
         return datetime.fromtimestamp(0, zone).astimezone(zone)
 
 
@@ -109,7 +109,7 @@ def stamp(when: float | None) -> str | None:
         return None
     try:
         text = datetime.fromtimestamp(when, UTC).isoformat(timespec="milliseconds")
-    except (OverflowError, OSError, ValueError):
+    except OverflowError, OSError, ValueError:
         return None
     return text.replace("+00:00", "Z")
 

@@ -356,7 +356,7 @@ class _Splitter:
             if value := _VARIABLES.get(variable) if variable else _COMMANDS.get(command):
                 try:
                     return value(), match.end()
-                except (OSError, KeyError):
+                except OSError, KeyError:
                     message = f"{match[0]} cannot be expanded: your current directory or user account no longer exists."
                     raise _error_at(message, self._at, match.end(), "enter the value itself") from None
         if match := _REPLACED.match(self._text, self._at):

@@ -65,7 +65,7 @@ class StackFormat:
         try:
             command = [docker_cli(self._env), "--version"]
             output = subprocess.run(command, capture_output=True, env=self._env.environ, timeout=10, check=False).stdout
-        except (OSError, subprocess.TimeoutExpired):
+        except OSError, subprocess.TimeoutExpired:
             output = b""
         match = re.search(rb"\d+\.\d+", output)
         return match[0].decode() if match else "20.10"

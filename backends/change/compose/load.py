@@ -145,7 +145,7 @@ async def _config(
         raise BadCommand(load_error(unescaped(messages).replace(alias, name), sources, uses))
     try:
         return *probe.read(unescaped(output).replace(alias, name)), messages
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         raise refuse(f"The output of {compose} is not a Compose project", "compose-file", program.INSTALL) from None
 
 

@@ -96,7 +96,7 @@ class KeyLocator:
         try:
             for step in path:
                 value = value[step]
-        except (LookupError, TypeError):
+        except LookupError, TypeError:
             value = None
         if value is None or is_replaced or not written:
             yield from written[index : index + 1]

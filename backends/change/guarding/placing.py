@@ -103,7 +103,7 @@ async def hand_over(cluster: Cluster, owner: str, node_ids: Iterable[str], writt
             for each in cluster.snapshot.guard_services.values():
                 if each.node_id == node_id and each.owner in written and each.owner not in heirs:
                     await guard_service.remove(cluster.engine, each)
-        except (BackendError, TimeoutError):
+        except BackendError, TimeoutError:
             failed.append(node_id)
     return failed
 
@@ -142,7 +142,7 @@ async def remove_containers(
             engine = await engine_in_time(cluster, node_id)
             chosen = [(id, volume) for id, owner, volume in await guard.guards(engine) if selects(owner, volume)]
             await asyncio.gather(*(guard.remove(engine, id, volume, timeout) for id, volume in chosen))
-        except (BackendError, TimeoutError):
+        except BackendError, TimeoutError:
             return [node_id]
         return []
 

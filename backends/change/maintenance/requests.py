@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from typing import TypeVar
 
 from backends.change.cli import value_types as types
 from backends.change.cli.flags import Flag, FlagTable, Section
 from backends.change.deploy.requests import StackStart
 from backends.change.request import MultiTargetRequest, Request, SingleTargetRequest
 
-_R = TypeVar("_R", bound=Request)
 _WAIT = replace(StackStart.flags["wait-timeout"], help="How long each step may take; 0 is unlimited")
 _DATA = Flag("local-data", types.STRING, "What services with local data do", Section.BASIC, choices=("wait", "move"))
 _SERVICE = Flag(
@@ -58,7 +56,7 @@ class Maintain(MultiTargetRequest):
     )
 
 
-def with_choice(request: _R, service: str, method: str) -> _R:
+def with_choice[R: Request](request: R, service: str, method: str) -> R:
     """Returns the same command with one row changed."""
     others = [text for text in request.options.values("service") if text.partition("=")[0] != service]
     values = (*others, f"{service}={method}")

@@ -9,7 +9,7 @@ from collections import deque
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
 from dataclasses import replace
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from backends.change.maintenance import returning, standalone, steps
 from backends.change.maintenance.overlays import check_overlays
@@ -29,7 +29,6 @@ from backends.util.quoting import command_line
 from backends.util.redaction import line_redactor, redacted_text
 from backends.util.wording import duration, listing
 
-_T = TypeVar("_T")
 #: Seconds between attempts, and for one attempt.
 _RETRY, _ATTEMPT_TIMEOUT = 1.0, 60.0
 #: Seconds for a node that should be up to answer, or for an election, and for a node's networks to work.
@@ -119,7 +118,7 @@ class _Maintenance:
 
     # Waiting
 
-    async def _until(self, attempt: Callable[[], Awaitable[_T]], limit: float | None) -> _T:
+    async def _until[T](self, attempt: Callable[[], Awaitable[T]], limit: float | None) -> T:
         """Repeats ``attempt`` until it raises no ``BackendError``. Raises the last one after ``limit`` seconds."""
         clock, shown = self._run.clock, ""
         started = clock.monotonic()
@@ -274,7 +273,7 @@ class _Maintenance:
                 return facts
             await self._run.clock.sleep(steps.POLL)
 
-    async def _print(self, output: AsyncGenerator[str, None]) -> None:
+    async def _print(self, output: AsyncGenerator[str]) -> None:
         """Each connection yields the output from its start."""
         seen, redact = 0, line_redactor()
         async with contextlib.aclosing(output):

@@ -177,7 +177,7 @@ class Inspector:
     def _noting_silence(self, node_id: str) -> Iterator[None]:
         try:
             yield
-        except (TimeoutError, NoResponse):
+        except TimeoutError, NoResponse:
             self._timed_out.add(node_id)
             raise Unreachable("The node did not respond in time.") from None
 

@@ -5,19 +5,16 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
-from typing import TypeVar
 
 from backends.change.predict.inspector import NODE_TIMEOUT, Inspector
 from backends.util.errors import BackendError
 from backends.util.wording import listing
 
-T = TypeVar("T")
-
 #: Concurrent requests to one node. An SSH server allows ten channels by default.
 _PER_NODE = 4
 
 
-async def query_nodes(
+async def query_nodes[T](
     questions: Mapping[str, Collection[str]], ask: Callable[[str, str], Awaitable[T]], inspector: Inspector
 ) -> dict[tuple[str, str], T]:
     """Calls ``ask(question, node ID)`` for each node's questions. Returns the answers by (node ID, question).

@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import TypeVar
 
 from backends.change.run.interference import (
     added_replicas,
@@ -28,7 +27,6 @@ from backends.state.feed.clock import Clock
 from backends.state.fresh_tasks import fetch_service_tasks
 from backends.util.errors import BackendError
 
-_T = TypeVar("_T")
 #: Seconds between two looks at the held services, and for Swarm to act on a lower replica count.
 _WATCH_INTERVAL, _SCALE_TIMEOUT = 0.3, 20.0
 #: How often a write is tried while someone else's writes get ahead of it.
@@ -164,7 +162,7 @@ class Holds:
                 await self._clock.sleep(_WATCH_INTERVAL)
 
 
-async def _retried(attempt: Callable[[], Awaitable[_T]]) -> _T:
+async def _retried[T](attempt: Callable[[], Awaitable[T]]) -> T:
     for _ in range(_ATTEMPTS - 1):
         with contextlib.suppress(Overtaken):
             return await attempt()

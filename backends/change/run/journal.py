@@ -415,5 +415,5 @@ def _migrated(stored: Any) -> Any:
 def _entry(line: bytes) -> JournalEntry | None:
     try:
         return msgspec.convert(_migrated(json.loads(line)), JournalEntry, strict=False)
-    except (ValueError, msgspec.ValidationError):
+    except ValueError, msgspec.ValidationError:
         return None

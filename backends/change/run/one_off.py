@@ -11,7 +11,7 @@ import contextlib
 import secrets
 from collections.abc import AsyncGenerator, Coroutine
 from dataclasses import dataclass, replace
-from typing import Any, TypeVar
+from typing import Any
 
 from backends.change.cli.credentials import ANONYMOUS
 from backends.change.cli.flag_error import BadCommand
@@ -36,7 +36,6 @@ from backends.util.errors import ApiError, BackendError, Conflict, NotFound, Tim
 from backends.util.quoting import command_line
 from backends.util.redaction import redacted_text, secrets_of
 
-_T = TypeVar("_T")
 #: Seconds between polls of the task's state. Docker has no events for tasks.
 _POLL = 0.15
 #: Timeouts in seconds: for the swarm to assign the task to its node, and for the node to pull the image and start it.
@@ -239,14 +238,11 @@ class _MainProcess:
     the container's log.
     """
 
-    def __init__(self, copy: OneOff, request: ExecRequest, output: AsyncGenerator[tuple[str, bytes], None]) -> None:
+    def __init__(self, copy: OneOff, request: ExecRequest, output: AsyncGenerator[tuple[str, bytes]]) -> None:
         self._copy, self._output, self._tty, self.command = copy, output, request.tty, request.command
 
     async def read_stream(self) -> tuple[str, bytes]:
-        try:  # a tuple as the default of ``anext`` raises ``SystemError`` in Python 3.11
-            stream, data = await anext(self._output)
-        except StopAsyncIteration:
-            return "stdout", b""
+        stream, data = await anext(self._output, ("stdout", b""))
         return ("stdout", data.replace(b"\n", b"\r\n")) if self._tty else (stream, data)
 
     async def read(self) -> bytes:
@@ -332,7 +328,7 @@ def _hint(task: Task) -> str:
     return ""
 
 
-async def _uninterrupted(work: Coroutine[Any, Any, _T]) -> _T:
+async def _uninterrupted[T](work: Coroutine[Any, Any, T]) -> T:
     """Awaits ``work`` and shields it from cancellation.
 
     If the caller is cancelled, the cancellation is delayed until ``work`` finishes, or for about ``CLEAN_UP_TIMEOUT``

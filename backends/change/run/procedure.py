@@ -10,7 +10,7 @@ import asyncio
 import contextlib
 from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Awaitable, Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -36,7 +36,7 @@ from backends.change.run.watch import Goal, progress_text, watch_all
 from backends.change.service.convergence import Convergence, ConvergenceState, Watch
 from backends.change.stack.lock import StackLock
 from backends.change.steps import ApiCall, Compiled, Recorder, inspect
-from backends.change.verb import R, Verb
+from backends.change.verb import Verb
 from backends.model import KnownCause, Task
 from backends.model.api import Engine
 from backends.model.spec import Spec
@@ -76,9 +76,6 @@ class ProcedureState:
     """IDs of the nodes on which it may place guard containers."""
 
 
-S = TypeVar("S", bound=ProcedureState)
-
-
 @dataclass(frozen=True, slots=True)
 class Remaining:
     """What finishing or undoing an interrupted procedure will do."""
@@ -93,7 +90,7 @@ async def _no_calls(*_: object) -> None:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ProcedureVerb(Verb[R], Generic[R, S]):
+class ProcedureVerb[R: Request, S: ProcedureState](Verb[R]):
     compile: Callable[[R, Recorder, CommandEnvironment], Awaitable[None]] = _no_calls
     state: type[S]
     draft: Callable[[R, Inspector, Cluster, CommandEnvironment], Awaitable[Compiled]]
@@ -163,7 +160,7 @@ def blocking_records(journal: Journal, cluster: Cluster, locks: Iterable[str]) -
 
 
 @dataclass
-class ProcedureRun(Generic[S]):
+class ProcedureRun[S: ProcedureState]:
     """One attempt to carry out, finish or undo a procedure."""
 
     verb: ProcedureVerb[Any, S]
@@ -286,7 +283,7 @@ class ProcedureRun(Generic[S]):
             raise BackendError(f"it was cancelled. {message}")
         return message
 
-    async def metered(self, chunks: AsyncIterable[bytes], label: str, total: int) -> AsyncGenerator[bytes, None]:
+    async def metered(self, chunks: AsyncIterable[bytes], label: str, total: int) -> AsyncGenerator[bytes]:
         """Passes ``chunks`` on, and reports the progress. ``total`` is an estimate in bytes; 0 if unknown."""
         done, started = 0, self.clock.monotonic()
         self.progress(TransferProgress(label, 0, total, reported := 0.0))

@@ -260,7 +260,7 @@ async def _probed(changer: Changer, step: Step) -> Step:
     try:
         async with asyncio.timeout(_PROBE_TIMEOUT):
             current = await _inspect(changer, step, step.name if creates else step.id or step.name)
-    except (BackendError, TimeoutError):
+    except BackendError, TimeoutError:
         return step
     step = replace(step, foreign=False)
     if step.action in ("create", "remove"):

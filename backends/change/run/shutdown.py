@@ -10,9 +10,7 @@ from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TypeVar
 
-_T = TypeVar("_T")
 #: Directory for the records of unfinished changes, next to the journal.
 FOLDER = "unfinished"
 #: Seconds after a termination signal until changes stop waiting for rollouts, and until the process exits regardless.
@@ -80,7 +78,7 @@ async def finish_changes() -> None:
                 change.skip_waiting.set()
 
 
-async def uninterrupted(work: Awaitable[_T], on_cancel: Callable[[], object] = lambda: None) -> _T:
+async def uninterrupted[T](work: Awaitable[T], on_cancel: Callable[[], object] = lambda: None) -> T:
     """Awaits ``work``, and delays a cancellation until it has ended."""
     task, cancelled = asyncio.ensure_future(work), False
     while not task.done():

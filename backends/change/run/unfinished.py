@@ -149,7 +149,7 @@ def abandoned(folder: Path | None) -> tuple[list[ChangeRecord], list[Path]]:
             records.append(read(path))
         except FileNotFoundError:
             _remove(path)  # the change has just finished; remove the lock file that ``_lock`` created
-        except (OSError, ValueError, msgspec.MsgspecError):
+        except OSError, ValueError, msgspec.MsgspecError:
             unreadable.append(path)
     return sorted(records, key=lambda record: record.time), unreadable
 

@@ -332,7 +332,7 @@ async def watch_all(
     limit: float | None = None,
     wait_forever: bool = False,
     until: asyncio.Event | None = None,
-) -> AsyncGenerator[tuple[Convergence, ...], None]:
+) -> AsyncGenerator[tuple[Convergence, ...]]:
     """Follows updated services or nodes until they reach their desired state.
 
     Yields the statuses of all ``targets`` whenever one, or its service, changes. Stops when every status is final,

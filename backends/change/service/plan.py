@@ -377,7 +377,7 @@ def undo_update(request: ServiceUpdate, compiled: Compiled, snapshot: Snapshot) 
     fallback = Undo(ServiceRollback(name=request.name))
     try:
         reverse = update_of(request.name, target.after, as_create(target.before, names), names)
-    except (BadValue, ValueError, KeyError, TypeError):
+    except BadValue, ValueError, KeyError, TypeError:
         return fallback
     if not isinstance(reverse, ServiceUpdate):
         return fallback

@@ -40,7 +40,7 @@ def operator() -> str:
     """Returns ``NAME@HOST`` of the person who runs dnet-tui."""
     try:
         user = os.environ.get("SUDO_USER") or getpass.getuser()
-    except (KeyError, OSError):
+    except KeyError, OSError:
         user = f"uid {os.getuid()}"
     return f"{user}@{socket.gethostname()}"
 

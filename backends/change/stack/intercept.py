@@ -73,7 +73,7 @@ async def run_docker(
             while True:
                 writer.write(await _reply(reader, handler, api_version, failed))
                 await writer.drain()
-        except (asyncio.IncompleteReadError, ConnectionError):
+        except asyncio.IncompleteReadError, ConnectionError:
             pass  # the CLI exited, or held an idle connection
         finally:
             writer.close()

@@ -263,7 +263,7 @@ def _decoded(text: str) -> tuple[RevisionData, str]:
         data = msgspec.convert(_migrated(content), RevisionData)
         for spec in data.services.values():
             normalized(with_targets(spec, {}))
-    except (ValueError, TypeError, KeyError, AttributeError, RecursionError, zlib.error, msgspec.MsgspecError):
+    except ValueError, TypeError, KeyError, AttributeError, RecursionError, zlib.error, msgspec.MsgspecError:
         return RevisionData(), "its data is damaged"
     return data, ""
 

@@ -8,9 +8,8 @@ from functools import lru_cache
 from ipaddress import ip_address
 from struct import error as TooShort
 from struct import unpack_from
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
-T = TypeVar("T")
 _PROTOCOLS = {1: "icmp", 6: "tcp", 17: "udp", 58: "icmp6"}
 _FIN, _SYN, _RST, _ACK = 1, 2, 4, 16
 #: Docker's embedded DNS server; packets to it use a port other than 53.
@@ -80,7 +79,7 @@ def parse_headers(data: bytes) -> PacketHeaders | None:
                 sequence, acknowledged, offset, flags = unpack_from("!IIBB", data, start + 4)
                 start += (offset >> 4) * 4
         ends = _address(source), _address(target), source_port, target_port
-    except (TooShort, IndexError, ValueError):
+    except TooShort, IndexError, ValueError:
         return None
     protocol, length = _PROTOCOLS.get(number) or str(number), max(0, size - start)
     return PacketHeaders(protocol, *ends, size, length, data[start:], flags & 23, sequence, acknowledged, ident)
@@ -115,11 +114,11 @@ def summarize_payload(body: bytes) -> str:
     return max(_PRINTABLE.findall(body), key=len, default=b"").decode("ascii").strip()
 
 
-def _try_decode(function: Callable[[T], tuple[str, str]], data: T) -> tuple[str, str] | None:
+def _try_decode[T](function: Callable[[T], tuple[str, str]], data: T) -> tuple[str, str] | None:
     """Decodes packet data with ``function``; returns ``None`` if the data is truncated or malformed."""
     try:
         return function(data)
-    except (TooShort, IndexError, ValueError):
+    except TooShort, IndexError, ValueError:
         return None
 
 

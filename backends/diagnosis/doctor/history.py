@@ -69,7 +69,7 @@ def _swarm(snapshot: Snapshot) -> str:
 def _read(path: Path | None) -> dict[str, list[Run]]:
     try:
         return msgspec.json.decode(path.read_bytes(), type=dict[str, list[Run]]) if path is not None else {}
-    except (OSError, msgspec.MsgspecError):
+    except OSError, msgspec.MsgspecError:
         return {}
 
 

@@ -7,7 +7,6 @@ import time
 from collections import Counter
 from collections.abc import Awaitable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from typing import TypeAlias, TypeVar
 
 from backends.diagnosis.fix import Fix, FixEffect
 from backends.model import LinkState, Network, Snapshot, Task, Value
@@ -19,8 +18,7 @@ from backends.nodes.swarm_ports import data_path_port
 from backends.state.relations import relations
 from backends.util.errors import ApiError, BackendError, TimedOut
 
-_Response = TypeVar("_Response")
-Probes: TypeAlias = NodeProbePool | OneShotProbes
+type Probes = NodeProbePool | OneShotProbes
 #: Seconds an engine on a responsive node has to inspect a network before it counts as hung.
 _ENGINE_TIMEOUT = 8.0
 #: The same timeout for a node whose network state cannot be inspected. Its engine is never reported as hung.
@@ -210,7 +208,7 @@ async def read(
         try:
             async with asyncio.timeout(engine_timeout if node in probed else _ENGINE_TIMEOUT_WITHOUT_PROBE):
                 return await (await cluster.engine_at(node)).network(network.id)
-        except (TimeoutError, TimedOut):
+        except TimeoutError, TimedOut:
             if node in probed:
                 hung[node] = f"no response within {engine_timeout:g} s"
         except ApiError:
@@ -221,7 +219,7 @@ async def read(
                 hung[node] = str(error)
         return None
 
-    async def query(node: str, kind: type[_Response], do: str, at: str = "") -> _Response | None:
+    async def query[Response](node: str, kind: type[Response], do: str, at: str = "") -> Response | None:
         return await inside.request(node, kind, do, at=at, words=list(env_terms))
 
     results = await asyncio.gather(
@@ -242,10 +240,7 @@ async def read(
     return NetworkState(snapshot, access, results[0], hung, local_networks, *results[2:], at=time.time() + clock_offset)
 
 
-_Key = TypeVar("_Key")
-
-
-async def _each(requests: Iterator[tuple[_Key, Awaitable[_Response | None]]]) -> dict[_Key, _Response]:
+async def _each[K, Response](requests: Iterator[tuple[K, Awaitable[Response | None]]]) -> dict[K, Response]:
     work = dict(requests)  # only now, so that an early cancellation leaves no coroutine unawaited
     responses = await asyncio.gather(*work.values())
     return {key: one for key, one in zip(work, responses, strict=True) if one is not None}

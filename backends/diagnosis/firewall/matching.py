@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
-from typing import TypeAlias
 
 from backends.diagnosis.firewall.packet import FirewallPacket, Traversal
 from backends.diagnosis.firewall.ruleset import OPAQUE, FirewallRule, RuleMatch, tcp_flags
 
 #: The value of a packet property that rules can test: an IP address; a range of possible numbers; an interface name;
 #: a set of synonyms, such as "tcp" and "6"; or a mapping that says which names apply. ``None`` if it is unknown.
-PacketFact: TypeAlias = IPv4Address | IPv6Address | range | str | frozenset[str] | Mapping[str, bool | None] | None
+type PacketFact = IPv4Address | IPv6Address | range | str | frozenset[str] | Mapping[str, bool | None] | None
 #: Linux's default range of ephemeral ports.
 _EPHEMERAL = range(32768, 61000)
 _PROTOCOLS = {"tcp": "tcp 6", "udp": "udp 17", "esp": "esp 50", "icmp": "icmp 1", "icmp6": "icmpv6 ipv6-icmp 58"}

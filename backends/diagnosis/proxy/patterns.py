@@ -67,7 +67,7 @@ def search(pattern: str, text: str) -> bool | None:
             return None
         with warnings.catch_warnings(action="ignore"):
             return re.search(pattern, text, re.ASCII) is not None
-    except (re.error, KeyError, RecursionError, OverflowError):
+    except re.error, KeyError, RecursionError, OverflowError:
         return None
 
 

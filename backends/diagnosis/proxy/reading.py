@@ -33,7 +33,7 @@ async def read_static_files(cluster: Cluster) -> StaticFiles:
         try:
             async with asyncio.timeout(_TIMEOUT):
                 files[proxy.workload.key.id] = await _static_file(cluster, proxy)
-        except (BackendError, TimeoutError, LookupError, ValueError, tarfile.TarError):
+        except BackendError, TimeoutError, LookupError, ValueError, tarfile.TarError:
             pass  # its settings stay unknown
 
     await asyncio.gather(*(read(one) for one in proxies(snapshot, {}) if one.files))

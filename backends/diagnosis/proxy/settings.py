@@ -117,7 +117,7 @@ def _parsed(path: str, text: str) -> dict[str, str] | None:
     try:
         document = tomllib.loads(text) if path.endswith(".toml") else yaml.safe_load(text)
         return dict(islice(_flattened("", document), _MAX_SETTINGS)) if isinstance(document, dict) else None
-    except (ValueError, yaml.YAMLError, RecursionError):
+    except ValueError, yaml.YAMLError, RecursionError:
         return None
 
 

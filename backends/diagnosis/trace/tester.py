@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import groupby, product
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -47,7 +47,6 @@ from backends.state.secrets import redacted_field
 from backends.state.traffic.flow import is_loopback
 from backends.util.errors import BackendError
 
-_Response = TypeVar("_Response", bound=msgspec.Struct)
 #: Seconds to watch a client's connection attempts: initially, if any has ever failed, and if one fails every minute.
 _WATCH_SHORT, _WATCH_MEDIUM, _WATCH_LONG = 0.5, 0.8, 4.0
 #: Number of failed connections in a client's counters that a few earlier traces could have caused themselves.
@@ -515,9 +514,9 @@ class Tester:
         calls = {one.result for key, one in self._evidence.connected.items() if key[:2] == (endpoint.name, address)}
         return ping is not None and bool(ping.lost if ping.result == "ok" else not calls & {"open", "refused"})
 
-    async def _request(
-        self, endpoint: TraceEndpoint, kind: type[_Response], do: str, *, limit: float = 2.0, **values: Any
-    ) -> _Response:
+    async def _request[Response: msgspec.Struct](
+        self, endpoint: TraceEndpoint, kind: type[Response], do: str, *, limit: float = 2.0, **values: Any
+    ) -> Response:
         """Runs one network test inside the network namespace of a container or node (``endpoint``).
 
         ``do`` is the name of the test, such as ``"ping"``. ``kind`` is the class of the result, such as

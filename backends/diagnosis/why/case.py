@@ -9,7 +9,7 @@ import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from backends.diagnosis.fix import Fix, FixEffect
 from backends.diagnosis.why.diagnosis import Explanation
@@ -21,8 +21,6 @@ from backends.state.exits import lifetime
 from backends.state.health_checks import START_AND_STOP, effective_check, lasted_until_unhealthy
 from backends.state.relations import relations
 from backends.state.service_health import ServiceHealth
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -56,7 +54,7 @@ class Case:
     borrows_image: bool = True
     failed_rules: list[str] = field(default_factory=list)
 
-    def ask(self, query: Query[T]) -> T | None:
+    def ask[T](self, query: Query[T]) -> T | None:
         """Returns ``None`` if the answer is not known, or not yet."""
         self.asked[query] = None
         answer = self.answers.get(query)

@@ -51,7 +51,9 @@ def _fix(problem: DataProblem, snapshot: Snapshot) -> Fix:
         warning += f" Look at both copies first: the one on {home.name} is only known to be older."
     if home.state != "ready":
         warning += f" {home.name} is {home.state}, so the service stops until that node is back."
-    fix = Fix.chain(*map(Fix.quoted, (FixEffect.SWARM, FixEffect.REPLACE_TASKS), commands)).warned(warning)
+    fix = Fix.chain(*map(Fix.quoted, (FixEffect.SWARM, FixEffect.REPLACE_TASKS), commands, strict=False)).warned(
+        warning
+    )
     unread = {id for data in problem.stores for id in data.unknown}
     if stray.witnessed or not unread:
         return fix

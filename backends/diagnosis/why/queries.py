@@ -7,7 +7,7 @@ import contextlib
 import json
 import tarfile
 from dataclasses import dataclass
-from typing import Any, BinaryIO, ClassVar, Generic, TypeVar, cast
+from typing import Any, BinaryIO, ClassVar, cast
 
 from backends.change.cli.credentials import registry_auth
 from backends.change.cli.flag_error import BadCommand
@@ -25,8 +25,6 @@ from backends.util import quoting
 from backends.util.errors import BackendError, NotFound
 from backends.util.escapes import last_state, strip
 
-T = TypeVar("T")
-
 _LOG_LINES, _MAX_LINE = 150, 1000
 _MAX_CONTENT = 16_384
 #: Seconds to wait for a TCP connection.
@@ -36,7 +34,7 @@ Bindings = dict[int, tuple[str, ...]]
 
 
 @dataclass(frozen=True)
-class Query(Generic[T]):
+class Query[T]:
     """``T`` must be a type that msgspec can convert to and from JSON."""
 
     node_id: str

@@ -9,13 +9,10 @@ import math
 import zlib
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import compress
-from typing import TypeVar
 
 import msgspec
 
 from backends.history.recording.errors import InvalidContent
-
-T = TypeVar("T")
 
 #: Maximum size of one value, in bytes. The largest real ones are networks with thousands of endpoints.
 MAX_VALUE = 4 << 20
@@ -60,7 +57,7 @@ class Chunk(msgspec.Struct):
         return sum(map(len, self.values)) + sum(map(len, self.keys)) + _ENTRY_OVERHEAD * len(self.keys)
 
     def select(self, indexes: Sequence[int]) -> Chunk:
-        def of(column: list[T]) -> list[T]:
+        def of[T](column: list[T]) -> list[T]:
             return [column[index] for index in indexes] if column else []
 
         return Chunk(of(self.keys), of(self.times), of(self.values), of(self.occurred))

@@ -86,7 +86,7 @@ class Database:
                 require_local_recorder(path)
             try:
                 return cls(path, "mode=ro")._verified()
-            except (DamagedRecording, NewerRecording):
+            except DamagedRecording, NewerRecording:
                 raise
             except RecordingError:
                 pass  # SQLite cannot create its -shm file in a directory that is read-only or full

@@ -116,7 +116,7 @@ class StoredSample:
     def whole(self) -> NodeLoad | None:
         if self.node is None:
             return None
-        containers = dict(zip(self._names, map(Load, *self._columns), strict=True))
+        containers = dict(zip(self._names, map(Load, *self._columns, strict=False), strict=True))
         return replace(self.node, containers=MappingProxyType(containers))
 
     def container(self, name: str) -> Load | None:

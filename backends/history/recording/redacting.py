@@ -10,7 +10,7 @@ import math
 import re
 from collections.abc import Callable, Mapping, Sequence
 from functools import cache, lru_cache
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import msgspec
 
@@ -30,8 +30,6 @@ from backends.util.redaction import (
     redacted_value,
     secrets_of,
 )
-
-T = TypeVar("T")
 
 #: Cache size per function. Most strings recur, and redacting one takes far longer than looking it up.
 _CACHED = 50_000
@@ -60,7 +58,7 @@ class Redactor:
         self._known: dict[str, tuple[Service, SecretValues, SecretValues]] = {}
         """By service ID: the service, its secrets, and those together with the previous ones."""
 
-    def __call__(self, value: T) -> T:
+    def __call__[T](self, value: T) -> T:
         result = self._walk(masked(value, self.secrets(value), self._cache))
         # The cached patterns tell quickly that most objects have no secret of their own.
         if isinstance(value, msgspec.Struct) and service_id_of(value) not in self._known and result != value:
@@ -109,7 +107,7 @@ class Redactor:
             is_text = value and all(type(member) is str for member in value)
             return self._arguments(tuple(value), ()) if is_text else tuple(map(self._walk, value))
         if isinstance(value, Mapping):
-            return dict(map(self._item, value.keys(), value.values()))
+            return dict(map(self._item, value.keys(), value.values(), strict=True))
         if isinstance(value, tuple):
             return kind(*map(self._walk, value))
         if isinstance(value, frozenset):

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
 from itertools import chain
 from operator import attrgetter
-from typing import Any, TypeVar, get_args, get_origin, get_type_hints
+from typing import Any, get_args, get_origin, get_type_hints
 
 import msgspec
 from msgspec.structs import replace
@@ -21,8 +21,6 @@ from msgspec.structs import replace
 from backends.history.recording.errors import InvalidContent
 from backends.model import Event, Snapshot
 from backends.state.alarms import Alarm
-
-T = TypeVar("T")
 
 #: Streams that are not part of the cluster's state. A task's log is in the stream ``LOG`` followed by the task's ID.
 EVENTS, METRICS, TRAFFIC, TASK_TRAFFIC, LOG = "events", "metrics", "traffic", "task_traffic", "log/"
@@ -47,7 +45,7 @@ _TEXTS = (dict[str, str], tuple[str, ...])
 encode = msgspec.msgpack.Encoder().encode
 
 
-def decode_all(kind: type[T], values: Iterable[bytes]) -> list[T]:
+def decode_all[T](kind: type[T], values: Iterable[bytes]) -> list[T]:
     """Decodes untrusted MessagePack values as ``kind``. Raises ``InvalidContent`` for a wrong type or out-of-range
     number.
     """
@@ -69,7 +67,7 @@ def decode_all(kind: type[T], values: Iterable[bytes]) -> list[T]:
     return objects
 
 
-def decode(kind: type[T], value: bytes) -> T:
+def decode[T](kind: type[T], value: bytes) -> T:
     return decode_all(kind, (value,))[0]
 
 

@@ -223,7 +223,9 @@ class RecordingWriter:
         if objects is before:
             return
         self._objects[stream] = objects
-        for id in [*compress(objects, map(is_not, objects.values(), map(before.get, objects, repeat(_MISSING))))]:
+        for id in [
+            *compress(objects, map(is_not, objects.values(), map(before.get, objects, repeat(_MISSING)), strict=False))
+        ]:
             if id in stored and objects[id] == before[id]:
                 continue
             key, old = stored.get(id) or (encode(self._redacted(id)), REMOVED)

@@ -7,7 +7,7 @@ import logging
 from collections.abc import AsyncIterator, Callable, Collection, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractAsyncContextManager
-from typing import TYPE_CHECKING, NoReturn, TypeVar
+from typing import TYPE_CHECKING, NoReturn
 
 from backends.engine.client import SdkEngine
 from backends.history.replay.moment import NotRecorded, ReplayedMoment, TimeStep, read_moment, read_state
@@ -38,7 +38,6 @@ if TYPE_CHECKING:
     from backends.model.node_reports import ProcessInfo
 
 _log = logging.getLogger(__name__)
-_T = TypeVar("_T")
 #: Maximum number of graphs whose metrics are preloaded when the replay moves to another time.
 _MAX_GRAPHS = 100
 _NO_RESPONSES = "The engine's responses were not recorded."
@@ -142,7 +141,7 @@ class ReplayCluster:
         self._graphs: dict[str, None] = {}
         self.events.show(moment.events)
 
-    async def _read(self, read: Callable[[RecordedHistory], _T]) -> _T:
+    async def _read[T](self, read: Callable[[RecordedHistory], T]) -> T:
         if self._closed:
             raise NotRecorded("The replay has ended.")
         return await asyncio.get_running_loop().run_in_executor(self._reader, read, self._recording)

@@ -7,7 +7,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cache, cached_property
 from itertools import pairwise
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -25,7 +25,6 @@ from backends.state.service_health import ServiceHealth, service_health
 from backends.util.redaction import redacted_text
 from backends.util.wording import duration
 
-_T = TypeVar("_T")
 ENGINE_LOG, KERNEL_LOG, EVENTS, TASK_HISTORY, RECORDING = (
     "engine log",
     "kernel log",
@@ -57,15 +56,15 @@ def seconds_text(seconds: float) -> str:
     return f"{whole} s" if whole < 120 else f"{whole // 60} min" if whole < 7200 else duration(whole)
 
 
-def chronological(items: Sequence[_T], time: Callable[[_T], float]) -> list[_T]:
+def chronological[T](items: Sequence[T], time: Callable[[T], float]) -> list[T]:
     """Sorts to 0.1 ms: sources report the same moment with different precision, which must not decide the order."""
     first = min(map(time, items), default=0.0)
     return sorted(items, key=lambda item: round(time(item) - first, 4))
 
 
-def runs(items: Iterable[_T], at: Callable[[_T], float], pause: float) -> Iterator[list[_T]]:
+def runs[T](items: Iterable[T], at: Callable[[T], float], pause: float) -> Iterator[list[T]]:
     """Sorts items by time, and yields them in groups. A gap of more than ``pause`` seconds starts a new group."""
-    run: list[_T] = []
+    run: list[T] = []
     for item in sorted(items, key=at):
         if run and at(item) - at(run[-1]) > pause:
             yield run

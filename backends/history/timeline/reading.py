@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar, cast
+from typing import TYPE_CHECKING, cast
 
 from backends.change.run.journal import Journal
 from backends.history.recording.last_lines import read_last_lines
@@ -48,7 +48,6 @@ if TYPE_CHECKING:
     from backends.history.recording.api import RecordedHistory
     from backends.nodes.cluster_api import Cluster
 
-_T = TypeVar("_T")
 #: Seconds that are read before and after the period, for the incidents at its edges.
 _MARGIN = 900.0
 _PARALLEL_NODES, _PARALLEL_INSPECTIONS = 32, 4
@@ -71,7 +70,7 @@ async def read_timeline(
     partial: bool = True,
     timeout: float = 20.0,
     clock: Callable[[], float] = time.time,
-) -> AsyncGenerator[Timeline, None]:
+) -> AsyncGenerator[Timeline]:
     """Reads what happened in the cluster between ``since`` and ``until``, and yields it as a ``Timeline``.
 
     The first timeline is yielded as soon as the engine that dnet-tui is connected to has responded. More complete
@@ -176,7 +175,7 @@ async def _with_swarm(
     snapshot, since = sources.snapshot, sources.since - _MARGIN
     unread = dict(sources.unread)
 
-    async def attempt(source: str, read: Callable[[], Awaitable[_T]], default: _T) -> _T:
+    async def attempt[T](source: str, read: Callable[[], Awaitable[T]], default: T) -> T:
         try:
             async with asyncio.timeout(timeout):
                 return await read()

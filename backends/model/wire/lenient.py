@@ -12,7 +12,7 @@ from __future__ import annotations
 import types
 from collections.abc import Iterator
 from functools import cached_property
-from typing import Any, Generic, TypeVar, Union, get_args, get_origin
+from typing import Any, Union, get_args, get_origin
 
 import msgspec
 
@@ -24,7 +24,6 @@ class Wire(msgspec.Struct, gc=False):
     """Base of the structs that mirror the Engine's JSON; unknown keys are skipped, all fields have defaults."""
 
 
-_W = TypeVar("_W", bound=Wire)
 _ARRAY = msgspec.json.Decoder(list[msgspec.Raw] | None)
 #: Types of Go's ``map[string]string`` and ``[]string``.
 StrMap = dict[str, str] | None
@@ -56,7 +55,7 @@ def _repair(value: object, expected: Any) -> object:
     try:
         msgspec.convert(value, expected, strict=False)
         return value
-    except (msgspec.ValidationError, RecursionError):
+    except msgspec.ValidationError, RecursionError:
         pass
     origin = get_origin(expected)
     if origin in (Union, types.UnionType):
@@ -93,7 +92,7 @@ def _repair_fields(value: dict[str, object], expected: type[msgspec.Struct]) -> 
     return valid
 
 
-def convert(value: object, expected: type[_W]) -> _W:
+def convert[W: Wire](value: object, expected: type[W]) -> W:
     """Builds a struct of type ``expected`` from a decoded JSON object.
 
     Fields that cannot be converted to their declared type are ignored. Raises ``BadResponse`` if ``value`` is not a
@@ -105,45 +104,45 @@ def convert(value: object, expected: type[_W]) -> _W:
         raise _malformed(error) from error
 
 
-class ObjectDecoder(Generic[_W]):
+class ObjectDecoder[W: Wire]:
     """Decodes a JSON object from the Engine API into a struct, dropping fields that have the wrong type."""
 
-    def __init__(self, expected: type[_W]) -> None:
+    def __init__(self, expected: type[W]) -> None:
         self._type = expected
 
     @cached_property
-    def _decoder(self) -> msgspec.json.Decoder[_W]:
+    def _decoder(self) -> msgspec.json.Decoder[W]:
         return msgspec.json.Decoder(self._type)
 
-    def decode(self, data: bytes | msgspec.Raw) -> _W:
+    def decode(self, data: bytes | msgspec.Raw) -> W:
         """Decodes one JSON object, dropping invalid fields; raises ``BadResponse`` if it is not an object."""
         try:
             return self._decoder.decode(data)
-        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
             return convert(_loads(bytes(data)), self._type)
 
-    def decode_lines(self, data: bytes) -> list[_W]:
+    def decode_lines(self, data: bytes) -> list[W]:
         """Decodes one object per line (NDJSON); skips empty lines. Raises ``BadResponse`` for a malformed line."""
         try:
             return self._decoder.decode_lines(data)
-        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
             return [self.decode(line) for line in data.splitlines() if line.strip()]
 
 
-class ListDecoder(Generic[_W]):
+class ListDecoder[W: Wire]:
     """Decodes a JSON array (or ``null``) of objects."""
 
-    def __init__(self, expected: type[_W]) -> None:
+    def __init__(self, expected: type[W]) -> None:
         self._item_decoder = ObjectDecoder(expected)
 
-    def decode(self, data: bytes) -> Iterator[_W]:
+    def decode(self, data: bytes) -> Iterator[W]:
         """Yields the valid objects of a JSON array one at a time, which keeps memory use low for long lists.
 
         Raises ``BadResponse`` for anything but a JSON array or ``null``.
         """
         try:
             parts = _ARRAY.decode(data)
-        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
             loaded = _loads(data)
             if not isinstance(loaded, list):
                 raise BadResponse(

@@ -65,7 +65,7 @@ def _expires(pem: str) -> float | None:
         context.load_verify_locations(cadata=pem)
         ends = [c["notAfter"] for c in context.get_ca_certs() if isinstance(c.get("notAfter"), str)]
         return min((float(ssl.cert_time_to_seconds(str(e))) for e in ends), default=None)
-    except (ssl.SSLError, ValueError):
+    except ssl.SSLError, ValueError:
         return None
 
 

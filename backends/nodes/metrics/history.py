@@ -71,7 +71,9 @@ class LoadHistory:
             names = before[0]  # share one tuple between steps
         if steps and not passed:
             # The upper 16 bits compare in the same order as the full floats, so ``max`` works on them directly.
-            values = array("H", map(max, before[1] if names is before[0] else _in_order(before, names), values))
+            values = array(
+                "H", map(max, before[1] if names is before[0] else _in_order(before, names), values, strict=False)
+            )
             steps.pop()
         new = min(max(1, passed), LONG) if steps else 1  # a sample covers all the time since the previous one
         steps.extend([(names, values)] * new)

@@ -12,13 +12,12 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Iterable
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import Any
 
 from backends.nodes.node_program import PROBE, NodeProgram, RequestFailed
 from backends.nodes.probe.probes import NodeAccess, NodeProbePool, PrivilegeMethod
 from backends.util.errors import BackendError
 
-_Response = TypeVar("_Response")
 #: Seconds that a task may take to respond at all, and seconds after which it exits. A task that listens for packets
 #: must keep running while all other listening tasks start, and then while all sending tasks start.
 START_TIMEOUT, LIFETIME = 30, 90
@@ -33,9 +32,9 @@ class _TaskStreams:
     it the buffered data.
     """
 
-    def __init__(self, run: Callable[[bytes], AsyncGenerator[bytes, None]], name: str) -> None:
+    def __init__(self, run: Callable[[bytes], AsyncGenerator[bytes]], name: str) -> None:
         self._run, self._input = run, PROBE.source()
-        self._output: AsyncGenerator[bytes, None] | None = None
+        self._output: AsyncGenerator[bytes] | None = None
         self.error: BackendError | None = None
         self.requests = 0
         """The number of requests that are still waiting for a response."""
@@ -109,9 +108,9 @@ class OneShotProbes:
         )
         return replace(access, method=None, problem=problem, hint=hint)
 
-    async def request(
-        self, node_id: str, kind: type[_Response], do: str, *, timeout: float | None = None, **values: Any
-    ) -> _Response | None:
+    async def request[Response](
+        self, node_id: str, kind: type[Response], do: str, *, timeout: float | None = None, **values: Any
+    ) -> Response | None:
         """Sends a request to the probe on a node. Returns the response, or ``None`` on failure.
 
         The argument ``do`` names the operation, such as ``ping``. ``kind`` is the type of the response. ``timeout`` is

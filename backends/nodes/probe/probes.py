@@ -10,7 +10,7 @@ import contextlib
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol
 
 from backends.model import LinkState, Snapshot
 from backends.model.api import ExecRequest
@@ -22,7 +22,6 @@ from backends.util.errors import BackendError, PermissionRefused, TimedOut, Unsu
 if TYPE_CHECKING:
     from backends.model.api import Engine, ExecSession, Json
 
-_Response = TypeVar("_Response")
 #: Seconds that a running probe has to respond before its node counts as disconnected.
 _PING_TIMEOUT = 4.0
 
@@ -81,7 +80,7 @@ class OneShotTasks(Protocol):
         the manager.
         """
 
-    def run_once(self, node_id: str, input: bytes) -> AsyncGenerator[bytes, None]:
+    def run_once(self, node_id: str, input: bytes) -> AsyncGenerator[bytes]:
         """Runs a shell script in a temporary privileged container on a node, and yields the script's output.
 
         ``input`` is sent to the shell's stdin. The shell executes its first line, which may read the rest. Raises
@@ -120,9 +119,9 @@ class NodeProbePool:
         """
         return (await self._get_or_connect(node_id))[0]
 
-    async def request(
-        self, node_id: str, kind: type[_Response], do: str, *, timeout: float | None = None, **values: Any
-    ) -> _Response | None:
+    async def request[Response](
+        self, node_id: str, kind: type[Response], do: str, *, timeout: float | None = None, **values: Any
+    ) -> Response | None:
         """Sends a request to the probe on a node, and returns the response.
 
         ``do`` is the name of the operation, such as ``"resolve"``. ``values`` holds the operation's arguments. ``kind``
@@ -133,7 +132,7 @@ class NodeProbePool:
         try:
             async with asyncio.timeout(timeout):
                 return await (await self.probe(node_id)).request(kind, do, **values)
-        except (BackendError, TimeoutError):
+        except BackendError, TimeoutError:
             return None
 
     async def check_access(self, node_ids: Iterable[str]) -> tuple[NodeAccess, ...]:

@@ -10,7 +10,7 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import asyncssh
 from asyncssh import SSHClientConnection
@@ -39,7 +39,6 @@ from backends.nodes.ssh.shell import Collector
 from backends.nodes.ssh.streams import ChannelStream
 from backends.util.errors import BackendError, Disconnected, TimedOut, Unreachable, WrongEngine
 
-_T = TypeVar("_T")
 #: Seconds for which no stream is opened after the engine has hung up. A stopping engine ends the relay task sooner.
 _SHUTDOWN = 15.0
 _ENTER = (*helper.ENTER_HOST, "/bin/sh", "-c")
@@ -213,10 +212,10 @@ async def _until_ended(session: EngineSession) -> None:
             pass
 
 
-async def _open_channel(opening: Awaitable[_T], close: Callable[[_T], None]) -> _T:
+async def _open_channel[T](opening: Awaitable[T], close: Callable[[T], None]) -> T:
     """Waits for a channel to open. If the caller gives up first, the channel is closed once it is open."""
 
-    def discard(opened: asyncio.Future[_T]) -> None:
+    def discard(opened: asyncio.Future[T]) -> None:
         with contextlib.suppress(Exception, asyncio.CancelledError):
             close(opened.result())
 
@@ -224,6 +223,6 @@ async def _open_channel(opening: Awaitable[_T], close: Callable[[_T], None]) -> 
     try:
         async with asyncio.timeout(CHANNEL_TIMEOUT):
             return await asyncio.shield(task)
-    except (asyncio.CancelledError, TimeoutError):
+    except asyncio.CancelledError, TimeoutError:
         task.add_done_callback(discard)
         raise

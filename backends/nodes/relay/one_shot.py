@@ -59,7 +59,7 @@ def command(run: RelayRun, input: bytes) -> tuple[str, ...]:
     )
 
 
-async def output(run: RelayRun, node: Node, image: str, input: bytes) -> AsyncGenerator[bytes, None]:
+async def output(run: RelayRun, node: Node, image: str, input: bytes) -> AsyncGenerator[bytes]:
     """Runs a shell script on ``node`` through a temporary swarm task, and yields the script's output.
 
     ``input`` holds the script, followed by the script's own input. Close the generator to remove the task. The
@@ -72,7 +72,7 @@ async def output(run: RelayRun, node: Node, image: str, input: bytes) -> AsyncGe
                     yield chunk
 
 
-async def _output(run: RelayRun, node: Node, image: str, input: bytes) -> AsyncGenerator[bytes, None]:
+async def _output(run: RelayRun, node: Node, image: str, input: bytes) -> AsyncGenerator[bytes]:
     async with run.service(node, image, command(run, input)) as service:
         loop, lines = asyncio.get_running_loop(), asyncio.Queue[str]()
         reader = asyncio.create_task(_follow(run, service, lines), name=f"log of {service.name}")

@@ -279,7 +279,7 @@ class RelayProvider(LinkProvider):
     def needs_one_shots(self, node_id: str) -> bool:
         return self.covers(node_id) and node_id in self._links and self._links[node_id].has_no_route
 
-    async def run_once(self, node_id: str, input: bytes) -> AsyncGenerator[bytes, None]:
+    async def run_once(self, node_id: str, input: bytes) -> AsyncGenerator[bytes]:
         if not self.covers(node_id):
             raise Disconnected("The relay service has ended.")
         image = await self.image_for(node_id)

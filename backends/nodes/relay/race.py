@@ -7,19 +7,17 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Coroutine, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from backends.model.access.relay_service import Route
 from backends.nodes.relay.planning import RouteFailed
 
-_T = TypeVar("_T")
 
-
-async def first_route(
+async def first_route[T](
     routes: Sequence[Route],
-    attempt: Callable[[Route, Callable[[], None]], Coroutine[Any, Any, _T]],
-    discard: Callable[[_T], None],
-) -> _T:
+    attempt: Callable[[Route, Callable[[], None]], Coroutine[Any, Any, T]],
+    discard: Callable[[T], None],
+) -> T:
     """Calls ``attempt(route, on_stall)`` for each route in turn, and returns the first successful result.
 
     An attempt that is slow calls ``on_stall``, which starts the next attempt in parallel. The next attempt also starts
@@ -28,8 +26,8 @@ async def first_route(
     Once an attempt succeeds, the others are cancelled. If another succeeds too, its result is passed to ``discard``. If
     all started attempts fail, the error of the last one to start is raised.
     """
-    tasks: list[asyncio.Task[_T]] = []
-    finished: asyncio.Queue[asyncio.Task[_T]] = asyncio.Queue()
+    tasks: list[asyncio.Task[T]] = []
+    finished: asyncio.Queue[asyncio.Task[T]] = asyncio.Queue()
     failures, winner, is_over = 0, None, False
 
     def start(index: int) -> None:
@@ -37,7 +35,7 @@ async def first_route(
             tasks.append(asyncio.create_task(attempt(routes[index], lambda: start(index + 1))))
             tasks[index].add_done_callback(finished.put_nowait)
 
-    def drop(task: asyncio.Task[_T]) -> None:
+    def drop(task: asyncio.Task[T]) -> None:
         if not task.cancelled() and task.exception() is None:
             discard(task.result())
 

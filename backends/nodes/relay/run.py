@@ -12,7 +12,7 @@ import itertools
 import secrets
 from collections import defaultdict
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Sequence
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import asyncssh
 from asyncssh import SSHClientConnection, SSHKey
@@ -28,7 +28,6 @@ from backends.nodes.relay.planning import DirectoryMissing, RelayFailed, RouteFa
 from backends.nodes.ssh.config import local_user
 from backends.util.errors import ApiError, BackendError, Disconnected, NotFound
 
-_T = TypeVar("_T")
 #: Seconds after which a relay task that has not reached the manager counts as stalled. A new overlay network takes
 #: longer, because it must discover its peers first.
 _STALL_SECONDS = {Route.HOST: 0.2, Route.OVERLAY: 3.0}
@@ -178,7 +177,7 @@ class RelayRun:
                 for line in batch.lines:
                     yield line.text
 
-    def spawn(self, work: Coroutine[Any, Any, _T]) -> asyncio.Task[_T]:
+    def spawn[T](self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Runs ``work`` as a background task. Its exception is ignored unless the task is awaited."""
         task = asyncio.create_task(work, name=f"relay {self.id}")
         self._tasks.add(task)
@@ -212,7 +211,7 @@ class RelayRun:
 
     # -- what the nodes share ---------------------------------------------------------------------------
 
-    async def _once(self, key: str, create: Callable[[], Coroutine[Any, Any, _T]]) -> _T:
+    async def _once[T](self, key: str, create: Callable[[], Coroutine[Any, Any, T]]) -> T:
         """Calls ``create`` once per ``key``, and returns the same result to all callers. A failure is not cached."""
         self._raise_if_ended()
         task = self._shared.get(key)
@@ -220,7 +219,7 @@ class RelayRun:
             task = self._shared[key] = self.spawn(create())
         await asyncio.wait([task])
         self._raise_if_ended()
-        result: _T = task.result()
+        result: T = task.result()
         return result
 
     async def _main_hub(self) -> Hub:

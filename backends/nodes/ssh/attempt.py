@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import socket
 from collections.abc import AsyncIterator, Callable, Sequence
+from typing import Any
 
 import asyncssh
 from asyncssh import SSHClientConnection, encryption, kex, mac
@@ -157,7 +158,7 @@ class Attempt:
         target = self._target
         indirect = sock is None or self.proxy is not None or not dial.has_user_timeout()
         interval, count = _KEEPALIVE_INDIRECT if indirect else _KEEPALIVE
-        options: dict[str, object] = {**algorithms, **({"sock": sock} if tunnel is None else {"tunnel": tunnel})}
+        options: dict[str, Any] = {**algorithms, **({"sock": sock} if tunnel is None else {"tunnel": tunnel})}
         connection: SSHClientConnection = await asyncssh.connect(
             target.host,
             target.port,

@@ -78,7 +78,7 @@ class HostBlocks:
             text = path.read_text("utf-8", "surrogateescape")
         except FileNotFoundError:
             return
-        except (OSError, ValueError):
+        except OSError, ValueError:
             self._reliable = False
             return
         if depth > _MAX_INCLUDE_DEPTH:

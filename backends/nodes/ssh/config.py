@@ -257,5 +257,5 @@ def _error_line(stderr: str) -> str:
 def local_user() -> str:
     try:
         return getpass.getuser()
-    except (KeyError, OSError):
+    except KeyError, OSError:
         return str(os.getuid())

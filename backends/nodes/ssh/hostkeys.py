@@ -161,7 +161,7 @@ class KnownHosts:
         """
         try:
             trust = self.trust(target)
-        except (HostKeyRefused, Unreachable):
+        except HostKeyRefused, Unreachable:
             return True
         return bool(trust.keys or trust.authorities or trust.own)
 
@@ -244,7 +244,7 @@ class KnownHosts:
         """
         try:
             status = os.stat(path)
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return _File()
         if not stat.S_ISREG(status.st_mode) and not stat.S_ISDIR(status.st_mode):
             return _File()  # /dev/null
@@ -412,6 +412,6 @@ def _split_hash(names: str) -> tuple[bytes, bytes] | None:
         return None
     try:
         salt, digest = base64.b64decode(parts[2]), base64.b64decode(parts[3])
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         return None
     return (salt, digest) if len(digest) == hashlib.sha1().digest_size else None

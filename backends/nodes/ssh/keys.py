@@ -108,7 +108,7 @@ class KeyRing:
         try:
             status = os.stat(path)
             stamp = (status.st_ctime_ns, status.st_size)  # unlike mtime, ctime also changes on chmod
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return None
         except OSError:
             stamp = (0, 0)
@@ -134,7 +134,7 @@ def _load_identity(path: str) -> Identity | None:
         public = private.convert_to_public()
     except asyncssh.KeyImportError as error:
         encrypted = str(error).startswith("Passphrase")
-    except (asyncssh.KeyEncryptionError, ValueError):
+    except asyncssh.KeyEncryptionError, ValueError:
         encrypted = True
     certificates = _certificates(path, data)
     if public is None:
@@ -204,7 +204,7 @@ def public_line(data: bytes) -> str:
         blob, _ = _string(rest[4:])
         algorithm, _ = _string(blob)
         return f"{algorithm.decode('ascii')} {base64.b64encode(blob).decode('ascii')}"
-    except (binascii.Error, struct.error, UnicodeDecodeError):
+    except binascii.Error, struct.error, UnicodeDecodeError:
         return ""
 
 
@@ -221,7 +221,7 @@ def _decrypt(data: bytes, passphrase: str) -> SSHKey | None:
 
     try:
         return asyncssh.import_private_key(data, passphrase)
-    except (asyncssh.KeyImportError, asyncssh.KeyEncryptionError, ValueError):
+    except asyncssh.KeyImportError, asyncssh.KeyEncryptionError, ValueError:
         return None
 
 

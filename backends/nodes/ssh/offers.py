@@ -113,7 +113,7 @@ class KeyOffers:
             async with asyncio.timeout(_AGENT_TIMEOUT):
                 self._agent = await asyncssh.connect_agent(self._target.agent)
                 agent_keys = list(await self._agent.get_keys())
-        except (OSError, ValueError, TimeoutError, asyncssh.Error):
+        except OSError, ValueError, TimeoutError, asyncssh.Error:
             self._record.withheld.append(f"The agent at {self._target.agent} does not respond.")
             return []
         self._record.agent_keys = len(agent_keys)

@@ -173,7 +173,7 @@ class NodeData:
         if self._is_bind:
             try:
                 await self._run("phase", self.source)
-            except (MissingData, IsFile):
+            except MissingData, IsFile:
                 await self._make_directory(posixpath.dirname(self.source))
                 return posixpath.split(self.source)
             return self.source, ""

@@ -15,7 +15,7 @@ import stat
 import tarfile
 import time
 from collections.abc import Callable
-from typing import IO, BinaryIO, TypeVar, cast
+from typing import IO, BinaryIO, cast
 
 from backends.engine.archive import MOUNT_LEAK, doubles_mounts
 from backends.engine.exec import CHUNK, HijackedExec
@@ -35,7 +35,6 @@ from backends.operations.files.swarm_files import (
 from backends.util import quoting
 from backends.util.errors import BackendError, Disconnected, NotFound, TimedOut
 
-_T = TypeVar("_T")
 #: Files that the engine generates each time a container starts, and bind-mounts individually.
 GENERATED = ("/etc/hosts", "/etc/hostname", "/etc/resolv.conf")
 _BUILT_IN = {"/": "root", "/dev": "tmpfs", "/proc": "kernel", "/sys": "kernel", **dict.fromkeys(GENERATED, "generated")}
@@ -221,10 +220,10 @@ class ContainerFiles:
                     return PathStat(size, stat.S_ISDIR(mode), is_special=special, mode=mode & 0o777)
         raise self.runtime_mount_error(path, reason=_failure("stat", code, errors))
 
-    async def read(self, path: str, consume: Callable[[BinaryIO], _T]) -> _T:
+    async def read[T](self, path: str, consume: Callable[[BinaryIO], T]) -> T:
         """Downloads ``path`` as a tar stream, calls ``consume(stream)`` in a thread and returns its result."""
 
-        def unless_empty(stream: BinaryIO) -> _T:
+        def unless_empty(stream: BinaryIO) -> T:
             if cast(io.BufferedReader, stream).peek(1)[:1] in (b"", b"\0"):
                 raise _EmptyArchive
             return consume(stream)
@@ -247,13 +246,13 @@ class ContainerFiles:
         cause = "" if _is_utf8(path) else ", since its name is not UTF-8"
         raise BackendError(f"The engine returned no data for {path}{cause}.", hint="Copy its parent directory.")
 
-    async def read_member(self, path: str, consume: Callable[[tarfile.TarInfo, IO[bytes]], _T]) -> _T:
+    async def read_member[T](self, path: str, consume: Callable[[tarfile.TarInfo, IO[bytes]], T]) -> T:
         """Downloads a regular file, passes it to the function ``consume``, and returns that function's result.
 
         ``consume`` runs in a thread. Its arguments are the file's tar header and a stream of the file's content.
         """
 
-        def first_member(stream: BinaryIO) -> _T:
+        def first_member(stream: BinaryIO) -> T:
             with tarfile.open(fileobj=stream, mode="r|") as tar:
                 member = tar.next()
                 data = tar.extractfile(member) if member is not None and member.isreg() else None
@@ -263,7 +262,7 @@ class ContainerFiles:
 
         return await self.read(path, first_member)
 
-    async def _read_by_tar(self, path: str, consume: Callable[[BinaryIO], _T], user: str) -> _T:
+    async def _read_by_tar[T](self, path: str, consume: Callable[[BinaryIO], T], user: str) -> T:
         folder, name = posixpath.split(path)
         session = await self._start(("tar", "-cf", "-", "-C", folder, "--", name), user)
         output = _TarOutput(session)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Coroutine
-from typing import TypeVar
 from uuid import uuid4
 
 from backends.change.run.changer import Changer
@@ -15,8 +14,6 @@ from backends.operations.files.copying import absolute
 from backends.operations.files.writing import Declined
 from backends.util import quoting
 from backends.util.errors import BackendError
-
-_T = TypeVar("_T")
 
 
 def copy_line(changer: Changer, container: Container, source: str, target: str, *flags: str) -> str:
@@ -35,7 +32,7 @@ def copy_line(changer: Changer, container: Container, source: str, target: str, 
     return quoting.join(args)
 
 
-async def journaled(changer: Changer, container: Container, line: str, work: Coroutine[None, None, _T]) -> _T:
+async def journaled[T](changer: Changer, container: Container, line: str, work: Coroutine[None, None, T]) -> T:
     """Runs a change to a container's files, and records that change in the journal.
 
     ``work`` is the coroutine that makes the change. Its result is returned, and its exceptions propagate. ``line`` is

@@ -18,7 +18,7 @@ import tempfile
 from collections import Counter
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import IO, BinaryIO, TypeVar, cast
+from typing import IO, BinaryIO, cast
 
 from backends.model.api import PathStat
 from backends.operations.files.access import ContainerFiles
@@ -40,7 +40,6 @@ from backends.operations.files.tree import (
 from backends.util.errors import ApiError, BackendError, NotFound
 from backends.util.wording import listing
 
-_T = TypeVar("_T")
 #: Timeout in seconds for removing a staging directory after a failure.
 _CLEANUP_TIMEOUT = 30.0
 #: Number of entries above which listing a directory is faster than looking up each entry.
@@ -201,7 +200,7 @@ class _Upload:
         """
         try:
             return await self._files.read_member(path, lambda member, _: entry_of(member, member.name))
-        except (BackendError, tarfile.TarError):
+        except BackendError, tarfile.TarError:
             return None
 
     def _destination(self, name: str) -> str:
@@ -516,7 +515,7 @@ class _InPlace:
                 if not keep:
                     os.unlink(old.name)
 
-    async def _read(self, consume: Callable[[IO[bytes]], _T]) -> _T:
+    async def _read[T](self, consume: Callable[[IO[bytes]], T]) -> T:
         return await self.files.read_member(self.path, lambda _, data: consume(data))
 
     async def _overwrite(self, source: BinaryIO, progress: CopyProgress) -> bool:
@@ -537,7 +536,7 @@ def _digest(source: IO[bytes]) -> bytes:
     return digest.digest()
 
 
-async def run_to_completion(work: Coroutine[None, None, _T]) -> _T:
+async def run_to_completion[T](work: Coroutine[None, None, T]) -> T:
     """Awaits the coroutine ``work`` and returns its result, ignoring the first cancellation of the caller.
 
     A second cancellation stops the coroutine.

@@ -133,7 +133,7 @@ class EventListener:
                 await self._read(prefetch_age)
             except TimedOut:
                 self._set_problem(NO_EVENTS)
-            except (Disconnected, Unreachable):
+            except Disconnected, Unreachable:
                 why = self._engine.shared.saturation_reason if self._engine.shared is not None else ""
                 if not why:
                     raise

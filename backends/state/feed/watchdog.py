@@ -75,9 +75,9 @@ class EngineWatchdog:
         try:
             async with asyncio.timeout(2 * limit):
                 await self._engine.call("GET", "/_ping", timeout=limit)
-        except (ApiError, BadResponse):
+        except ApiError, BadResponse:
             pass
-        except (BackendError, TimeoutError):
+        except BackendError, TimeoutError:
             if self._received().more_than(before):
                 self._fetcher.slow(sent_at)
                 self._set_problem(SLOW)

@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import repeat
 from types import MappingProxyType
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from backends.model import (
     EMPTY,
@@ -34,9 +34,6 @@ from backends.model import (
 from backends.state.fold.inputs import LOCAL_KINDS, Dirty
 from backends.state.grouping import Grouping, replaced
 from backends.state.relations import TASKS_BY_SERVICE
-
-K = TypeVar("K")
-V = TypeVar("V")
 
 #: The ``Snapshot`` attribute that holds the objects of each kind.
 FIELDS = {
@@ -72,7 +69,7 @@ class _Fields(dict[str, Any]):
         return self.setdefault(name, getattr(self._base, name))
 
 
-def writable(source: Mapping[K, V]) -> dict[K, V]:
+def writable[K, V](source: Mapping[K, V]) -> dict[K, V]:
     """Returns a mutable copy of a mapping.
 
     For a ``MappingProxyType``, ``copy()`` is faster than ``dict()``.

@@ -9,14 +9,12 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Mapping
 from functools import lru_cache, partial
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from msgspec import Struct, structs
 
 from backends.util.redaction.patterns import HIDDEN, redacted_arguments, redacted_text, redacted_value
 from backends.util.redaction.values import NO_SECRETS, Sample, SecretValues
-
-T = TypeVar("T")
 
 _SECRET_FIELDS = frozenset({"Data", "JoinToken", "UnlockKey", "SigningCAKey"})
 _COMMANDS = frozenset({"Args", "Command", "Cmd", "Entrypoint", "Test", "HealthTest"})
@@ -53,7 +51,7 @@ class RedactionCache:
         self.by_values = lru_cache(size)(_by_values)
 
 
-def redacted(value: T, known: SecretValues = NO_SECRETS, cache: RedactionCache | None = None) -> T:
+def redacted[T](value: T, known: SecretValues = NO_SECRETS, cache: RedactionCache | None = None) -> T:
     """Returns a Docker object with ``***`` in place of its own secrets, and of those that are ``known``."""
     value = masked(value, secrets_of(value, cache=cache) | known, cache)
     return cast("T", _rewritten(value, cache.by_patterns if cache else _by_patterns))
@@ -84,7 +82,7 @@ def samples_of(*objects: object, cache: RedactionCache | None = None) -> list[Sa
     return samples
 
 
-def masked(value: T, secrets: SecretValues, cache: RedactionCache | None = None) -> T:
+def masked[T](value: T, secrets: SecretValues, cache: RedactionCache | None = None) -> T:
     """Hides the given secrets in a Docker object. Unlike ``redacted``, it looks for no others."""
     rule = partial(cache.by_values if cache else _by_values, secrets)
     return cast("T", _rewritten(value, rule)) if secrets else value

@@ -1,8 +1,7 @@
 """Recognizes secrets in a text or an argument list by their name, syntax or format.
 
 All functions must run in linear time. So every regular expression is anchored, has a bounded length, or consumes the
-input that it scans. A repeated group is made atomic with ``(?>...)``, not with a possessive quantifier, which early
-releases of Python 3.11 match wrongly on groups.
+input that it scans. A repeated group is made atomic with ``(?>...)``.
 """
 
 from __future__ import annotations
@@ -537,7 +536,7 @@ def _without_login(word: re.Match[str]) -> str:
     """Redacts the password or token in a URL or other word of the form ``user:password@host``."""
     parts = word[0].split("://")
     schemes = [scheme[0] if (scheme := _URL_SCHEME.search(part[-32:])) else "" for part in parts]
-    parts[1:] = map(_without_user_part, parts[1:], schemes)
+    parts[1:] = map(_without_user_part, parts[1:], schemes, strict=False)
     parts[0] = _BARE_LOGIN.sub(rf"\1\2{HIDDEN}", parts[0])
     return "://".join(parts)
 

@@ -46,7 +46,7 @@ def paths(typed: str, file_type: YamlFileType | None = None) -> tuple[tuple[str,
                 matches.append(
                     (f"{head}{slash}{entry.name}{'/' if is_folder else ''}", "directory" if is_folder else "file")
                 )
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ()
     matches.sort(key=lambda match: (bool(file_type) and match[1] == "directory", match))
     return tuple(matches[:MAX_SUGGESTED])

@@ -144,7 +144,7 @@ async def reopen(workspace: Workspace, shell: Shell) -> None:
             try:
                 await _open(workspace, shell_target(workspace, key, request), docked=True, into=ended)
                 return
-            except (NotFound, Conflict):  # the manager has not yet noticed that the container has stopped
+            except NotFound, Conflict:  # the manager has not yet noticed that the container has stopped
                 if is_gone or not target.service_id:
                     raise
 

@@ -129,7 +129,7 @@ def read_appearance(environ: dict[str, str]) -> dict[str, str]:
                     break
                 name, _, value = text.partition("=")
                 values[name.strip()] = value.partition("#")[0].strip().strip("\"'")
-    except (OSError, UnicodeDecodeError):
+    except OSError, UnicodeDecodeError:
         pass
     for name in ("theme", "color", "ascii"):
         values[name] = environ.get(f"DNET_TUI_{name.upper()}") or values.get(name, "")

@@ -103,7 +103,7 @@ def specs(view: FormView, desired: Request) -> tuple[Spec, Spec] | None:
         return None
     try:
         return stored.spec, _applied(stored, update.options, view.environment, view.snapshot)
-    except (BadCommand, BadValue):
+    except BadCommand, BadValue:
         return None
 
 

@@ -39,7 +39,7 @@ def service(view: FormView) -> Service | None:
         return None
     try:
         build = new_spec(view.request, view.environment)
-    except (BadCommand, BadValue):
+    except BadCommand, BadValue:
         return None
     if build.networks:
         build.task["Networks"] = build.networks

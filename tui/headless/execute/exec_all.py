@@ -7,7 +7,6 @@ import base64
 import os
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import TypeVar
 
 from backends.model.api import Json
 from backends.operations.exec_results import (
@@ -27,8 +26,6 @@ from tui.headless.settle import ConnectedCluster
 from tui.text.ago import size
 from tui.text.clean import clean
 from tui.text.span import Line
-
-_T = TypeVar("_T")
 
 
 async def run(connection: ConnectedCluster, args: ExecCommand) -> int:
@@ -53,7 +50,7 @@ async def run(connection: ConnectedCluster, args: ExecCommand) -> int:
     return report(results, replicas.unreachable, args, connection, stopped=stopped)
 
 
-async def gather_results(tasks: Sequence[asyncio.Task[_T]], fallbacks: Sequence[_T]) -> tuple[list[_T], bool]:
+async def gather_results[T](tasks: Sequence[asyncio.Task[T]], fallbacks: Sequence[T]) -> tuple[list[T], bool]:
     """Awaits ``tasks`` and returns (results, interrupted).
 
     The second value is true if the wait was cancelled, for example by ctrl+c. If ``tasks[n]`` is cancelled, its result

@@ -185,7 +185,7 @@ class RestorePrompt(_FilePrompt):
             with reading(_file_argument(path)) as archive:
                 is_live = (await archive.begin()).live
             self._methods[path] = line((f"{sym('look')} live", "warn")) if is_live else muted("stopped")
-        except (BackendError, BadCommand, OSError):
+        except BackendError, BadCommand, OSError:
             self._methods[path] = muted("unknown")
         if self._ui.prompt_pane.prompt is self:
             self._ui.prompt_pane.redraw()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Sequence
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from backends.change.request import OWN_PROGRAM, Request, redacted_line
 from backends.change.verbs import verb_of
@@ -17,8 +17,6 @@ from tui.text.fit import cut_line, width
 from tui.text.names import shorten_name
 from tui.text.span import Line, line
 from tui.views.render import RenderContext
-
-T = TypeVar("T")
 
 #: Seconds before the waiting prompt appears, so that fast responses show nothing.
 SHOWN_AFTER = 0.1
@@ -52,7 +50,7 @@ class WaitingForPlan(Prompt):
         self._work: asyncio.Future[Any] | None = None
         self._cancelled = False
 
-    async def result(self, work: Awaitable[T]) -> T:
+    async def result[T](self, work: Awaitable[T]) -> T:
         """Awaits ``work``, and shows this prompt if it takes a while.
 
         Raises ``PlanningCancelled`` if the user cancels.

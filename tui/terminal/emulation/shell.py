@@ -323,7 +323,7 @@ async def _exit_status(session: ExecSession) -> ShellEnd:
     try:
         async with asyncio.timeout(EXIT_CODE_TIMEOUT):
             return ShellEnd(await session.wait())
-    except (Disconnected, TimedOut, Unreachable, TimeoutError):
+    except Disconnected, TimedOut, Unreachable, TimeoutError:
         return ShellEnd(problem="no exit code was received; it may still be running")
     except BackendError:
         return ShellEnd()  # the container no longer exists, so neither does the command

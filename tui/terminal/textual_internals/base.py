@@ -30,8 +30,8 @@ class TerminalApp(App[object], inherit_bindings=False):
         super().__init__(driver_class=FrameDriver, ansi_color=ansi_color)
 
     async def _process_messages(self, *args: Any, **kwargs: Any) -> None:
-        # From Python 3.12 on, Textual has just made tasks start inside ``create_task``. All our code expects asyncio's
-        # default, in which a task starts after its creator has yielded.
+        # Textual has just made tasks start inside ``create_task``. All our code expects asyncio's default, in which a
+        # task starts after its creator has yielded.
         asyncio.get_running_loop().set_task_factory(None)
         await super()._process_messages(*args, **kwargs)
 

@@ -269,7 +269,7 @@ class HandoverDriver(LinuxDriver):
                 stopped = self._stopped.fileno()
                 ended = stopped in select.select([self.fileno, stopped], [], [], 0 if buffered else timeout)[0]
                 text = buffered.popleft() if buffered else self.keyboard.read(gather=not self.capture.on)
-            except (OSError, EOFError):
+            except OSError, EOFError:
                 self._on_terminal_closed()
                 return
             if text:

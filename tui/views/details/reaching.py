@@ -6,7 +6,7 @@ For unreachable nodes, the dialog offers dnet-tui's relay service. That service 
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
     from backends.model.access.relay_service import RelayPlan
     from backends.model.access.status import SshObstacle
 
-_Group = TypeVar("_Group", bound=Hashable)
 #: Maximum number of node names per row, and of rows per list. The complete lists are in the details.
 _NAMES = 4
 _TRYING = "still trying SSH; if that fails, you can add the relay service there"
@@ -63,12 +62,12 @@ class Choices(Struct, frozen=True, kw_only=True):
         return tuple(plan for plan in self.plans if not plan.problem)
 
 
-def _grouped(ctx: RenderContext, pairs: Iterable[tuple[_Group, str]]) -> dict[_Group, list[str]]:
+def _grouped[Group: Hashable](ctx: RenderContext, pairs: Iterable[tuple[Group, str]]) -> dict[Group, list[str]]:
     """Groups nodes by a value that they share, such as an error message.
 
     Takes (value, node ID) pairs. Returns the sorted node names for each value, with the largest group first.
     """
-    groups: dict[_Group, list[str]] = {}
+    groups: dict[Group, list[str]] = {}
     for group, node_id in pairs:
         groups.setdefault(group, []).append(ctx.snapshot.node_name(node_id))
     return {group: sorted(names) for group, names in sorted(groups.items(), key=lambda item: -len(item[1]))}

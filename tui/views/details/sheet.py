@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from typing import TypeVar
 
 from backends.model import Key
 from backends.state.severity import rank
@@ -31,8 +30,6 @@ _MIN_COLUMN_WIDTH = 5
 _DOTS = 12
 #: Shown instead of an empty list.
 NONE: Span = ("none", "muted")
-
-T = TypeVar("T")
 
 
 class Sheet:
@@ -120,7 +117,7 @@ class Sheet:
         self.gap()
         self.rows += grid(heads, rows, self.cells, aligns, cuts)
 
-    def first(self, items: Sequence[T], limit: int) -> Sequence[T]:
+    def first[T](self, items: Sequence[T], limit: int) -> Sequence[T]:
         """Returns the first ``limit`` items. In the full-screen view (``self.full``), returns all items."""
         return items if self.full else items[:limit]
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from math import inf
-from typing import Concatenate, ParamSpec
+from typing import Concatenate
 
 from backends.model import EngineInfo, Snapshot
 from backends.state.findings import shown_health
@@ -41,14 +41,13 @@ def overview(ctx: RenderContext, width: int, height: int) -> tuple[Line, ...]:
     )
 
 
-P = ParamSpec("P")
-_Render = Callable[Concatenate[RenderContext, P], Block]
+type _Render[**P] = Callable[Concatenate[RenderContext, P], Block]
 
 _CUT: Memo[tuple[Line, ...]] = Memo()
 _LAYOUT: Memo[list[Line]] = Memo()
 
 
-def _cached(
+def _cached[**P](
     render: _Render[P], inputs: Callable[[Snapshot, float], tuple[object, ...]], max_age: float = inf
 ) -> _Render[P]:
     """Adds a cache to ``render``, a function that draws one section of the Overview page.

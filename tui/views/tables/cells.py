@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, TypedDict, TypeVar, Unpack
+from typing import Any, TypedDict, Unpack
 
 from backends.state.secrets import redacted_field
 from backends.state.severity import rank
@@ -13,9 +13,8 @@ from tui.text.span import Align, Line, Truncation, muted
 from tui.views.render import RenderContext
 from tui.views.tables.spec import Column, SortKey
 
-R = TypeVar("R")
-Cell = Callable[[R, RenderContext], Line | str]
-Sort = Callable[[R, RenderContext], SortKey]
+type Cell[R] = Callable[[R, RenderContext], Line | str]
+type Sort[R] = Callable[[R, RenderContext], SortKey]
 
 
 class ColumnOptions(TypedDict, total=False):
@@ -34,7 +33,7 @@ class ColumnOptions(TypedDict, total=False):
     brief: Column[Any]
 
 
-def text_column(
+def text_column[R](
     id: str,
     title: str,
     width: int,
@@ -47,7 +46,7 @@ def text_column(
     return Column(id, title, width, cell, text, text=text, **options)
 
 
-def name_column(
+def name_column[R](
     id: str, title: str, width: int, cell: Cell[R], sort: Sort[R] | None = None, **options: Unpack[ColumnOptions]
 ) -> Column[R]:
     """Returns the table column that shows each row's name.
@@ -58,13 +57,13 @@ def name_column(
     return Column(id, title, width, cell, sort or cell, **options)
 
 
-def time_column(id: str, title: str, cell: Cell[R], sort: Sort[R], **options: Unpack[ColumnOptions]) -> Column[R]:
+def time_column[R](id: str, title: str, cell: Cell[R], sort: Sort[R], **options: Unpack[ColumnOptions]) -> Column[R]:
     """Returns a table column of times, such as ``Nov 23 14:32``. The ``B`` key sorts by it, newest first."""
     options = {"keep": True, "sort_key": "B", "descending": True, **options}
     return Column(id, title, 12, cell, sort, **options)
 
 
-def age_column(
+def age_column[R](
     id: str, title: str, width: int, since: Callable[[R], float | None], **options: Unpack[ColumnOptions]
 ) -> Column[R]:
     """Returns a table column that shows an age, such as ``41d``. It sorts newest first and unknown last."""
@@ -77,7 +76,7 @@ def age_column(
     return Column(id, title, width, lambda r, ctx: age_cell(since(r), ctx), sort, **options)
 
 
-def labels_column(labels: Callable[[R], Mapping[str, str]], **options: Unpack[ColumnOptions]) -> Column[R]:
+def labels_column[R](labels: Callable[[R], Mapping[str, str]], **options: Unpack[ColumnOptions]) -> Column[R]:
     """Returns a table column of Docker labels. By default, it is shown only in the table's wide mode."""
     options.setdefault("wide", True)
 
@@ -87,7 +86,7 @@ def labels_column(labels: Callable[[R], Mapping[str, str]], **options: Unpack[Co
     return Column("labels", "LABELS", 24, cell, **options)
 
 
-def count_column(
+def count_column[R](
     id: str,
     title: str,
     width: int,
@@ -103,7 +102,7 @@ def count_column(
     return Column(id, title, width, cell or (lambda r, ctx: count_cell(int(count(r, ctx)))), count, **options)
 
 
-def state_column(
+def state_column[R](
     width: int, cell: Cell[R], status: Callable[[R, RenderContext], str], **options: Unpack[ColumnOptions]
 ) -> Column[R]:
     """Returns the STATE column of a table. It sorts the rows by severity, worst first.
@@ -114,7 +113,9 @@ def state_column(
     return Column("state", "STATE", width, cell, lambda r, ctx: (rank(state := status(r, ctx)), state), **options)
 
 
-def node_column(width: int, node_id: Callable[[R], str], none: str = "", **options: Unpack[ColumnOptions]) -> Column[R]:
+def node_column[R](
+    width: int, node_id: Callable[[R], str], none: str = "", **options: Unpack[ColumnOptions]
+) -> Column[R]:
     """Returns the NODE column of a table. The argument ``none`` is the text shown in rows without a node."""
 
     def cell(row: R, ctx: RenderContext) -> Line:
@@ -128,7 +129,7 @@ def node_column(width: int, node_id: Callable[[R], str], none: str = "", **optio
     return Column("node", "NODE", width, cell, sort, **options)
 
 
-def image_column(width: int, image: Callable[[R], str], **options: Unpack[ColumnOptions]) -> Column[R]:
+def image_column[R](width: int, image: Callable[[R], str], **options: Unpack[ColumnOptions]) -> Column[R]:
     """Returns the IMAGE column of a table, which shows image references without their digests."""
     options.setdefault("truncate", "l")
     return Column("image", "IMAGE", width, lambda r, ctx: image_line(image(r)), lambda r, ctx: image(r), **options)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import TypeVar
 
 from backends.model import Key
 from backends.model.load import Load
@@ -12,8 +11,6 @@ from tui.text.span import Line
 from tui.views.details.load import cpu_line, memory_line, rate_line
 from tui.views.render import RenderContext
 from tui.views.tables.spec import Column
-
-R = TypeVar("R")
 
 #: The ``Column.group`` of the metric columns. One key cycles through sorting by each of them.
 LOAD = "load"
@@ -28,7 +25,7 @@ _METRICS: tuple[tuple[str, int, Callable[[Load], Line], Callable[[Load], float]]
 )
 
 
-def metric_columns(
+def metric_columns[R](
     key: Callable[[R], Key],
     *,
     shown: int = 0,
@@ -59,7 +56,7 @@ def metric_columns(
     return tuple(map(column, range(len(ids))))
 
 
-def load_measures(key: Callable[[R], Key]) -> Mapping[str, Callable[[R, RenderContext], float]]:
+def load_measures[R](key: Callable[[R], Key]) -> Mapping[str, Callable[[R, RenderContext], float]]:
     """Returns the metrics that a table filter can test, such as ``cpu`` in the filter ``cpu>50%``.
 
     Each name maps to a function that reads the metric for a row. For example, ``mem`` gives the memory usage in bytes,
@@ -81,6 +78,6 @@ def load_measures(key: Callable[[R], Key]) -> Mapping[str, Callable[[R, RenderCo
     }
 
 
-def _value(key: Callable[[R], Key], value: Callable[[Load], float]) -> Callable[[R, RenderContext], float]:
+def _value[R](key: Callable[[R], Key], value: Callable[[Load], float]) -> Callable[[R, RenderContext], float]:
     """Returns a function that reads one resource metric for a table row, or -1 if the row has no metrics."""
     return lambda r, ctx: value(load) if (load := load_of(ctx.snapshot, key(r))) is not None else -1.0

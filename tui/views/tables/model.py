@@ -8,7 +8,7 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Collection, Iterable
 from operator import itemgetter
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from msgspec import Struct, field
 
@@ -19,7 +19,6 @@ from tui.views.scope import any_in_scope
 from tui.views.tables.ranking import Rank, ranker
 from tui.views.tables.spec import TableSpec
 
-R = TypeVar("R")
 Predicate = Callable[[Any, RenderContext], bool]
 #: Number of matches that are searched for the best one on each key.
 _MAX_PREFERRED = 500
@@ -44,7 +43,7 @@ class Folds(Struct):
     by_list: dict[tuple[str, tuple[Key, ...]], set[Key]] = field(default_factory=dict)
 
 
-class TableModel(Generic[R]):
+class TableModel[R]:
     """Holds a table's rows, filter, sort order and cursor, and the rows marked for a bulk action.
 
     An update with ``hold=True`` does not move existing rows, so the table stays still while the user works in it. New

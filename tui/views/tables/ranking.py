@@ -5,13 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from functools import lru_cache
-from typing import Any, TypeVar
+from typing import Any
 
 from backends.model import Key
 from tui.views.render import RenderContext
 from tui.views.tables.spec import Column, TableSpec
-
-R = TypeVar("R")
 
 #: A row's sort key: ``(stack, section, column value, …, row key)``. The unique row key makes the order deterministic.
 Rank = tuple[Any, ...]
@@ -71,7 +69,7 @@ def _stack_rank(owner: Key | None) -> tuple[bool, str, Key | None]:
     return owner is None, _natural(owner.id) if owner else "", owner
 
 
-def ranker(
+def ranker[R](
     spec: TableSpec[R], sort: str, reverse: bool, grouped: bool = False
 ) -> Callable[[Key, R, RenderContext], Rank]:
     """Returns a function that computes a table row's sort key.

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from operator import attrgetter
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 import msgspec
 from msgspec import Struct
@@ -21,7 +21,6 @@ from tui.views.render import Detail, RenderContext
 if TYPE_CHECKING:
     from backends.model.api import Json
 
-R = TypeVar("R")
 #: A JSON object.
 Record = dict[str, "Json"]
 #: A sortable value: a string, a number, or a tuple of these.
@@ -33,7 +32,7 @@ def never(row: object, ctx: RenderContext) -> bool:
     return False
 
 
-class Column(Struct, Generic[R], frozen=True):
+class Column[R](Struct, frozen=True):
     """Definition of a table column.
 
     Widths are in terminal cells. A ``width`` of 0 fills the remaining space; at most one column per table may use it.
@@ -83,7 +82,7 @@ class Column(Struct, Generic[R], frozen=True):
     """Replaces the column in a table that is less than 100 characters wide, except in wide mode."""
 
 
-class ByStack(Struct, Generic[R], frozen=True):
+class ByStack[R](Struct, frozen=True):
     """How a table groups its rows by stack or Compose project. Its first column must be the name."""
 
     owner: Callable[[R, RenderContext], Key | None]
@@ -93,7 +92,7 @@ class ByStack(Struct, Generic[R], frozen=True):
     """Adds up the replicas of a folded group."""
 
 
-class TableSpec(Struct, Generic[R], frozen=True, kw_only=True):
+class TableSpec[R](Struct, frozen=True, kw_only=True):
     """Definition of a table: its rows, columns, sort order, filters and detail pane. All callbacks must be pure."""
 
     id: str

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from msgspec.structs import replace
 
@@ -31,7 +31,6 @@ from tui.views.tables.spec import Column, Record, TableSpec, affected_by
 from tui.views.tables.unconnected import coverage_note, unconnected_rows
 
 _Any = Volume | Image | Config | Secret
-_N = TypeVar("_N", Volume, Image)
 
 
 def _users_column(width: int) -> Column[Any]:
@@ -175,16 +174,16 @@ def _belongs_to(item: Config | Secret, scope: Key, snapshot: Snapshot) -> bool:
     return any(service.key == scope for service in relations(snapshot).users(item.key).services)
 
 
-def _per_node_table(
+def _per_node_table[N: (Volume, Image)](
     kind: Kind,
-    columns: tuple[Column[_N], ...],
-    filters: dict[str, Callable[[_N, RenderContext], str]],
-    detail: Callable[[_N, RenderContext, int], Detail],
-    record: Callable[[_N, RenderContext], Record],
+    columns: tuple[Column[N], ...],
+    filters: dict[str, Callable[[N, RenderContext], str]],
+    detail: Callable[[N, RenderContext, int], Detail],
+    record: Callable[[N, RenderContext], Record],
     fields: dict[str, str],
     column_spec: str,
     empty_hint: str,
-) -> TableSpec[_N]:
+) -> TableSpec[N]:
     """Builds the table of volumes or images, which are local to each node."""
     return replace(
         _table(kind, frozenset({Kind.SERVICE, Kind.CONTAINER}), _is_on_node, columns),

@@ -10,7 +10,7 @@ import tarfile
 from collections.abc import AsyncIterator, Callable, Sequence
 from concurrent.futures import Future
 from functools import partial
-from typing import BinaryIO, TypeVar
+from typing import BinaryIO
 
 import msgspec
 
@@ -34,16 +34,15 @@ _CHUNK, _MAX_MANIFEST = 1 << 20, 64 << 20
 #: Bytes to read at a time where only the headers matter.
 _HEADERS = 1 << 16
 _COMPRESSORS = {b"\x1f\x8b": "gzip", b"\x28\xb5": "zstd", b"\xfd7": "xz", b"BZ": "bzip2"}
-_T = TypeVar("_T")
 
 
 class BadArchive(BackendError):
     """A file that must not be restored."""
 
 
-async def blocking(work: Callable[[], _T], failure: str) -> _T:
+async def blocking[T](work: Callable[[], T], failure: str) -> T:
     """Runs file I/O on a daemon thread, so that a stalled pipe cannot block the exit. Raises ``BackendError``."""
-    result: Future[_T] = Future()
+    result: Future[T] = Future()
     result.set_running_or_notify_cancel()
 
     def run() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from types import MappingProxyType
-from typing import Any, TypeVar
+from typing import Any
 
 from backends.model import (
     Attachment,
@@ -32,12 +32,11 @@ from backends.model import (
     VirtualIP,
 )
 
-T = TypeVar("T")
 NOW = 1_700_000_000.0
 GIB = 1 << 30
 
 
-def by_id(*things: T) -> Mapping[str, T]:
+def by_id[T](*things: T) -> Mapping[str, T]:
     """Maps objects by ID, like snapshots."""
     return MappingProxyType({thing.id: thing for thing in things})  # type: ignore[attr-defined]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from types import MappingProxyType
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from backends.model import (
     STACK_LABEL,
@@ -36,14 +36,12 @@ from tui.views.locations import Location
 from tui.views.render import RenderContext
 from tui.views.tables.spec import Column, TableSpec
 
-T = TypeVar("T")
-
 SERVICE = "com.docker.swarm.service.id"
 TASK = "com.docker.swarm.task.id"
 MANAGER, WORKER = "node-manager-id", "node-worker-id"
 
 
-def by_id(*things: T) -> Mapping[str, T]:
+def by_id[T](*things: T) -> Mapping[str, T]:
     return MappingProxyType({cast(Any, thing).id: thing for thing in things})
 
 

@@ -168,7 +168,7 @@ class _Server(asyncssh.SSHServer):
                         return
                 process.stderr.write(f"sh: {command.split()[0] if command else ''}: command not found\n".encode())
                 process.exit(127)
-            except (OSError, asyncssh.Error):
+            except OSError, asyncssh.Error:
                 pass
             finally:
                 self._host.running -= 1

@@ -141,7 +141,7 @@ def test_no_random_archive_changes_anything_outside(tmp_path: Path, merge: bool)
         try:
             unpack(archive(*members), target, CopyProgress(), merge=merge)
             accepted += 1
-        except (BackendError, OSError):
+        except BackendError, OSError:
             pass
         assert state(outside) == before, members
         assert set(os.listdir(target.parent)) <= {"d"}, members
