@@ -23,7 +23,7 @@ SUITES := tests/hygiene tests/unit tests/tui tests/fidelity $(filter-out tests/w
 $(shell $(BIN)/python -c 'import msgspec' 2>/dev/null || rm -f $(STAMP) $(DEV))
 
 .NOTPARALLEL:
-.PHONY: run demo quick test test-all test-remaining test-simulated lab-dist test-lab mutations newest lock check lint types bench lab dist image test-dist docs screenshots clean help
+.PHONY: run demo quick test test-all test-remaining test-simulated test-lab mutations newest lock check lint types bench lab dist image test-dist docs screenshots clean help
 
 help: ## list these targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## / /' | while read -r name text; do \
@@ -56,9 +56,6 @@ test-remaining:
 
 test-simulated: check ## run the linters, type checks and the tests that need no real Swarm, except the walks
 	$(call run_tests,simulated) -n $(WORKERS) --dist worksteal -m "not lab" $(SUITES) $(ARGS) $(or_none_selected)
-
-lab-dist: $(DEV) ## build packages for CI's tests in build/dist/; needs conda-forge's Python
-	bash tests/package/build_for_ci.sh $(BIN)/python
 
 test-lab: $(DEV) ## run the walks, and the tests on real Swarms, one per worker (needs root); ARGS="--shuffle 7" changes their order
 	$(call run_tests,lab) -n $(LABS) --dist loadgroup --no-loadscope-reorder -m "lab and not alone" $(LAB_SUITES) $(ARGS) $(or_none_selected); status=$$?; \
@@ -94,7 +91,7 @@ bench: $(DEV) ## run the benchmarks: start-up time, CPU, memory, key latency, by
 lab: $(DEV) ## start a real three-node Swarm on this machine and run dnet-tui on its manager (needs root and Linux)
 	$(BIN)/python -m tests.lab run
 
-dist: $(DEV) ## build the wheel, sdist, self-contained tarball and .deb in dist/ (Debian or Ubuntu; needs root or sudo once)
+dist: $(DEV) ## build the wheel, sdist, self-contained tarball and .deb in dist/ (Debian or Ubuntu; needs micromamba and binutils)
 	@bash scripts/package/dist.sh $(BIN)/python
 
 image: dist ## build the container image with Docker, and save it in dist/ for `docker load`

@@ -1,6 +1,5 @@
 #!/bin/bash
 # Builds the release artifacts in dist/: `dist.sh PYTHON`, where PYTHON has pip and hatchling.
-# `dist.sh PYTHON FOLDER` bundles the Python in FOLDER instead of compiling one. That is for tests, and builds in build/dist/.
 set -euo pipefail
 umask 022
 builder=$1 here=scripts/package
@@ -9,27 +8,10 @@ machine=$(uname -m)
 name=dnet-tui-$version-linux-$machine
 # The oldest glibc that the manual promises.
 glibc=2.28
-# The compiled Python is cached for each version of python.sh.
-cache=${DNET_BUILD_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/dnet-tui-build}/$machine-$(sha256sum $here/python.sh | cut -c1-12)
-bundled=${2:-$cache/python}
-dist=${2:+build/}dist
-folder=$PWD/$dist/$name
+folder=$PWD/dist/$name
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}
 
 fail() { echo "make dist: $1" >&2; exit 1; }
-
-compile_python() {
-  [ ! -d "$bundled" ] || return 0
-  local sudo=
-  [ "$(id -u)" = 0 ] || sudo="sudo --preserve-env=DEBIAN_MIRROR,DEBIAN_11_MIRROR,DEBIAN_SECURITY_MIRROR,http_proxy"
-  if [ ! -x /usr/sbin/debootstrap ] || [ ! -e /usr/share/keyrings/debian-archive-keyring.gpg ]; then
-    $sudo apt-get update -qq
-    $sudo apt-get install -y -qq --no-install-recommends debootstrap debian-archive-keyring >/dev/null
-  fi
-  mkdir -p "$cache"
-  echo "Compiling Python in a Debian 11 root, once; this takes about 10 minutes. The log is $cache/log" >&2
-  $sudo bash $here/python.sh "$cache" >"$cache/log" 2>&1 || { tail -n 20 "$cache/log" >&2; exit 1; }
-}
 
 make_program() {
   local python=$folder/python/bin/dnet-tui library packages needed
@@ -48,7 +30,7 @@ make_program() {
   local compile=("$bundled/bin/python3" -IB -m compileall -q -j0 --invalidation-mode unchecked-hash -s "$library")
   "${compile[@]}" -b "$library"
   find "$library" -name '*.py' -delete
-  "$builder" -m zipfile -e $dist/*.whl "$packages"
+  "$builder" -m zipfile -e dist/*.whl "$packages"
   "${compile[@]}" "$packages"
   needed=$(find "$folder" \( -name '*.so*' -o -path "$python" \) -type f -exec grep -haoP 'GLIBC_\K2\.\d+' {} + | sort -uV | tail -n 1)
   printf '%s\n' "$needed" $glibc | sort -CV || fail "a part of the build needs glibc $needed, which is newer than $glibc."
@@ -74,7 +56,7 @@ make_share() {
 }
 
 make_deb() {
-  local root=$dist/deb architecture
+  local root=dist/deb architecture
   architecture=$(dpkg --print-architecture)
   mkdir -p $root/DEBIAN $root/usr/bin $root/usr/lib/dnet-tui
   cp -a "$folder/dnet-tui" "$folder/python" $root/usr/lib/dnet-tui/
@@ -103,7 +85,7 @@ Description: cockpit for Docker Swarm and Docker networks in a terminal
  node, and finds out why A cannot reach B. It brings its own Python.
 CONTROL
   # Older dpkg does not read zstd.
-  dpkg-deb --root-owner-group -Zxz --build $root "$dist/dnet-tui_${version}_$architecture.deb" >/dev/null
+  dpkg-deb --root-owner-group -Zxz --build $root "dist/dnet-tui_${version}_$architecture.deb" >/dev/null
   rm -rf $root
 }
 
@@ -112,15 +94,18 @@ case $machine-$(dpkg --print-architecture) in
 x86_64-amd64 | aarch64-arm64) ;;
 *) fail "it needs a 64-bit system on x86_64 or aarch64." ;;
 esac
-[ $# = 1 ] || [ -d "$bundled" ] || fail "$bundled is not a folder."
-compile_python
-rm -rf $dist
-"$builder" -m hatchling build --directory $dist >/dev/null 2>&1 || "$builder" -m hatchling build --directory $dist
+command -v micromamba >/dev/null || fail "it needs micromamba on the PATH, to fetch conda-forge's Python."
+command -v strip >/dev/null || fail "it needs strip: apt-get install binutils"
+bundled=$(mktemp -d)
+trap 'rm -rf "$bundled"' EXIT
+"$builder" $here/fetch_python.py "$bundled"
+rm -rf dist
+"$builder" -m hatchling build --directory dist >/dev/null 2>&1 || "$builder" -m hatchling build --directory dist
 make_program
 make_share
-tar -C $dist --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -c "$name" | gzip -9n >"$dist/$name.tar.gz"
+tar -C dist --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -c "$name" | gzip -9n >"dist/$name.tar.gz"
 make_deb
 # The build context of the image, together with the tarball.
-cp $here/image/* $dist/
-printf '%s\n' '*' '!*.sh' '!dnet-tui-*-linux-*.tar.gz' >$dist/.dockerignore
-(cd $dist && sha256sum -- *.whl *.tar.gz *.deb >SHA256SUMS && du -sh -- "$name" *.whl *.tar.gz *.deb)
+cp $here/image/* dist/
+printf '%s\n' '*' '!*.sh' '!dnet-tui-*-linux-*.tar.gz' >dist/.dockerignore
+(cd dist && sha256sum -- *.whl *.tar.gz *.deb >SHA256SUMS && du -sh -- "$name" *.whl *.tar.gz *.deb)

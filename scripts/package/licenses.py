@@ -1,6 +1,6 @@
-"""Prints the licences of all that the self-contained build holds: ``licenses.py SITE_PACKAGES COMPILED``.
+"""Prints the licences of all that the self-contained build holds: ``licenses.py SITE_PACKAGES PYTHON``.
 
-``COMPILED`` has a folder for each part of the Python that ``python.sh`` compiled. A package without a licence text
+``PYTHON`` has a folder for each part of the Python that ``fetch_python.py`` copied. A wheel without a licence text
 fails the build.
 """
 
@@ -31,9 +31,9 @@ def _linked(package: Distribution) -> Iterator[str]:
                 yield f"Contains {part['name']} {part.get('version', '')} {', '.join(terms)}".rstrip()
 
 
-def main(packages: str, compiled: str) -> None:
+def main(packages: str, python: str) -> None:
     """Prints a section for each part."""
-    parts = {one.name: (one / "LICENSE").read_text(encoding="utf-8") for one in Path(compiled).iterdir()}
+    parts = {one.name: (one / "LICENSE").read_text(encoding="utf-8") for one in Path(python).iterdir()}
     for package in distributions(path=[packages]):
         texts = list(_texts(package))
         if not texts:

@@ -161,7 +161,7 @@ def test_a_file_that_cannot_be_collected_is_a_failure(run):
 def test_results_count_only_for_the_same_source_and_settings(tmp_path, monkeypatch):
     for name in (".ci", ".github", "backends", "tui", "tests", "scripts", "docs", "screenshots"):
         (tmp_path / name).mkdir()
-    for name in ("Makefile", "LICENSE", "a.md", "a.py", "a.toml", "requirements.txt"):
+    for name in (".python-version", "Makefile", "LICENSE", "a.md", "a.py", "a.toml", "requirements.txt"):
         (tmp_path / name).touch()
     script = shutil.copy(ROOT / "scripts/source-id.sh", tmp_path / "scripts")
 

@@ -21,6 +21,8 @@ wanted() {
     printf '%s\n' mariadb-server-core mariadb-client-core php-cli php-mysql
     # For the interference test's second database (database_images.py).
     printf '%s\n' postgresql
+    # For make dist.
+    printf '%s\n' binutils
     # For a rootless engine.
     printf '%s\n' rootlesskit slirp4netns uidmap
     # Completion is tried in each shell, the manual page in groff.

@@ -42,7 +42,7 @@ def packages() -> Path:
         assert (REPOSITORY / folder / f"{NAME}.tar.gz").exists(), f"DNET_DIST={folder} has no {NAME}.tar.gz"
         return REPOSITORY / folder
     if not os.environ.get("DNET_SLOW") or not (DIST / f"{NAME}.tar.gz").exists():
-        pytest.skip("needs the packages of make dist, or of make lab-dist with conda-forge's Python")
+        pytest.skip("needs the packages of make dist, and DNET_DIST=dist")
     return DIST
 
 

@@ -125,10 +125,17 @@ def test_all_bundled_parts_have_their_licence() -> None:
     text = (DIST / NAME / "share/doc/dnet-tui/licenses.txt").read_text()
     parts = {name.lower().replace("_", "-") for name in re.findall(r"^={79}\n(\S+?)-\d", text, re.MULTILINE)}
     locked = set(re.findall(r"^([\w-]+)==", (REPOSITORY / "requirements.txt").read_text(), re.MULTILINE))
-    assert parts == locked - {"pywin32"} | {"python", "openssl", "sqlite", "zlib1g", "libffi7"}
+    libraries = {"openssl", "libsqlite", "libzlib", "libffi", "libexpat", "libmpdec"}
+    assert parts == locked - {"pywin32"} | {"python", *libraries}
     assert "pyavt" in parts
     assert re.search(r"^Contains avt \S+ Apache-2.0$", text, re.MULTILINE)
 
 
 def test_build_contains_no_checkout_paths() -> None:
     assert subprocess.run(["grep", "-rlF", str(REPOSITORY), DIST / NAME], capture_output=True).stdout == b""
+
+
+def test_openssl_reads_no_configuration_that_a_user_could_create() -> None:
+    code = "import ssl; print(ssl.get_default_verify_paths().openssl_capath)"
+    folder = subprocess.check_output([DIST / NAME / "python/bin/dnet-tui", "-IBc", code], text=True)
+    assert folder.startswith("/usr/lib/dnet-tui/")

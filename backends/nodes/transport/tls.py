@@ -106,7 +106,8 @@ async def _connect_tcp(host: str, port: int | None) -> socket.socket:
     raise failure
 
 
-#: The CA bundle on Red Hat systems. The OpenSSL in dnet-tui's self-contained build looks only in Debian's location.
+#: Where systems keep their CA certificates. The OpenSSL in dnet-tui's self-contained build knows neither place.
+_DEBIAN_ROOTS = "/etc/ssl/certs"
 _RED_HAT_ROOTS = "/etc/pki/tls/certs/ca-bundle.crt"
 
 
@@ -119,9 +120,9 @@ def ssl_context(material: TlsMaterial, url: str) -> ssl.SSLContext:
             context.verify_mode = ssl.CERT_NONE
         else:
             context = ssl.create_default_context(cafile=material.ca)
-            if material.ca is None and os.path.exists(_RED_HAT_ROOTS):
-                context.load_verify_locations(_RED_HAT_ROOTS)
-            # Python 3.13 requires extensions that certificates made by Docker's own guide lack.
+            if material.ca is None:
+                _trust_system_roots(context)
+            # By default, Python requires extensions that certificates made by Docker's own guide lack.
             context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         if material.cert is not None and material.key is not None:
             # Pass an empty password. Otherwise, for an encrypted key, OpenSSL would prompt on top of the UI.
@@ -134,6 +135,13 @@ def ssl_context(material: TlsMaterial, url: str) -> ssl.SSLContext:
             original=str(error),
         ) from error
     return context
+
+
+def _trust_system_roots(context: ssl.SSLContext) -> None:
+    if "SSL_CERT_DIR" not in os.environ and os.path.isdir(_DEBIAN_ROOTS):
+        context.load_verify_locations(capath=_DEBIAN_ROOTS)
+    if os.path.exists(_RED_HAT_ROOTS):
+        context.load_verify_locations(_RED_HAT_ROOTS)
 
 
 def _reason(error: BaseException) -> str:

@@ -80,7 +80,7 @@ def test_other_tables_and_invalid_rows_are_refused(file: Path, statement: str) -
         ("services", row({"id": "s1"}, times=[]), "differ in length"),
         ("services", row({"id": "s1"}, times=[10**15]), "out of range"),
         ("services", row({"id": "s" * 5_000_000}), "larger than 4 MiB"),
-        ("services", row(None, values=[b"\x81\xa1x" + b"\x91" * 100_000]), "recursion"),
+        ("services", row(None, values=[b"\x81\xa1x" + b"\x91" * 100_000]), "recursion|truncated"),
         ("services", zlib.compress(bytes(MAX_CHUNK + 1), 1), "expands to more"),
         ("listed", row(1e300, "service"), "out of range"),
         ("metrics", row({"cpu": float("nan")}, ("n1", "node")), "out of range"),
