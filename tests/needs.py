@@ -1,7 +1,8 @@
-"""Marks for tests that need a program which the machine may lack."""
+"""Marks for tests that need a program or package which the machine may lack."""
 
 from __future__ import annotations
 
+import importlib.util
 import os
 import shutil
 
@@ -23,4 +24,7 @@ def _has_compose() -> bool:
 needs_docker = pytest.mark.skipif(not shutil.which("docker"), reason="needs the docker CLI")
 needs_compose = pytest.mark.skipif(
     not (shutil.which("docker") and _has_compose()), reason="needs the docker CLI with Compose 2 or newer"
+)
+needs_emulator = pytest.mark.skipif(
+    not importlib.util.find_spec("avt"), reason="needs pyavt, which has no wheel for this Python or machine"
 )

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from os.path import commonprefix
 
 from backends.change.diagnostic import format_diagnostic
 from backends.change.differences import json_changes
@@ -21,6 +20,7 @@ from backends.model import Snapshot
 from backends.model.spec import as_object, mount_path, nested
 from backends.state.relations import relations
 from backends.util.redaction import redacted
+from backends.util.sequences import common_prefix_length
 from backends.util.wording import listing, plural, size
 
 _AFTER = {Action.REMOVE: "removed", Action.STOP: "stopped", Action.RESTART: "restarted", Action.PAUSE: "paused"}
@@ -161,7 +161,7 @@ def brief_node_names(names: set[str]) -> dict[str, str]:
     hosts = {name: name.partition(".")[0] for name in names}
     if len(set(hosts.values())) < len(names) or any(host.isdigit() for host in hosts.values()):
         hosts = {name: name for name in names}
-    shared = len(commonprefix([host.split("-")[:-2] for host in hosts.values()]))  # noqa: RUF071
+    shared = common_prefix_length(*(host.split("-")[:-2] for host in hosts.values()))
     return {name: "…" * bool(shared) + host.split("-", shared)[-1] for name, host in hosts.items()}
 
 

@@ -14,6 +14,7 @@ from tests.fidelity import recording
 from tests.fidelity.reference import Reference
 from tests.fidelity.scripts import SCRIPTS, SIZES
 from tests.fidelity.widget import draw
+from tests.needs import needs_emulator
 
 GROWN = (
     "When a resize makes room, tmux rewraps its scrollback and brings rows back from it. We do so only if the screen"
@@ -33,6 +34,7 @@ EXPLAINED: dict[str, dict[int, str]] = {
 
 @pytest.mark.skipif(shutil.which("tmux") is None, reason="needs tmux")
 @pytest.mark.parametrize("name", recording.names())
+@needs_emulator
 async def test_only_the_explained_screens_differ_from_tmux(name: str) -> None:
     steps = recording.load(name)
     with Reference(steps) as tmux:

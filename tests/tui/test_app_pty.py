@@ -16,6 +16,7 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.filterwarnings("ignore:.*use of forkpty")  # the child calls exec at once
 #: Seconds that a slow machine may take.
 DEADLINE = 40.0
 

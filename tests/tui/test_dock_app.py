@@ -11,12 +11,15 @@ from textual import events
 from backends.engine.exec import HijackedExec
 from backends.model.api import ExecRequest, LogBatch, LogLine
 from backends.util.errors import Unreachable
+from tests.needs import needs_emulator
 from tests.tui.stage import SlowTypingClock, screen_text
 from tests.tui.test_changing_app import Stage, stage
 from tui.app.dock.dock import Focus
 from tui.screens.yes_no import YesNo
 from tui.views.locations import Location
 from tui.widgets.frame.dock import News
+
+pytestmark = needs_emulator
 
 PREFIX = "ctrl+right_square_bracket"
 

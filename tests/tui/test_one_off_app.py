@@ -6,10 +6,12 @@ import asyncio
 
 from backends.change.run.one_off import OneOff
 from tests.contract.test_one_off import copies
+from tests.needs import needs_emulator
 from tests.tui.test_changing_app import stage
 from tests.tui.test_dock_app import PREFIX, docked, run
 
 
+@needs_emulator
 async def test_command_runs_after_the_plan_and_the_copy_is_removed_with_its_pane() -> None:
     async with docked() as s:
         await s.line("run-copy observe_node-exporter -- echo hello")
@@ -24,6 +26,7 @@ async def test_command_runs_after_the_plan_and_the_copy_is_removed_with_its_pane
         assert copies(s.server) == []
 
 
+@needs_emulator
 async def test_copy_outlives_its_shell_and_is_removed_on_quit() -> None:
     async with docked() as s:
         await s.line("run-copy observe_node-exporter")
@@ -43,6 +46,7 @@ async def test_copy_outlives_its_shell_and_is_removed_on_quit() -> None:
         await s.until(lambda: exits == [[]], "the exit")
 
 
+@needs_emulator
 async def test_unwritable_journal_asks_before_the_copy_is_created(tmp_path) -> None:
     (tmp_path / "file").write_text("")
     async with docked(journal=tmp_path / "file" / "x" / "journal.jsonl") as s:
@@ -56,6 +60,7 @@ async def test_unwritable_journal_asks_before_the_copy_is_created(tmp_path) -> N
             assert len(copies(s.server)) == count
 
 
+@needs_emulator
 async def test_failed_removal_is_reported_and_retried() -> None:
     async with docked() as s:
         await s.line("run-copy observe_node-exporter")

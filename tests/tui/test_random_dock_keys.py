@@ -21,6 +21,7 @@ from textual import events
 from backends.engine.exec import HijackedExec
 from backends.model import Key
 from backends.state.relations import relations
+from tests.needs import needs_emulator
 from tests.tui.stage import screen_text
 from tests.tui.test_dock_app import PREFIX, docked, open_shell
 from tests.tui.test_random_keys import KEY_SEQUENCES, SEED, Observer, with_stacks
@@ -28,6 +29,8 @@ from tui.app.workspace import Workspace
 from tui.screens.change.flow import ChangeFlow
 from tui.screens.page import Page
 from tui.screens.pages.terminal import TerminalPage
+
+pytestmark = needs_emulator
 
 KEYS = int(os.environ.get("DNET_KEYS", "100"))
 SIZES = ((80, 24), (80, 24), (120, 40), (160, 48), (200, 60), (60, 16), (80, 10))

@@ -15,6 +15,7 @@ from backends.engine.exec import ContainerGone
 from backends.model import Key, Kind
 from backends.model.api import ExecRequest
 from backends.util.errors import Disconnected, Unreachable
+from tests.needs import needs_emulator
 from tests.tui.stage import screen_text
 from tests.tui.test_changing_app import Stage, stage
 from tui.app.dock import shell as opening
@@ -159,6 +160,7 @@ async def test_cancellation_at_exit_does_not_resume_drawing(terminal, monkeypatc
         assert real.s.app.workspace.bridge._paused
 
 
+@needs_emulator
 async def test_only_an_unexpected_end_holds_the_terminal(terminal) -> None:
     lost = "was lost: no exit code was received"
     cases = [
@@ -185,6 +187,7 @@ async def test_only_an_unexpected_end_holds_the_terminal(terminal) -> None:
             real.s.app.main.toast.hide()
 
 
+@needs_emulator
 async def test_notice_of_a_lost_connection_is_sanitized(terminal) -> None:
     async with terminal() as real:
         await real.open()
@@ -197,6 +200,7 @@ async def test_notice_of_a_lost_connection_is_sanitized(terminal) -> None:
         await real.s.see("bash lost its connection: no response")
 
 
+@needs_emulator
 async def test_next_shell_can_open_while_the_last_is_still_closing(terminal) -> None:
     async with terminal() as real:
         first = real.program
@@ -212,6 +216,7 @@ async def test_next_shell_can_open_while_the_last_is_still_closing(terminal) -> 
         await real.s.see("exited with code 0")
 
 
+@needs_emulator
 async def test_program_notices_only_a_resize_when_it_moves(terminal) -> None:
     async with terminal() as real:
         # GIVEN a full-screen program with the mouse, whose query the real terminal answers
@@ -258,6 +263,7 @@ async def test_output_that_arrived_with_the_response_is_shown(terminal) -> None:
         await real.s.until(lambda: real.shown.endswith(b"first bytes"), "the output")
 
 
+@needs_emulator
 async def test_a_terminal_attached_during_a_long_chunk_gets_its_rest(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tui.terminal.emulation.shell._BURST", 0)
     target = ShellTarget(key=Key(Kind.CONTAINER, "c"), request=ExecRequest(), name="web")

@@ -12,10 +12,13 @@ from rich.style import Style
 from textual import events
 from textual.pilot import Pilot
 
+from tests.needs import needs_emulator
 from tests.tui.widget_app import HOSTILE, WidgetApp, screen_text
 from tui.terminal.emulation.emulator import Emulator
 from tui.text.look.tokens import ColorMode, Depth
 from tui.widgets.terminal import TerminalView
+
+pytestmark = needs_emulator
 
 NUMBERS = "".join(f"line {number}\r\n" for number in range(30))
 

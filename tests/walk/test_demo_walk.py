@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.needs import needs_emulator
 from tests.walk.tmux import Tmux
 
 pytestmark = pytest.mark.skipif(shutil.which("tmux") is None, reason="needs tmux")
@@ -50,6 +51,7 @@ def go_to_tab(app: Tmux, number: str) -> None:
     app.wait("IN SHELL")
 
 
+@needs_emulator
 def test_programs_keep_their_state_across_a_scale_and_a_resize(app: Tmux) -> None:
     command(app, "shell webapp1", "3 replicas running")
     app.answer("Enter")
@@ -85,6 +87,7 @@ def test_programs_keep_their_state_across_a_scale_and_a_resize(app: Tmux) -> Non
     enter(app, "cat notes | grep resized", "not saved yet, resized")
 
 
+@needs_emulator
 def test_shells_on_nodes(app: Tmux) -> None:
     command(app, "ssh manager-1", "ops@manager-1:~$")
     enter(app, "docker ps", "webapp1.1.")

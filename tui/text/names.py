@@ -7,8 +7,8 @@ from collections import Counter
 from collections.abc import Container, Iterable, Mapping, Sequence
 from functools import lru_cache
 from itertools import accumulate, count, groupby, pairwise
-from os.path import commonprefix
 
+from backends.util.sequences import common_prefix_length
 from tui.text.clean import clean
 from tui.text.fit import ELLIPSIS, cut_text, fit, head, width
 from tui.text.span import Line, plain
@@ -210,7 +210,7 @@ def _forks(texts: Iterable[str]) -> dict[str, int]:
     """Returns the index at which each text departs from the most similar other one."""
     forks = dict.fromkeys(sorted(set(texts)), 0)
     for first, second in pairwise(forks):
-        forks[second] = len(commonprefix((first, second)))  # noqa: RUF071
+        forks[second] = common_prefix_length(first, second)
         forks[first] = max(forks[first], forks[second])
     return forks
 

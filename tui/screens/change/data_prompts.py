@@ -20,6 +20,7 @@ from backends.state.relations import node_of, relations
 from backends.util import folders
 from backends.util.errors import BackendError
 from backends.util.quoting import command_line
+from backends.util.sequences import common_prefix_length
 from tui.actions.data import service_to_move
 from tui.actions.line.paths import backups, paths
 from tui.screens.change.protocol import ChangeDialogUi
@@ -120,7 +121,7 @@ class _FilePrompt(NamePicker):
         if key != "tab":
             super().press(key, character)
         elif found := [path for path, _ in paths(self._edit.text)]:
-            self._type(LineEdit.of(os.path.commonprefix(found)))  # noqa: RUF071
+            self._type(LineEdit.of(found[0][: common_prefix_length(*found)]))
 
 
 _METHODS = {

@@ -58,7 +58,7 @@ def cell_width(char: str) -> int:
 
     probe = Vt(4, 1, 0)
     probe.feed(char)
-    return probe.cursor.col
+    return int(probe.cursor.col)
 
 
 def non_ascii(data: bytes) -> set[str]:

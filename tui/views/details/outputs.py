@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from difflib import SequenceMatcher
 from itertools import zip_longest
-from os.path import commonprefix
 
 from backends.operations.exec_results import ExecResult, ResultGroup, grouped
+from backends.util.sequences import common_prefix_length
 from tui.text.ago import plural, size
 from tui.text.clean import clean
 from tui.text.fit import cut_line, fit, wrap, wrapped
@@ -168,8 +168,8 @@ def _parts(first: str | None, text: str) -> list[tuple[str, bool]]:
     """
     if not first:
         return [(text, True)]
-    start = len(commonprefix([first, text]))  # noqa: RUF071
-    end = len(text) - len(commonprefix([first[start:][::-1], text[start:][::-1]]))  # noqa: RUF071
+    start = common_prefix_length(first, text)
+    end = len(text) - common_prefix_length(first[start:][::-1], text[start:][::-1])
     return [part for part in ((text[:start], False), (text[start:end], True), (text[end:], False)) if part[0]]
 
 

@@ -196,6 +196,7 @@ def _write_many(path: Path, writer_id: int) -> None:
         )
 
 
+@pytest.mark.filterwarnings("ignore:.*use of fork")  # the children only write the journal
 def test_concurrent_writers_lose_no_entries(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     # GIVEN a small size limit
     monkeypatch.setattr("backends.change.run.journal._MAX_SIZE", 4000)

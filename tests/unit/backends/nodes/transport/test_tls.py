@@ -7,8 +7,10 @@ import contextlib
 import datetime
 import ipaddress
 import os
+import shutil
 import socket
 import ssl
+import subprocess
 import threading
 from collections.abc import AsyncIterator, Callable, Iterator
 from pathlib import Path
@@ -248,6 +250,25 @@ async def test_non_docker_server_is_reported(servers: list[TcpDouble]) -> None:
     with pytest.raises(Unreachable, match="not a Docker engine"):
         async with opened(servers[0].port, None):
             pass
+
+
+@pytest.mark.skipif(not shutil.which("openssl"), reason="needs openssl")
+@pytest.mark.parametrize("has_own_folder", [False, True])
+async def test_the_systems_authorities_count_unless_the_user_names_others(
+    authority: Authority, servers: list[TcpDouble], tmp_path: Path, monkeypatch, has_own_folder: bool
+) -> None:
+    # GIVEN an authority in the system's folder, which OpenSSL itself does not know
+    shutil.copy(authority.ca, tmp_path)
+    await asyncio.to_thread(subprocess.check_call, ["openssl", "rehash", tmp_path])
+    monkeypatch.setattr(tls, "_DEBIAN_ROOTS", str(tmp_path))
+    monkeypatch.delenv("SSL_CERT_DIR", raising=False)
+    if has_own_folder:
+        monkeypatch.setenv("SSL_CERT_DIR", str(tmp_path / "own"))
+    servers.append(TcpDouble(engine, server_context(authority, client_needed=False)))
+    # WHEN no CA file is given, THEN the server is trusted, unless SSL_CERT_DIR replaces that folder
+    with pytest.raises(Unreachable, match="is not trusted") if has_own_folder else contextlib.nullcontext():
+        async with opened(servers[0].port, TlsMaterial()) as (_, path):
+            assert path
 
 
 def test_broken_certificate_files(tmp_path: Path) -> None:

@@ -11,6 +11,7 @@ import sys
 import pytest
 from rich.cells import cell_len
 
+from tests.needs import needs_emulator
 from tui.terminal.emulation import scrollback
 from tui.terminal.emulation.emulator import FEED_SLICE, MIN_SIZE, Emulator, EmulatorMissing
 from tui.terminal.emulation.modes import Modes, MouseTracking
@@ -20,6 +21,8 @@ from tui.terminal.emulation.text import END, text_between
 from tui.text.look.tokens import ColorMode, Depth, palette
 from tui.widgets.paint import Painter
 from tui.widgets.terminal import draw_row
+
+pytestmark = needs_emulator
 
 
 def fed(text: str, columns: int = 20, rows: int = 4) -> Emulator:
