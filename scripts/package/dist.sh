@@ -23,6 +23,8 @@ make_program() {
   "$builder" -m pip install --quiet --disable-pip-version-check --root-user-action ignore --require-hashes --no-deps \
     --no-compile --only-binary :all: --python-version "${library##*python}" --platform "manylinux2014_$machine" \
     --platform "manylinux_${glibc/./_}_$machine" --upgrade --target "$packages" -r requirements.txt
+  # pip evaluates the lock file's markers for the Python that runs it.
+  [ -d "$packages/avt" ] || fail "pyavt was left out. Run make clean, so that .venv gets Python $(cat .python-version)."
   "$builder" $here/licenses.py "$packages" "$bundled/licenses" >"$folder/licenses.txt"
   (cd "$library" && rm -rf ../pkgconfig config-* ensurepip idlelib pydoc_data test tkinter turtle* venv site-packages/bin)
   find "$library" \( -name __pycache__ -o -name '*.pyi' -o -name '*.h' \) -prune -exec rm -rf {} +

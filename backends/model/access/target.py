@@ -80,8 +80,10 @@ class SshTarget:
     host_key_types: tuple[str, ...] = ()
     """Host key algorithms in order of preference.
 
-    If empty, asyncssh's defaults are used; the same goes for ``ciphers``, ``macs`` and ``kex_algorithms``.
+    If empty, asyncssh's defaults are used; the same goes for the other lists of algorithms.
     """
+    user_key_types: tuple[str, ...] = ()
+    ca_signature_types: tuple[str, ...] = ()
     connect_timeout: float = 0.0
     """Connect timeout in seconds; 0 uses the default."""
     has_host_block: bool = field(default=False, compare=False)

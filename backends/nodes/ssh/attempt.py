@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any
 
 import asyncssh
-from asyncssh import SSHClientConnection, encryption, kex, mac
+from asyncssh import SSHClientConnection, encryption, kex, mac, public_key
 
 from backends.model.access.names import is_address
 from backends.model.access.questions import Answers
@@ -256,4 +256,10 @@ def _algorithms(target: SshTarget, trust: Trust) -> dict[str, list[str]]:
         options["mac_algs"] = usable("MACs", target.macs, mac.get_mac_algs())
     if target.kex_algorithms:
         options["kex_algs"] = usable("KexAlgorithms", target.kex_algorithms, kex.get_kex_algs())
+    if target.user_key_types:
+        available = public_key.get_certificate_algs() + public_key.get_public_key_algs()
+        options["pubkey_signature_algs"] = usable("PubkeyAcceptedAlgorithms", target.user_key_types, available)
+    if target.ca_signature_types:
+        available = public_key.get_ca_signature_algs()
+        options["ca_signature_algs"] = usable("CASignatureAlgorithms", target.ca_signature_types, available)
     return options

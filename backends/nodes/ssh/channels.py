@@ -164,7 +164,7 @@ class BufferedChannel(ChannelSession):
         if self._channel is not None:
             self._pacer.on_received(len(data))
             self._channel._init_recv_window = self._pacer.receive_window
-            # Resuming reopens the whole receive window, so pause only after asyncssh's own buffer has been drained.
+            # Pause only after asyncssh's own buffer has been drained.
             if self._buffered_bytes >= _HIGH_WATER and not self._channel._recv_buf:
                 self._channel.pause_reading()
 

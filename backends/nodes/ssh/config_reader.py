@@ -76,12 +76,15 @@ def _algorithms(values: Values) -> Values:
     """
     from asyncssh import encryption, kex, mac, public_key
 
+    key_types = public_key.get_default_certificate_algs() + public_key.get_default_public_key_algs()
     expanded: Values = {}
     for name, default in (
         ("ciphers", encryption.get_default_encryption_algs()),
         ("macs", mac.get_default_mac_algs()),
         ("kexalgorithms", kex.get_default_kex_algs()),
-        ("hostkeyalgorithms", public_key.get_default_certificate_algs() + public_key.get_default_public_key_algs()),
+        ("hostkeyalgorithms", key_types),
+        ("pubkeyacceptedalgorithms", key_types),
+        ("casignaturealgorithms", public_key.get_default_ca_signature_algs()),
     ):
         if text := "".join(values.get(name, ())):
             default_names = [algorithm.decode() for algorithm in default]

@@ -76,10 +76,13 @@ def _patch_scheduling() -> None:
     """Saves a thread switch per connection, and a new keepalive timer per packet.
 
     asyncssh builds a connection's options on a thread, because they may name files. With ``config=None``, ours do not.
+
+    Any received byte counts as a response to a keepalive, since a whole packet may take long on a slow link.
     """
     from asyncssh.connection import SSHClientConnectionOptions, SSHConnection
 
     construct_on_thread, reset = SSHClientConnectionOptions.construct, SSHConnection._reset_keepalive_timer
+    receive = SSHConnection.data_received
 
     async def construct(options: Any = None, **kwargs: Any) -> Any:
         if kwargs.get("config", ()) is None:
@@ -91,6 +94,11 @@ def _patch_scheduling() -> None:
         if timer is None or timer.when() - self._loop.time() < 0.9 * self._keepalive_interval:
             reset(self)
 
+    def data_received(self: SSHConnection, data: bytes, datatype: int | None = None) -> None:
+        self._keepalive_count = 0
+        receive(self, data, datatype)
+
+    SSHConnection.data_received = data_received  # type: ignore[method-assign]
     SSHClientConnectionOptions.construct = construct  # type: ignore[method-assign]
     SSHConnection._reset_keepalive_timer = reset_unless_recent  # type: ignore[method-assign]
 

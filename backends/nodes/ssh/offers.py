@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
 import asyncssh
-from asyncssh import SSHAgentClient, SSHCertificate, SSHKey, SSHKeyPair
+from asyncssh import SSHAgentClient, SSHAgentKeyPair, SSHCertificate, SSHKey, SSHKeyPair
 
 from backends.model.access.questions import QuestionKind
 from backends.model.access.target import SshTarget
@@ -143,13 +143,15 @@ class KeyOffers:
 
         A key is asked to sign only after the server has accepted it, so this shows which key was used.
         """
-        sign = pair.sign_async  # type: ignore[attr-defined]
+        record = self._record
 
-        async def sign_and_record(data: bytes) -> bytes:
-            self._record.used = label
-            return bytes(await sign(data))
+        # A subclass, because asyncssh signs with a copy of the pair, on which it has chosen the algorithm.
+        class RecordingPair(SSHAgentKeyPair):
+            async def sign_async(self, data: bytes) -> bytes:
+                record.used = label
+                return await super().sign_async(data)
 
-        pair.__dict__["sign_async"] = sign_and_record
+        pair.__class__ = RecordingPair
         return pair
 
     async def _file_pairs(self, identity: Identity) -> list[SSHKeyPair]:

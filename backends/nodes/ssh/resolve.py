@@ -234,6 +234,8 @@ class TargetResolver:
             macs=_algorithms(settings, "MACs", real),
             kex_algorithms=_algorithms(settings, "KexAlgorithms", real),
             host_key_types=_algorithms(settings, "HostKeyAlgorithms", real),
+            user_key_types=_algorithms(settings, "PubkeyAcceptedAlgorithms", real),
+            ca_signature_types=_algorithms(settings, "CASignatureAlgorithms", real),
             connect_timeout=float(timeout) if timeout.isdigit() else 0.0,
             origin=settings.origin if settings.has_host_block else mapped_by or host_source,
             has_host_block=settings.has_host_block,

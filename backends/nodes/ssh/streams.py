@@ -103,7 +103,7 @@ async def open_stream(link: SshLink, use: StreamUse, *, socket: str = "", comman
     try:
         await asyncio.shield(opening)
     except asyncio.CancelledError:
-        # Cancelling a channel that is already opening would leak it. Only the wait for a session is cancelled.
+        # A channel that is already opening is closed once it is open. Only the wait for a session is cancelled.
         if not socket and not (stream.slot is not None and stream.slot.held):
             opening.cancel()
         opening.add_done_callback(discard)

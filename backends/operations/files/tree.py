@@ -150,6 +150,8 @@ def destination_for(name: str, target: str, *, is_folder: bool, contents: bool =
     Set ``contents`` to copy only a directory's contents. ``name`` is then never appended.
     """
     destination = _follow(Path(target))
+    with contextlib.suppress(FileNotFoundError, NotADirectoryError):
+        destination.stat()  # ``is_dir`` would hide an error such as "Permission denied"
     if destination.is_dir():
         if contents:
             return destination

@@ -437,6 +437,18 @@ async def test_world_readable_key_is_still_used_from_the_agent(tmp_path: Path, a
             assert link.report.login == "agent key"
 
 
+async def test_an_rsa_key_in_the_agent_signs_with_the_chosen_algorithm(tmp_path: Path, agent: str) -> None:
+    path = tmp_path / "rsa"
+    path.touch(0o600)
+    path.write_bytes(rsa_key("id").export_private_key("openssh"))
+    add(agent, str(path))
+    async with ssh_host(Rules(keys=[rsa_key("id")])) as host, open_pool() as pool:
+        host.known(tmp_path)
+        async with pool.lease(host.target(tmp_path, agent=agent)) as link:
+            await link.connect()
+            assert link.report.login == "agent key"
+
+
 async def test_identities_only_skips_other_agent_keys(tmp_path: Path, agent: str) -> None:
     add(agent, key_file(tmp_path))
     async with ssh_host(Rules(keys=[key("id")])) as host, open_pool() as pool:
