@@ -20,6 +20,6 @@ if command -v micromamba >/dev/null; then
   use "$fetched/bin/python$version"
 fi
 use python3
-echo "dnet-tui needs Python $version or newer. Put python$version or micromamba on the PATH, or run make PYTHON=PATH." >&2
-echo "One way to get it is: uv python install $version" >&2
+echo "dnet-tui needs Python $version or newer. Put python$version or micromamba on the PATH," >&2
+echo "or add PYTHON=/path/to/python to the make command. To get it: uv python install $version" >&2
 exit 1

@@ -253,6 +253,7 @@ async def test_without_the_library_the_handover_remains(terminal, monkeypatch: p
         real.prefix.set()
         await real.s.see("detached from bash")
         assert "pyavt" in screen_text(real.s.app)
+        assert b"ctrl+] to close" in real.shown
         assert real.program.closed
 
 

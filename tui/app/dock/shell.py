@@ -34,7 +34,7 @@ def _prefix_name(workspace: Workspace) -> str:
     return workspace.keymap.prefix_label.replace("^", "ctrl+", 1)
 
 
-def banner(workspace: Workspace, title: str, command: str) -> str:
+def banner(workspace: Workspace, title: str, command: str, *, can_dock: bool) -> str:
     """Returns the line printed when a shell opens, which says where it runs and how to exit.
 
     On a production or staging cluster, the line starts with a badge that says so.
@@ -45,7 +45,8 @@ def banner(workspace: Workspace, title: str, command: str) -> str:
     )
     if "NO_COLOR" in os.environ and chip:
         chip = f"\x1b[7m {session.mark.upper()} \x1b[0m "
-    where, keys = clean(workspace.labelled(title)), f"exit or {_prefix_name(workspace)} to return"
+    where = clean(workspace.labelled(title))
+    keys = f"exit or {_prefix_name(workspace)} to {'return' if can_dock else 'close'}"
     return f"\r\n{chip}\x1b[1m{where}\x1b[0m  {clean(command)}   \x1b[2m{keys}\x1b[0m\r\n"
 
 
@@ -207,7 +208,8 @@ async def _open(
         return
     if docked:
         workspace.show_toast(shell.no_emulator, "warn")
-    await _use_terminal(workspace, shell, banner(workspace, target.title, tools_note or command))
+    first_line = banner(workspace, target.title, tools_note or command, can_dock=shell.emulator is not None)
+    await _use_terminal(workspace, shell, first_line)
 
 
 class _Cancelled(Exception):

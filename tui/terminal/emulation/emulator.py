@@ -59,7 +59,7 @@ class Emulator:
         except ImportError as error:
             raise EmulatorMissing(
                 "Shells in the dock need the Python package pyavt, which is not available here. "
-                "Install it, or use the tarball or the .deb."
+                "Install dnet-tui with Python 3.14, or use the tarball or the .deb."
             ) from error
         self.colors = (229, 229, 229), (0, 0, 0)
         """The default foreground and background colours as RGB, which are reported to a program that queries them."""
