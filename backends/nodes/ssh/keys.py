@@ -58,9 +58,11 @@ class KeyRing:
     async def identities(self, target: SshTarget) -> list[Identity]:
         """Loads the SSH key files configured for the host ``target``, in order, each with its certificates.
 
-        Skips missing files.
+        A private key may be only in the agent, so a missing file is replaced by its ``.pub`` file, or else skipped.
+        For the same reason, the certificates without a key file are added at the end.
         """
-        loaded = [await self._identity(path) for path in dict.fromkeys(target.keys)]
+        paths = dict.fromkeys(target.keys)
+        loaded = [await self._identity(path) or await self._identity(f"{path}.pub") for path in paths]
         extra = [await self._identity(path) for path in target.certificates]
         certificates = [c for identity in extra if identity for c in identity.certificates]
         identities = []
@@ -69,7 +71,8 @@ class KeyRing:
                 continue
             matching = [c for c in certificates if identity.public and c.key.public_data == identity.public.public_data]
             identities.append(_with_certificates(identity, matching))
-        return identities
+        attached = [certificate for identity in identities for certificate in identity.certificates]
+        return identities + [one for one in extra if one and one.certificates and one.certificates[0] not in attached]
 
     def unlocked(self, identity: Identity) -> SSHKey | None:
         """Returns the private key if it is unencrypted or already decrypted, else ``None``."""
@@ -169,8 +172,9 @@ def _certificates(path: str, data: bytes) -> tuple[SSHCertificate, ...]:
 
     with contextlib.suppress(ValueError):
         return (asyncssh.import_certificate(data),)
-    with contextlib.suppress(OSError, ValueError):
-        return (asyncssh.read_certificate(f"{path}-cert.pub"),)
+    for key_path in (path, path.removesuffix(".pub")):
+        with contextlib.suppress(OSError, ValueError):
+            return (asyncssh.read_certificate(f"{key_path}-cert.pub"),)
     return ()
 
 

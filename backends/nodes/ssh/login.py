@@ -75,6 +75,7 @@ class Login(SSHClient):
     def connection_made(self, conn: SSHClientConnection) -> None:
         self._connection = conn
         conn._server_host_key_algs = [name.encode() for name in self.host_key_algorithms]
+        _fall_back_to_known_key(conn)
 
     def connection_lost(self, exc: Exception | None) -> None:
         if self.on_end is not None:
@@ -223,3 +224,21 @@ class Login(SSHClient):
             self.phase = "login"
             self._on_start()
         self.offered[name] = None
+
+
+def _fall_back_to_known_key(connection: Any) -> None:
+    """Like OpenSSH, accepts a host with an invalid certificate if known_hosts lists the certified key itself."""
+    validate = connection._validate_openssh_host_certificate
+
+    def validate_or_look_up(host: str, address: str, port: int, certificate: Any) -> Any:
+        try:
+            return validate(host, address, port, certificate)
+        except ValueError:
+            revoked = connection._revoked_host_keys
+            if certificate.key in revoked or certificate.signing_key in revoked:
+                raise
+            if certificate.key not in connection._trusted_host_keys:
+                raise
+            return certificate.key
+
+    connection._validate_openssh_host_certificate = validate_or_look_up

@@ -65,7 +65,8 @@ def explain(
         reason = original.removesuffix(f" for host {target.host}").removesuffix(".")
         return HostKeyRefused(
             f"The host certificate of {target.key_name} cannot be trusted: {reason}.",
-            hint="Check @cert-authority in known_hosts, and that the certificate names this host and has not expired.",
+            hint="Check @cert-authority in known_hosts, and that the certificate names this host and has not expired. "
+            "One that is signed with SHA-1 needs CASignatureAlgorithms +ssh-rsa in ~/.ssh/config.",
             original=original,
         )
     if isinstance(error, TimeoutError) and not isinstance(error, asyncssh.Error):

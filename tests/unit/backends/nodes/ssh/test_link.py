@@ -225,6 +225,23 @@ async def test_a_host_certificate(tmp_path: Path, authority: str) -> None:
                 await link.connect()
 
 
+@pytest.mark.parametrize(
+    ("known", "revoked", "is_accepted"),
+    [("host", "other", True), ("other", "another", False), ("host", "ca", False), ("host", "host", False)],
+)
+async def test_an_invalid_host_certificate_of_a_known_key(
+    tmp_path: Path, known: str, revoked: str, is_accepted: bool
+) -> None:
+    certificate = key("ca").generate_host_certificate(key("host"), "host", principals=["elsewhere"])
+    markers = (b"@cert-authority * ", key("ca")), (b"@revoked * ", key(revoked))
+    (tmp_path / "known_hosts").write_bytes(b"".join(marker + one.export_public_key() for marker, one in markers))
+    async with ssh_host(server_host_certs=[certificate]) as host, open_pool() as pool:
+        host.known(tmp_path, key(known))
+        async with pool.lease(host.target(tmp_path)) as link:
+            with contextlib.nullcontext() if is_accepted else pytest.raises(HostKeyRefused):
+                await link.connect()
+
+
 # -- connection errors -------------------------------------------------------------------------------------
 
 

@@ -449,6 +449,23 @@ async def test_an_rsa_key_in_the_agent_signs_with_the_chosen_algorithm(tmp_path:
             assert link.report.login == "agent key"
 
 
+@pytest.mark.parametrize("setting", ["keys", "certificates"])
+async def test_a_certificate_of_a_key_that_is_only_in_the_agent(tmp_path: Path, agent: str, setting: str) -> None:
+    # GIVEN a key whose private file is gone
+    path = key_file(tmp_path)
+    add(agent, path)
+    os.remove(path)
+    key("id").write_public_key(f"{path}.pub")
+    key("ca").generate_user_certificate(key("id"), "ops", principals=["ops"]).write_certificate(f"{path}-cert.pub")
+    # WHEN IdentityFile or CertificateFile names it, THEN the certificate logs in
+    configured = {setting: (path if setting == "keys" else f"{path}-cert.pub",)}
+    async with ssh_host(Rules(authorities=[key("ca")])) as host, open_pool() as pool:
+        host.known(tmp_path)
+        async with pool.lease(host.target(tmp_path, agent=agent, keys_only=True, **configured)) as link:
+            await link.connect()
+            assert link.report.login == "certificate"
+
+
 async def test_identities_only_skips_other_agent_keys(tmp_path: Path, agent: str) -> None:
     add(agent, key_file(tmp_path))
     async with ssh_host(Rules(keys=[key("id")])) as host, open_pool() as pool:
