@@ -99,3 +99,17 @@ async def test_lost_marks_still_keep_actions_off_the_selected_row():
         await leave_for_a_while(app, pilot)
         app.workspace.pages.walk(-1)
         assert page.targets == ()
+
+
+async def test_rollout_keeps_its_keys_if_it_is_drawn_before_its_layout():
+    app = make_app(view="nodes")
+    async with app.run_test(size=(120, 36)) as pilot:
+        app.workspace.go(Location("rollout", (WEB,)))
+        await until(pilot, shows(app, "^l roll back"))
+        page = app.workspace.page
+        # GIVEN a hidden page, which has no size
+        await leave_for_a_while(app, pilot)
+        await until(pilot, lambda: page.size.width == 0)
+        # WHEN the user returns, THEN its title has the keys at once
+        app.workspace.pages.walk(-1)
+        assert "roll back" in "".join(text for text, _ in page.rule._title.right)

@@ -240,7 +240,8 @@ class RolloutPage(ListPage):
             (key("rollout.rollback"), "roll back"),
         )
         if not self.stale and not self.location.filter and not self.table.notice:
-            self.rule.show(right=keys if self.size.width >= 80 else ())
+            is_narrow = 0 < self.size.width < 80  # a page that was hidden has no size until the next layout
+            self.rule.show(right=() if is_narrow else keys)
 
     def _replicas(self, ctx: RenderContext) -> Line:
         """Returns the count shown in the replica list's title, such as ``3 by slot`` (3 replicas, sorted by slot)."""
