@@ -26,12 +26,11 @@ async def _echo(process: asyncssh.SSHServerProcess[bytes]) -> None:
         process.exit(0)
 
 
-@pytest.mark.parametrize("cipher", ["aes128-gcm@openssh.com", "chacha20-poly1305@openssh.com"])
-@pytest.mark.parametrize("is_damaged", [False, True])
-async def test_data_arrives_intact_or_not_at_all(cipher: str, is_damaged: bool) -> None:
-    # GIVEN a connection that changes its keys often, and may damage a byte
+@contextlib.asynccontextmanager
+async def _connected(cipher: str, **options):
+    """Yields a connection to a server that echoes. Both ends get the options."""
     await library.load()
-    both = {"encryption_algs": [cipher], "compression_algs": None, "rekey_bytes": 700_000, "encoding": None}
+    both = {"encryption_algs": [cipher], "compression_algs": None, "encoding": None, **options}
     keys = [asyncssh.generate_private_key("ssh-ed25519")]
     serving = {"server_factory": _OpenServer, "server_host_keys": keys, "process_factory": _echo}
     async with (
@@ -41,6 +40,14 @@ async def test_data_arrives_intact_or_not_at_all(cipher: str, is_damaged: bool) 
             "127.0.0.1", server.get_port(), config=None, known_hosts=None, client_keys=None, **both
         ) as connection,
     ):
+        yield connection
+
+
+@pytest.mark.parametrize("cipher", ["aes128-gcm@openssh.com", "chacha20-poly1305@openssh.com"])
+@pytest.mark.parametrize("is_damaged", [False, True])
+async def test_data_arrives_intact_or_not_at_all(cipher: str, is_damaged: bool) -> None:
+    # GIVEN a connection that changes its keys often, and may damage a byte
+    async with _connected(cipher, rekey_bytes=700_000) as connection:
         receive = connection.data_received
 
         def damage(data: bytes) -> None:
@@ -56,17 +63,7 @@ async def test_data_arrives_intact_or_not_at_all(cipher: str, is_damaged: bool) 
 
 
 async def test_data_does_not_overtake_packets_that_wait_for_the_socket() -> None:
-    await library.load()
-    both = {"encryption_algs": ["aes128-gcm@openssh.com"], "compression_algs": None, "encoding": None}
-    keys = [asyncssh.generate_private_key("ssh-ed25519")]
-    serving = {"server_factory": _OpenServer, "server_host_keys": keys, "process_factory": _echo}
-    async with (
-        asyncio.timeout(60),
-        asyncssh.listen("127.0.0.1", 0, **serving, **both) as server,
-        asyncssh.connect(
-            "127.0.0.1", server.get_port(), config=None, known_hosts=None, client_keys=None, **both
-        ) as connection,
-    ):
+    async with _connected("aes128-gcm@openssh.com") as connection:
         process = await connection.create_process()
         # GIVEN a packet that was queued while the socket was full
         connection.pause_writing()
