@@ -62,17 +62,9 @@ class KeyRing:
         For the same reason, the certificates without a key file are added at the end.
         """
         paths = dict.fromkeys(target.keys)
-        loaded = [await self._identity(path) or await self._identity(f"{path}.pub") for path in paths]
-        extra = [await self._identity(path) for path in target.certificates]
-        certificates = [c for identity in extra if identity for c in identity.certificates]
-        identities = []
-        for identity in loaded:
-            if identity is None:
-                continue
-            matching = [c for c in certificates if identity.public and c.key.public_data == identity.public.public_data]
-            identities.append(_with_certificates(identity, matching))
-        attached = [certificate for identity in identities for certificate in identity.certificates]
-        return identities + [one for one in extra if one and one.certificates and one.certificates[0] not in attached]
+        keys = [await self._identity(path) or await self._identity(f"{path}.pub") for path in paths]
+        certificate_files = [await self._identity(path) for path in target.certificates]
+        return _paired([*filter(None, keys)], [*filter(None, certificate_files)])
 
     def unlocked(self, identity: Identity) -> SSHKey | None:
         """Returns the private key if it is unencrypted or already decrypted, else ``None``."""
@@ -119,6 +111,18 @@ class KeyRing:
         if cached is None or cached[0] != stamp:
             cached = self._read[path] = (stamp, await asyncio.to_thread(_load_identity, path))
         return cached[1]
+
+
+def _paired(keys: list[Identity], certificate_files: list[Identity]) -> list[Identity]:
+    """Returns each key with its certificates, and then the certificate files that match no key."""
+    certificates = [certificate for file in certificate_files for certificate in file.certificates]
+    identities = []
+    for key in keys:
+        matching = [each for each in certificates if key.public and each.key.public_data == key.public.public_data]
+        identities.append(_with_certificates(key, matching))
+    attached = [certificate for identity in identities for certificate in identity.certificates]
+    unmatched = [file for file in certificate_files if file.certificates and file.certificates[0] not in attached]
+    return identities + unmatched
 
 
 def _load_identity(path: str) -> Identity | None:

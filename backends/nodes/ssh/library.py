@@ -1,4 +1,4 @@
-"""Imports asyncssh only when SSH is first used. The import takes 140 to 200 ms and is often not needed."""
+"""Imports and patches asyncssh when SSH is first used. The import takes 140 to 200 ms and is often not needed."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import asyncio
 import functools
 import importlib
 import logging
+from collections.abc import Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
 
@@ -101,6 +102,29 @@ def _patch_scheduling() -> None:
     SSHConnection.data_received = data_received  # type: ignore[method-assign]
     SSHClientConnectionOptions.construct = construct  # type: ignore[method-assign]
     SSHConnection._reset_keepalive_timer = reset_unless_recent  # type: ignore[method-assign]
+
+
+def offer_host_key_algorithms(connection: Any, names: Sequence[str]) -> None:
+    """asyncssh alone would offer only the types of the known keys, and so miss that a key has changed."""
+    connection._server_host_key_algs = [name.encode() for name in names]
+
+
+def fall_back_to_known_key(connection: Any) -> None:
+    """Like OpenSSH, accepts a host with an invalid certificate if known_hosts lists the certified key itself."""
+    validate = connection._validate_openssh_host_certificate
+
+    def validate_or_look_up(host: str, address: str, port: int, certificate: Any) -> Any:
+        try:
+            return validate(host, address, port, certificate)
+        except ValueError:
+            revoked = connection._revoked_host_keys
+            if certificate.key in revoked or certificate.signing_key in revoked:
+                raise
+            if certificate.key not in connection._trusted_host_keys:
+                raise
+            return certificate.key
+
+    connection._validate_openssh_host_certificate = validate_or_look_up
 
 
 def silence_loggers() -> None:

@@ -21,6 +21,7 @@ from asyncssh import SSHClient, SSHClientConnection, SSHKey, SSHKeyPair
 
 from backends.model.access.questions import Answers, Question, QuestionKind
 from backends.model.access.target import SshTarget
+from backends.nodes.ssh import library
 from backends.nodes.ssh.keys import KeyRing
 from backends.nodes.ssh.offers import InputRequired, KeyOffers, LoginRecord
 
@@ -54,7 +55,7 @@ class Login(SSHClient):
         It stays open if the connection ends, so that the next login attempt can use the answer.
         """
         self.host_key_algorithms: Sequence[str] = ()
-        """Those to offer. asyncssh alone would offer only the known key types, and so miss that a key has changed."""
+        """Those to offer. Set them before connecting."""
         self.untrusted_key: SSHKey | None = None
         self.server = ""
         """Software version of the SSH server, recorded if it presents an untrusted host key."""
@@ -74,8 +75,8 @@ class Login(SSHClient):
 
     def connection_made(self, conn: SSHClientConnection) -> None:
         self._connection = conn
-        conn._server_host_key_algs = [name.encode() for name in self.host_key_algorithms]
-        _fall_back_to_known_key(conn)
+        library.offer_host_key_algorithms(conn, self.host_key_algorithms)
+        library.fall_back_to_known_key(conn)
 
     def connection_lost(self, exc: Exception | None) -> None:
         if self.on_end is not None:
@@ -224,21 +225,3 @@ class Login(SSHClient):
             self.phase = "login"
             self._on_start()
         self.offered[name] = None
-
-
-def _fall_back_to_known_key(connection: Any) -> None:
-    """Like OpenSSH, accepts a host with an invalid certificate if known_hosts lists the certified key itself."""
-    validate = connection._validate_openssh_host_certificate
-
-    def validate_or_look_up(host: str, address: str, port: int, certificate: Any) -> Any:
-        try:
-            return validate(host, address, port, certificate)
-        except ValueError:
-            revoked = connection._revoked_host_keys
-            if certificate.key in revoked or certificate.signing_key in revoked:
-                raise
-            if certificate.key not in connection._trusted_host_keys:
-                raise
-            return certificate.key
-
-    connection._validate_openssh_host_certificate = validate_or_look_up
