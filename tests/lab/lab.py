@@ -22,6 +22,9 @@ from tests.lab.spec import ANCHOR_VARIABLE, HOME_VARIABLE, REPOSITORY, LabSpec, 
 from tests.lab.state import Process, State
 from tests.lab.wire import BRIDGE
 
+#: Seconds in which a repaired node registers with the manager. Its attempts are up to 8 s apart.
+_REGISTER_TIMEOUT = 45.0
+
 
 class LabError(Exception):
     """The lab cannot do that, for the reason given."""
@@ -89,11 +92,27 @@ class Lab:
         if self.spec.swarm:
             engine_api.wait_for(lambda: bool(self.manager.api("GET", "/nodes", timeout=5.0)), "the manager", TIMEOUT)
 
+    def add_reboot(self) -> None:
+        """Makes ``reboot`` work on each node, and keeps the node ready in Swarm meanwhile. See ``_wake_down_nodes``."""
+        self.manager.docker("swarm", "update", "--dispatcher-heartbeat=1m")
+        for node in self.engines:
+            node.add_reboot()
+
+    def _wake_down_nodes(self) -> None:
+        """Swarm leaves a node down for ever if it registers just as its last heartbeat expires. A restart ends that."""
+        members = {node.name for node in self.engines if node.spec.role != "none"}
+        try:
+            engine_api.wait_for(lambda: members <= {*self.ready_nodes()}, "all nodes ready", _REGISTER_TIMEOUT)
+        except TimeoutError:
+            for name in members.difference(self.ready_nodes()):
+                self.nodes[name].restart_engine()
+
     def settle(self) -> None:
         """Repairs the nodes, makes them all active, and waits until the sample runs with its original replicas."""
         self.repair()
         if not self.spec.swarm:
             return
+        self._wake_down_nodes()
         nodes: Any = self.manager.api("GET", "/nodes")
         for node in nodes:
             if node["Spec"]["Availability"] != "active":

@@ -45,8 +45,7 @@ _CASES = [
 @pytest.fixture(scope="module")
 def own_lab() -> Iterator[Lab]:
     with swarm("manager1", "worker1", "worker2") as lab:
-        for node in lab.engines:
-            node.add_reboot()
+        lab.add_reboot()
         yield lab
 
 
