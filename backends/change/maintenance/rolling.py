@@ -37,6 +37,8 @@ _RESPONSE_TIMEOUT, _OVERLAY_TIMEOUT = 90.0, 45.0
 _CONTAINER_TIMEOUT = 45.0
 #: Seconds for which an undo waits for a reboot. By then, a relayed node has given up on it.
 _UNDO_TIMEOUT = 300.0
+#: Seconds after which a wait names its cause. Until then, errors are normal: a node that reboots drops its logins.
+_EXPLAIN_AFTER = 60.0
 #: Lines of output in the message about a failed command.
 _LAST_LINES = 3
 
@@ -120,7 +122,7 @@ class _Maintenance:
 
     async def _until[T](self, attempt: Callable[[], Awaitable[T]], limit: float | None) -> T:
         """Repeats ``attempt`` until it raises no ``BackendError``. Raises the last one after ``limit`` seconds."""
-        clock, shown = self._run.clock, ""
+        clock, shown, explained = self._run.clock, "", set[str]()
         started = clock.monotonic()
         while True:
             try:
@@ -128,10 +130,15 @@ class _Maintenance:
                     return await attempt()
             except (BackendError, TimeoutError) as error:
                 problem = error if isinstance(error, BackendError) else BackendError("There was no response.")
-            if limit is not None and clock.monotonic() - started > limit:
+            waited = clock.monotonic() - started
+            if limit is not None and waited > limit:
                 raise problem
             if isinstance(problem, _NotYet) and shown != str(problem):
                 self._run.progress(shown := str(problem))
+            cause = problem.cause if isinstance(problem, _NotYet) else problem.with_hint
+            if cause and waited > _EXPLAIN_AFTER and cause not in explained:
+                explained.add(cause)
+                self._run.progress(f"still waiting: {cause}")
             await clock.sleep(_RETRY)
             self._cluster.retry()
 
@@ -340,10 +347,12 @@ class _Maintenance:
             try:
                 node = await self._swarm_node()
             except BackendError as error:
-                raise _NotYet(waiting) from error
+                raise _NotYet(waiting, cause=error.with_hint) from error
             versions.add((node.version, node.state))
+            if node.state != "ready":
+                raise _NotYet(waiting, cause=f"Swarm reports it as {node.state}. If Docker runs there, restart it.")
             # Connecting would activate a relayed node, so it must first have reported to the managers anew.
-            if node.state != "ready" or (self._node.is_relayed and len(versions) < 2 and not is_overdue):
+            if self._node.is_relayed and len(versions) < 2 and not is_overdue:
                 raise _NotYet(waiting)
             if not confirms and (self._node.is_relayed or is_overdue):
                 return None
@@ -352,8 +361,9 @@ class _Maintenance:
                 if is_overdue or self._node.is_relayed:
                     return host
                 raise _NotYet("waiting for a new boot ID")
-            if (await (await self._cluster.engine_at(node.id)).info()).swarm.state != "active":
-                raise _NotYet(waiting)
+            swarm = (await (await self._cluster.engine_at(node.id)).info()).swarm
+            if swarm.state != "active":
+                raise _NotYet(waiting, cause=f"Its engine's swarm state is {swarm.state}. {swarm.error}".rstrip())
             return None
 
         return attempt
@@ -511,4 +521,8 @@ class _Maintenance:
 
 
 class _NotYet(BackendError):
-    """Says what an attempt is waiting for."""
+    """Says what an attempt is waiting for. ``cause`` is shown only if the wait gets long."""
+
+    def __init__(self, message: str, *, hint: str = "", cause: str = "") -> None:
+        super().__init__(message, hint=hint)
+        self.cause = cause

@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from backends.change.maintenance import overlays, standalone
+from backends.change.maintenance import overlays, rolling, standalone
 from backends.change.run import shutdown
 from backends.change.run.journal import ChangeStatus
 from backends.change.run.procedure import ProcedureRun, RootNeeded
@@ -301,6 +301,27 @@ async def test_a_node_that_is_not_back_stays_drained(swarm, hosts, fault, monkey
     assert f"{HOME} is not back" in text
     assert fault == "locked" or "waiting for the node" in text
     assert (swarm.availability(), len(swarm.records())) == ("drain", 1)
+
+
+@pytest.mark.parametrize(
+    ("fault", "cause"),
+    [
+        ("down", "Swarm reports it as down. If Docker runs there, restart it."),
+        ("no login", "home: sudo needs a password."),
+    ],
+)
+async def test_a_long_wait_for_a_node_names_its_cause_once(swarm, hosts, fault, cause, monkeypatch):
+    def break_down():
+        swarm.clock.leap = rolling._EXPLAIN_AFTER
+        if fault == "down":
+            swarm.set_node(HOME, "down")
+        else:
+            hosts.deny_root(monkeypatch)
+
+    hosts.ignores_reboot = True
+    swarm.when(f"{HOME} answered reboot", break_down)
+    await swarm.run(f"{REBOOT} {HOME}")
+    assert [step for step in swarm.steps if "still waiting" in step] == [f"still waiting: {cause}"]
 
 
 async def test_a_refused_reboot_is_not_waited_for(swarm, hosts):
