@@ -86,6 +86,14 @@ async def test_record_outlives_the_engine_and_snapshot_copies_it(server: FakeSer
         assert recording.alarms_at(time.time())
 
 
+async def test_snapshot_does_not_take_an_unreadable_recording_for_none(server: FakeServer, tmp_path: Path) -> None:
+    recordings = Path(folders.state(), "recordings")
+    recordings.parent.mkdir(parents=True)
+    recordings.symlink_to(recordings)  # unlike a lack of permission, this stops root too
+    code, messages = await run(server, "snapshot", str(tmp_path / "night"))
+    assert (code, "cannot be read" in messages) == (1, True)
+
+
 async def test_snapshot_without_a_recording_has_the_present(server: FakeServer, tmp_path: Path) -> None:
     target = tmp_path / "now"
     target.write_text("mine")
