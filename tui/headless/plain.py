@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from backends.model.api import Json
-from backends.util.errors import BackendError
+from backends.util.errors import BackendError, HostKeyChanged
 from backends.util.quoting import command_line
 from backends.util.wording import listing, spelled_out
 from tui.text.clean import clean
@@ -193,7 +193,7 @@ def access_hint(cluster: Cluster, names: Sequence[str]) -> str:
 
     The result is empty unless SSH to one of those nodes fails for a reason that the user must fix.
     """
-    return " ".join(_skipped_messages(_blocked_in(cluster, names), cluster))
+    return _on_one_line(_skipped_messages(_blocked_in(cluster, names), cluster))
 
 
 def explain_access(cluster: Cluster, error: BackendError) -> None:
@@ -210,7 +210,13 @@ def explain_access(cluster: Cluster, error: BackendError) -> None:
         explained = bool(problem) and problem in message
         if explained and obstacle.step not in _PROMPTS:
             error.args = (message.replace(problem, obstacle.reason),)
-    error.hint = " ".join(_skipped_messages(nodes, cluster, fix_only=explained)) or error.hint
+    error.hint = _on_one_line(_skipped_messages(nodes, cluster, fix_only=explained)) or error.hint
+
+
+def _on_one_line(messages: Sequence[str]) -> str:
+    """A message that ends with a command gets a full stop, or the next one would look like more arguments."""
+    leading = [text if text.endswith((".", "?")) else f"{text}." for text in messages[:-1] if text]
+    return " ".join([*leading, *messages[-1:]])
 
 
 def _blocked_in(cluster: Cluster, names: Sequence[str]) -> list[SkippedNode]:
@@ -231,6 +237,8 @@ def _with_ssh_cause(node: SkippedNode, cluster: Cluster) -> SkippedNode | None:
     # A script cannot answer a host key or password prompt, so use the SSH error's hint instead of that fix.
     if obstacle.step in _PROMPTS and error:
         return replace(node, reason=node.reason or obstacle.reason, hint=error.hint)
+    if isinstance(error, HostKeyChanged):  # only the error names the entry in known_hosts
+        return replace(node, reason=obstacle.reason, hint=error.hint)
     return replace(node, reason=obstacle.reason, hint=obstacle.fix)
 
 

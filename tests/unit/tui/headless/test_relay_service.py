@@ -18,8 +18,9 @@ from backends.engine.contexts import resolve
 from backends.model import EMPTY, Kind, LinkState, Node
 from backends.model.access.relay_service import RelayPolicy, RelayRecord, RelayStatus
 from backends.model.access.status import NodeAccessStatus, SshObstacle, SshStep
+from backends.nodes.ssh import obstacles
 from backends.util import folders
-from backends.util.errors import BackendError
+from backends.util.errors import BackendError, HostKeyChanged
 from tests.unit.tui.headless.test_settle import NEED, link, loaded
 from tui.app.cli import parse
 from tui.config.guards import ContextSettings
@@ -155,6 +156,14 @@ def test_one_hint_for_all_nodes(refusal: str, capfd: pytest.CaptureFixture[str])
     error = BackendError("no replica of w1 is running.")  # a service with the name of a node
     plain.explain_access(cluster, error)
     assert error.hint == ""
+
+
+def test_hint_for_a_changed_host_key_has_the_command_for_that_node() -> None:
+    remove = "Remove the old key: ssh-keygen -R 10.0.0.2 -f known_hosts"
+    old = {"old_fingerprint": "a", "old_algorithm": "ssh-ed25519", "file": "known_hosts", "line": 1}
+    error = HostKeyChanged("Changed.", hint=remove, fingerprint="b", algorithm="ssh-ed25519", **old)
+    status = NodeAccessStatus(obstacle=obstacles.of_error(error, None, logged_in=False), problem=error)
+    assert f"host key has changed. {remove}. Or add " in plain.access_hint(cluster_with({"n2": status}), ["w1"])
 
 
 @pytest.mark.parametrize("availability", ["drain", "pause"])
