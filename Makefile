@@ -18,7 +18,7 @@ LABS   ?= $(if $(filter 0,$(shell id -u)),6,0)
 QUICK  := $(addprefix tests/unit/backends/,state diagnosis/capture diagnosis/dns diagnosis/trace) \
           $(addprefix tests/unit/tui/,actions forms text views/details views/tables)
 LAB_SUITES := tests/differential tests/walk tests/contract tests/lab tests/package
-SUITES := tests/hygiene tests/unit tests/tui tests/fidelity $(filter-out tests/walk,$(LAB_SUITES))
+SUITES := $(LAB_SUITES) tests/hygiene tests/unit tests/tui tests/fidelity
 # Rebuild the virtual environment if its Python was removed or replaced by another version.
 $(shell $(BIN)/python -c 'import msgspec' 2>/dev/null || rm -f $(STAMP) $(DEV))
 
@@ -54,12 +54,12 @@ test-remaining:
 	  [ ! -d $(RESULTS) ] || $(BIN)/python -m tests.summary $(RESULTS)/*.jsonl || status=1; \
 	  [ $$status = 0 ] || echo "Not all tests may have run: a failed check or many failures stop a suite."; exit $$status
 
-test-simulated: check ## run the linters, type checks and the tests that need no real Swarm, except the walks
+test-simulated: check ## run the linters, type checks and the tests that need no real Swarm
 	$(call run_tests,simulated) -n $(WORKERS) --dist worksteal -m "not lab" $(SUITES) $(ARGS) $(or_none_selected)
 
-test-lab: $(DEV) ## run the walks, and the tests on real Swarms, one per worker (needs root); ARGS="--shuffle 7" changes their order
+test-lab: $(DEV) ## run the tests on real Swarms, one per worker (needs root); ARGS="--shuffle 7" changes their order
 	$(call run_tests,lab) -n $(LABS) --dist loadgroup --no-loadscope-reorder -m "lab and not alone" $(LAB_SUITES) $(ARGS) $(or_none_selected); status=$$?; \
-	  $(call run_tests,walks) -m "alone or not lab" tests/walk $(ARGS) $(if $(ARGS),|| [ $$? = 5 ]) && exit $$status
+	  $(call run_tests,alone) -m alone tests/walk $(ARGS) $(if $(ARGS),|| [ $$? = 5 ]) && exit $$status
 	@[ $$(id -u) = 0 ] || echo "The lab needs root, so its tests were skipped."
 
 mutations: $(DEV) ## disable each early exit of the procedures that handle data, and expect a test to fail
