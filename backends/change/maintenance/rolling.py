@@ -135,7 +135,7 @@ class _Maintenance:
                 raise problem
             if isinstance(problem, _NotYet) and shown != str(problem):
                 self._run.progress(shown := str(problem))
-            cause = problem.cause if isinstance(problem, _NotYet) else problem.with_hint
+            cause = _cause_of(problem)
             if cause and waited > _EXPLAIN_AFTER and cause not in explained:
                 explained.add(cause)
                 self._run.progress(f"still waiting: {cause}")
@@ -305,7 +305,8 @@ class _Maintenance:
             try:
                 unrebooted = await self._until(self._after_reboot(), run.time_limit)
             except BackendError as error:
-                raise Halted(f"{node.name} is not back after {duration(run.time_limit or 0)}: {error}") from error
+                text = f"{node.name} is not back after {duration(run.time_limit or 0)}"
+                raise Halted(f"{text}: {_cause_of(error) or error}") from error
             if unrebooted is None:
                 return self._enter(NodeStep.ACTIVATING)
             if repeats_left:
@@ -341,19 +342,23 @@ class _Maintenance:
         versions: set[tuple[int, str]] = set()
         locks = self._cluster.snapshot.swarm is not None and self._cluster.snapshot.swarm.autolock
 
+        def not_back(cause: str = "") -> _NotYet:
+            if locks:  # a cause would replace this advice on screen
+                return _NotYet("waiting for the node; if it is a locked manager, run docker swarm unlock there")
+            return _NotYet("waiting for the node", cause=cause)
+
         async def attempt() -> Host | None:
             is_overdue = time.time() - self._state.rebooted_at > _RESPONSE_TIMEOUT
-            waiting = "waiting for the node" + "; if it is a locked manager, run docker swarm unlock there" * locks
             try:
                 node = await self._swarm_node()
             except BackendError as error:
-                raise _NotYet(waiting, cause=error.with_hint) from error
+                raise not_back(error.with_hint) from error
             versions.add((node.version, node.state))
             if node.state != "ready":
-                raise _NotYet(waiting, cause=f"Swarm reports it as {node.state}. If Docker runs there, restart it.")
+                raise not_back(f"Swarm reports the node as {node.state}.")
             # Connecting would activate a relayed node, so it must first have reported to the managers anew.
             if self._node.is_relayed and len(versions) < 2 and not is_overdue:
-                raise _NotYet(waiting)
+                raise not_back()
             if not confirms and (self._node.is_relayed or is_overdue):
                 return None
             host, facts = await self._reach_host()
@@ -363,7 +368,7 @@ class _Maintenance:
                 raise _NotYet("waiting for a new boot ID")
             swarm = (await (await self._cluster.engine_at(node.id)).info()).swarm
             if swarm.state != "active":
-                raise _NotYet(waiting, cause=f"Its engine's swarm state is {swarm.state}. {swarm.error}".rstrip())
+                raise not_back(f"Its engine's swarm state is {swarm.state}. {swarm.error}".rstrip())
             return None
 
         return attempt
@@ -526,3 +531,7 @@ class _NotYet(BackendError):
     def __init__(self, message: str, *, hint: str = "", cause: str = "") -> None:
         super().__init__(message, hint=hint)
         self.cause = cause
+
+
+def _cause_of(problem: BackendError) -> str:
+    return problem.cause if isinstance(problem, _NotYet) else problem.with_hint

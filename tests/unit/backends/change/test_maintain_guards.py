@@ -299,14 +299,15 @@ async def test_a_node_that_is_not_back_stays_drained(swarm, hosts, fault, monkey
     swarm.when(f"{HOME} answered reboot", break_down)
     text = (await swarm.run(f"{REBOOT} {HOME}")).text
     assert f"{HOME} is not back" in text
-    assert fault == "locked" or "waiting for the node" in text
+    causes = {"down": "Swarm reports the node as down", "no manager": "Simulated failure", "locked": "is locked"}
+    assert causes[fault] in text
     assert (swarm.availability(), len(swarm.records())) == ("drain", 1)
 
 
 @pytest.mark.parametrize(
     ("fault", "cause"),
     [
-        ("down", "Swarm reports it as down. If Docker runs there, restart it."),
+        ("down", "Swarm reports the node as down."),
         ("no login", "home: sudo needs a password."),
     ],
 )
