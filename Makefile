@@ -42,8 +42,9 @@ test: ## run the checks and all but the slow tests, and list what was skipped; A
 	@rm -rf build/test-results/last
 	@$(MAKE) --no-print-directory test-remaining RESULTS=build/test-results/last
 
-test-all: $(DEV) ## install what the tests need, build the packages, and run every test that has not yet passed on this source (needs root)
+test-all: ## install what the tests need, build the packages, and run every test that has not yet passed on this source (needs root)
 	sh tests/lab/packages.sh all
+	@$(MAKE) --silent $(DEV)
 	@id=$$(sh scripts/source-id.sh "$$($(BIN)/python -V)" $(ARGS)) && \
 	  $(MAKE) --no-print-directory dist/.source-$$id && \
 	  DNET_LAB=require DNET_SLOW=1 $(MAKE) --no-print-directory test-remaining RESULTS=build/test-results/$$id
@@ -60,7 +61,7 @@ test-simulated: check ## run the linters, type checks and the tests that need no
 test-lab: $(DEV) ## run the tests on real Swarms, one per worker (needs root); ARGS="--shuffle 7" changes their order
 	$(call run_tests,lab) -n $(LABS) --dist loadgroup --no-loadscope-reorder -m "lab and not alone" $(LAB_SUITES) $(ARGS) $(or_none_selected); status=$$?; \
 	  $(call run_tests,alone) -m alone tests/walk $(ARGS) $(if $(ARGS),|| [ $$? = 5 ]) && exit $$status
-	@[ $$(id -u) = 0 ] || echo "The lab needs root, so its tests were skipped."
+	@[ $$(id -u) = 0 ] || echo "The lab needs root, so none of its tests ran."
 
 mutations: $(DEV) ## disable each early exit of the procedures that handle data, and expect a test to fail
 	$(BIN)/python -m tests.mutations $(ARGS)
