@@ -26,6 +26,7 @@ class Baseline:
     def restore(self) -> None:
         """Removes what was added, and undoes changes to services and nodes."""
         self._lab.repair()
+        self._lab.restart_down_nodes()
         manager = self._lab.manager
         for node in self._list("nodes"):
             self._update("nodes", node, self._nodes[node["ID"]])

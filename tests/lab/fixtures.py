@@ -71,7 +71,7 @@ def _session_lab() -> Iterator[tuple[Lab, Baseline]]:
 
 @pytest.fixture(autouse=True)
 def _lab_as_it_was_made(request: pytest.FixtureRequest) -> None:
-    """Repairs the shared lab's nodes and its sample before each test."""
+    """Before each test, repairs the nodes and the sample of the fixture ``lab``, also if a file defines its own."""
     if "lab" in request.fixturenames:
         require_lab()  # the session's fixture checks only the first test
         shared: Lab = request.getfixturevalue("lab")

@@ -92,13 +92,16 @@ class Lab:
         if self.spec.swarm:
             engine_api.wait_for(lambda: bool(self.manager.api("GET", "/nodes", timeout=5.0)), "the manager", TIMEOUT)
 
-    def add_reboot(self) -> None:
-        """Makes ``reboot`` work on each node, and keeps the node ready in Swarm meanwhile. See ``_wake_down_nodes``."""
+    def allow_reboots(self) -> None:
+        """Makes ``reboot`` work on each node. Not for the shared lab: Swarm then takes minutes to mark a node as down.
+
+        That avoids the race that ``restart_down_nodes`` repairs.
+        """
         self.manager.docker("swarm", "update", "--dispatcher-heartbeat=1m")
         for node in self.engines:
             node.add_reboot()
 
-    def _wake_down_nodes(self) -> None:
+    def restart_down_nodes(self) -> None:
         """Swarm leaves a node down for ever if it registers just as its last heartbeat expires. A restart ends that."""
         members = {node.name for node in self.engines if node.spec.role != "none"}
         try:
@@ -112,7 +115,7 @@ class Lab:
         self.repair()
         if not self.spec.swarm:
             return
-        self._wake_down_nodes()
+        self.restart_down_nodes()
         nodes: Any = self.manager.api("GET", "/nodes")
         for node in nodes:
             if node["Spec"]["Availability"] != "active":

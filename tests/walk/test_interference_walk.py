@@ -40,7 +40,7 @@ def own_lab() -> Iterator[Lab]:
             engine_api.request(node.socket, "POST", "/images/load?quiet=1", upload=archive)
             node.run("mount", "-t", "tmpfs", "tmpfs", LOCAL)
             node.add_systemctl()
-        lab.add_reboot()
+        lab.allow_reboots()
         # A restart of the engine can break an overlay, and `maintain` would then fail in a later case.
         lab.manager.api("DELETE", "/networks/ingress")
         yield lab

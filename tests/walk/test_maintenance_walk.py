@@ -45,7 +45,7 @@ _CASES = [
 @pytest.fixture(scope="module")
 def own_lab() -> Iterator[Lab]:
     with swarm("manager1", "worker1", "worker2") as lab:
-        lab.add_reboot()
+        lab.allow_reboots()
         yield lab
 
 

@@ -55,7 +55,7 @@ class Login(SSHClient):
         It stays open if the connection ends, so that the next login attempt can use the answer.
         """
         self.host_key_algorithms: Sequence[str] = ()
-        """Those to offer. Set them before connecting."""
+        """The host key algorithms to offer. Set them before connecting."""
         self.untrusted_key: SSHKey | None = None
         self.server = ""
         """Software version of the SSH server, recorded if it presents an untrusted host key."""

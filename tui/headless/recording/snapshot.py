@@ -63,7 +63,7 @@ async def run(connection: ConnectedCluster, args: SnapshotCommand) -> int:
 
 
 def _is_missing(path: Path) -> bool:
-    """Unlike ``exists``, this does not take a file in an unreadable directory for a missing one."""
+    """Unlike ``exists``, this does not mistake a file in an unreadable directory for a missing one."""
     try:
         path.stat()
     except OSError as error:

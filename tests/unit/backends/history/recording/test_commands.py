@@ -86,7 +86,7 @@ async def test_record_outlives_the_engine_and_snapshot_copies_it(server: FakeSer
         assert recording.alarms_at(time.time())
 
 
-async def test_snapshot_does_not_take_an_unreadable_recording_for_none(server: FakeServer, tmp_path: Path) -> None:
+async def test_snapshot_does_not_mistake_an_unreadable_recording_for_none(server: FakeServer, tmp_path: Path) -> None:
     recordings = Path(folders.state(), "recordings")
     recordings.parent.mkdir(parents=True)
     recordings.symlink_to(recordings)  # unlike a lack of permission, this stops root too
