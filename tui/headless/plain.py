@@ -214,8 +214,8 @@ def explain_access(cluster: Cluster, error: BackendError) -> None:
 
 
 def _on_one_line(messages: Sequence[str]) -> str:
-    """A message that ends with a command gets a full stop, or the next one would look like more arguments."""
-    leading = [text if text.endswith((".", "?")) else f"{text}." for text in messages[:-1] if text]
+    """A message that ends with a command gets a semicolon, which does no harm if it is copied with the command."""
+    leading = [text if text.endswith((".", "?")) else f"{text};" for text in messages[:-1] if text]
     return " ".join([*leading, *messages[-1:]])
 
 

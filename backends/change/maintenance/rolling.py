@@ -138,7 +138,7 @@ class _Maintenance:
             cause = _cause_of(problem)
             if cause and waited > _EXPLAIN_AFTER and cause not in explained:
                 explained.add(cause)
-                self._run.progress(f"still waiting: {cause}")
+                self._run.progress(f"still waiting: {cause.removeprefix(f'{self._node.name}: ')}")
             await clock.sleep(_RETRY)
             self._cluster.retry()
 

@@ -308,7 +308,7 @@ async def test_a_node_that_is_not_back_stays_drained(swarm, hosts, fault, monkey
     ("fault", "cause"),
     [
         ("down", "Swarm reports the node as down."),
-        ("no login", "home: sudo needs a password."),
+        ("no login", "sudo needs a password."),
     ],
 )
 async def test_a_long_wait_for_a_node_names_its_cause_once(swarm, hosts, fault, cause, monkeypatch):

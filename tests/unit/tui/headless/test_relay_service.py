@@ -163,7 +163,7 @@ def test_hint_for_a_changed_host_key_has_the_command_for_that_node() -> None:
     old = {"old_fingerprint": "a", "old_algorithm": "ssh-ed25519", "file": "known_hosts", "line": 1}
     error = HostKeyChanged("Changed.", hint=remove, fingerprint="b", algorithm="ssh-ed25519", **old)
     status = NodeAccessStatus(obstacle=obstacles.of_error(error, None, logged_in=False), problem=error)
-    assert f"host key has changed. {remove}. Or add " in plain.access_hint(cluster_with({"n2": status}), ["w1"])
+    assert f"host key has changed. {remove}; Or add " in plain.access_hint(cluster_with({"n2": status}), ["w1"])
 
 
 @pytest.mark.parametrize("availability", ["drain", "pause"])
