@@ -15,6 +15,7 @@ from backends.demo.network_faults import dropped
 from backends.nodes.probe.probes import NodeAccess
 from tests.unit.backends.change import small_swarm
 from tests.unit.backends.change.small_swarm import HOME, MANAGER, OTHER, cancel, kill
+from tests.unit.backends.cluster.test_on_fake import until
 
 swarm = small_swarm.swarm
 PATCH, REBOOT = "maintain --local-data wait --run patch", "maintain --local-data wait --reboot"
@@ -323,6 +324,19 @@ async def test_a_long_wait_for_a_node_names_its_cause_once(swarm, hosts, fault, 
     swarm.when(f"{HOME} answered reboot", break_down)
     await swarm.run(f"{REBOOT} {HOME}")
     assert [step for step in swarm.steps if "still waiting" in step] == [f"still waiting: {cause}"]
+
+
+async def test_with_autolock_the_wait_for_a_node_names_the_unlock_command(swarm, hosts):
+    def go_down():
+        swarm.expire_waits()
+        swarm.set_node(HOME, "down")
+
+    await swarm.do("docker swarm update --autolock")
+    swarm.cluster.refresh()
+    await until(lambda: getattr(swarm.cluster.snapshot.swarm, "autolock", False), "the new setting")
+    hosts.ignores_reboot = True
+    swarm.when(f"{HOME} answered reboot", go_down)
+    assert "run docker swarm unlock there" in (await swarm.run(f"{REBOOT} {HOME}")).text
 
 
 async def test_a_refused_reboot_is_not_waited_for(swarm, hosts):
