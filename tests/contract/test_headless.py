@@ -316,8 +316,9 @@ class Terminal:
         termios.tcsetwinsize(self.slave, (33, 101))
         self.before = termios.tcgetattr(self.slave)
         self.written = b""
+        environment = {**os.environ, "TERM": "xterm"}
         self.program = subprocess.Popen(
-            args, stdin=self.slave, stdout=self.slave, stderr=self.slave, start_new_session=True
+            args, stdin=self.slave, stdout=self.slave, stderr=self.slave, env=environment, start_new_session=True
         )
 
     def until(self, text: bytes, count: int = 1) -> None:
