@@ -135,10 +135,10 @@ class _Maintenance:
                 raise problem
             if isinstance(problem, _NotYet) and shown != str(problem):
                 self._run.progress(shown := str(problem))
-            cause = _cause_of(problem)
+            cause = _cause_of(problem).removeprefix(f"{self._node.name}: ")
             if cause and waited > _EXPLAIN_AFTER and cause not in explained:
                 explained.add(cause)
-                self._run.progress(f"still waiting: {cause.removeprefix(f'{self._node.name}: ')}")
+                self._run.progress(f"still waiting: {cause}")
             await clock.sleep(_RETRY)
             self._cluster.retry()
 

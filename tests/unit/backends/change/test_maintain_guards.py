@@ -376,6 +376,13 @@ async def test_a_relayed_node_takes_no_tasks_during_its_command_and_reboots_when
     assert (availabilities, hosts.asked("reboot-later")) == (["pause"], [HOME])
 
 
+async def test_a_relayed_node_is_left_alone_until_it_has_reported_after_its_reboot(swarm, hosts):
+    relay(swarm)
+    hosts.ignores_reboot = True
+    await swarm.kill(f"{REBOOT} {HOME}", "waiting for the node")
+    assert (swarm.availability(), hosts.asked("reboot")) == ("drain", [HOME])
+
+
 async def test_a_recovery_without_the_relay_service_changes_nothing(swarm, hosts, monkeypatch):
     relay(swarm)
     await swarm.kill(f"{PATCH} {HOME}", at(swarm, "running the command"))
