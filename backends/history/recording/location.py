@@ -22,6 +22,18 @@ def recording_path(state_folder: Path, snapshot: Snapshot) -> Path:
     return folder / f"{_file_name(swarm_id or (engine.id if engine else ''))}.sqlite"
 
 
+def find_recording(state_folder: Path, snapshot: Snapshot) -> Path | None:
+    """Returns ``None`` only if the cluster is known to have no recording. One in an unreadable directory may exist."""
+    path = recording_path(state_folder, snapshot)
+    try:
+        path.stat()
+    except FileNotFoundError, NotADirectoryError:
+        return None
+    except OSError:
+        pass  # opening it reports the cause
+    return path
+
+
 def link_managers(path: Path, snapshot: Snapshot) -> None:
     """Creates one symlink per manager to the cluster's recording at ``path``. Each is named after a node ID.
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from bisect import bisect_right
 from collections.abc import Iterator, Mapping, Sequence
 from operator import attrgetter, itemgetter
@@ -14,7 +13,7 @@ from backends.history.recording import values
 from backends.history.recording.chunks import MAX_TIME, REMOVED, Chunk, milliseconds
 from backends.history.recording.database import Database
 from backends.history.recording.errors import InvalidContent, RecordingError
-from backends.history.recording.location import recording_path
+from backends.history.recording.location import find_recording
 from backends.history.recording.metrics import MAX_CONTAINERS, THINNED_INTERVAL, StoredSample, samples_of
 from backends.history.recording.values import decode, decode_all
 from backends.model import Container, Event, Kind, Node, Service, Snapshot, Task
@@ -50,8 +49,8 @@ def open_recording_of(state_folder: Path, snapshot: Snapshot) -> RecordedHistory
 
     Returns ``None`` if the cluster has no recording. Raises ``RecordingError`` if the recording cannot be read.
     """
-    path = recording_path(state_folder, snapshot)
-    return open_recording(path) if os.path.exists(path) else None
+    path = find_recording(state_folder, snapshot)
+    return open_recording(path) if path else None
 
 
 class RecordingReader:

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from backends.history.recording.errors import RecordingError
 from backends.history.recording.export import export_period
-from backends.history.recording.location import recording_path
+from backends.history.recording.location import find_recording, recording_path
 from backends.history.recording.recorder import RECORDED
 from backends.history.recording.writer import RecordingWriter
 from backends.model import EMPTY
@@ -44,9 +44,8 @@ async def run(connection: ConnectedCluster, args: SnapshotCommand) -> int:
         )
     _check_target(target, args)
     snapshot = (await settle(connection.cluster, RequiredData(frozenset()), args.timeout)).snapshot
-    source = recording_path(Path(folders.state()), snapshot)
-    is_recorded = not connection.demo and not _is_missing(source)
-    if is_recorded and (spans := await asyncio.to_thread(export_period, source, target, since, until)):
+    source = None if connection.demo else find_recording(Path(folders.state()), snapshot)
+    if source and (spans := await asyncio.to_thread(export_period, source, target, since, until)):
         first, last = spans[0][0], spans[-1][1]
         gaps = f", with {plural(len(spans) - 1, 'gap')}" if len(spans) > 1 else ""
         is_partial = first - since > _TOLERANCE or min(until, now) - last > _TOLERANCE
@@ -60,15 +59,6 @@ async def run(connection: ConnectedCluster, args: SnapshotCommand) -> int:
     _report(target, f"only the present state, and {plural(events, 'recent event')} that the engines still had")
     plain.print_skipped(skipped, False, connection.cluster)
     return 3 if skipped else 0
-
-
-def _is_missing(path: Path) -> bool:
-    """Unlike ``exists``, this does not mistake a file in an unreadable directory for a missing one."""
-    try:
-        path.stat()
-    except OSError as error:
-        return isinstance(error, FileNotFoundError | NotADirectoryError)
-    return False
 
 
 def _check_target(target: Path, args: SnapshotCommand) -> None:

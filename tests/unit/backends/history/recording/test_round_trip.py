@@ -13,6 +13,7 @@ from backends.history.recording import chunks
 from backends.history.recording.errors import RecordingError
 from backends.history.recording.export import export_period
 from backends.history.recording.location import link_managers, recording_path
+from backends.history.recording.reader import open_recording_of
 from backends.history.recording.values import decode, encode
 from backends.history.recording.writer import RecordingWriter
 from backends.model import EngineInfo, Key, Kind, ManagerStatus, Node, Service, SwarmMembership
@@ -166,3 +167,11 @@ def test_a_manager_without_a_quorum_finds_its_swarms_recording(tmp_path: Path) -
     assert healthy.engine is not None
     left = dataclasses.replace(without_id, engine=replace(healthy.engine, swarm=SwarmMembership()))
     assert recording_path(tmp_path, left) == tmp_path / "recordings/---e.sqlite"
+
+
+def test_a_recording_that_cannot_be_reached_is_not_taken_for_a_missing_one(tmp_path: Path) -> None:
+    assert open_recording_of(tmp_path, state()) is None
+    # Unlike a mode, a loop also stops root.
+    (tmp_path / "recordings").symlink_to("recordings")
+    with pytest.raises(RecordingError, match="cannot be read: Too many levels of symbolic links"):
+        open_recording_of(tmp_path, state())
