@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from backends.model.api import Json
-from backends.util.errors import BackendError, HostKeyChanged
+from backends.util.errors import BackendError
 from backends.util.quoting import command_line
 from backends.util.wording import listing, spelled_out
 from tui.text.clean import clean
@@ -237,8 +237,6 @@ def _with_ssh_cause(node: SkippedNode, cluster: Cluster) -> SkippedNode | None:
     # A script cannot answer a host key or password prompt, so use the SSH error's hint instead of that fix.
     if obstacle.step in _PROMPTS and error:
         return replace(node, reason=node.reason or obstacle.reason, hint=error.hint)
-    if isinstance(error, HostKeyChanged):  # only the error names the entry in known_hosts
-        return replace(node, reason=obstacle.reason, hint=error.hint)
     return replace(node, reason=obstacle.reason, hint=obstacle.fix)
 
 

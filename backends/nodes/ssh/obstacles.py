@@ -203,9 +203,7 @@ def of_error(error: BackendError, keyless: SshObstacle | None, *, logged_in: boo
     if isinstance(error, HostKeyUnknown):
         return keyless or UNKNOWN_HOST_KEY
     if isinstance(error, HostKeyChanged):
-        remove = command_line("ssh-keygen -R NODE -f", error.file)
-        fix = f"Only if the node was reinstalled, remove the old key, for its name and for its address: {remove}"
-        return SshObstacle(SshStep.OTHER, "host key has changed", fix)
+        return SshObstacle(SshStep.OTHER, "host key has changed", error.hint)
     if isinstance(error, HostKeyRefused):
         return SshObstacle(SshStep.OTHER, "host key is not trusted", error.hint)
     if logged_in:

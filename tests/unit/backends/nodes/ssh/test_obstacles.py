@@ -173,20 +173,19 @@ async def test_a_passphrase_and_an_outage_are_no_obstacles(tmp_path: Path, engin
 
 
 @pytest.mark.parametrize(
-    ("accepted", "host_key", "sudo", "reason", "fix"),
+    ("accepted", "sudo", "reason", "fix"),
     [
-        ("other", "host", False, "login as ops rejected", "a user other than ops"),
-        ("id", "old", False, "host key has changed", "ssh-keygen -R NODE"),
-        ("id", "host", False, "no access to Docker's socket", "ssh_sudo = true"),
-        ("id", "host", True, "sudo needs a password", "sudo usermod -aG docker ops"),
+        ("other", False, "login as ops rejected", "a user other than ops"),
+        ("id", False, "no access to Docker's socket", "ssh_sudo = true"),
+        ("id", True, "sudo needs a password", "sudo usermod -aG docker ops"),
     ],
 )
 async def test_a_refusal_names_its_fix_but_not_the_host(
-    tmp_path: Path, accepted: str, host_key: str, sudo: bool, reason: str, fix: str
+    tmp_path: Path, accepted: str, sudo: bool, reason: str, fix: str
 ) -> None:
     commands = {"docker": prints(stderr=DENIED), "sudo": prints(stderr="sudo: a password is required\n")}
     async with ssh_host(Rules(keys=[key(accepted)], commands=commands)) as host:
-        host.known(tmp_path, key(host_key))
+        host.known(tmp_path, key("host"))
         async with transported(host.target(tmp_path, keys=(key_file(tmp_path),)), sudo=sudo) as link:
             await failure(link)
             obstacle = link.access_status.obstacle
@@ -195,6 +194,20 @@ async def test_a_refusal_names_its_fix_but_not_the_host(
             assert fix in obstacle.fix
             assert "127.0.0.1" not in obstacle.fix
             # AND a retry logs in again, since a session keeps the groups that it started with
+            await link.allow()
+            await until(lambda: not host.connections)
+
+
+async def test_the_fix_for_a_changed_host_key_names_the_entry_to_remove(tmp_path: Path) -> None:
+    async with ssh_host(Rules(keys=[key("id")])) as host:
+        host.known(tmp_path, key("old"))
+        target = host.target(tmp_path, keys=(key_file(tmp_path),))
+        async with transported(target) as link:
+            await failure(link)
+            obstacle = link.access_status.obstacle
+            assert obstacle is not None
+            assert obstacle.reason == "host key has changed"
+            assert f"ssh-keygen -R '{target.key_name}' -f {target.known_hosts[0]}" in obstacle.fix
             await link.allow()
             await until(lambda: not host.connections)
 
