@@ -62,8 +62,7 @@ class Lab:
         if not self.spec.swarm:
             _at_once(lambda node: node.wait_engine(timeout), self.engines)
             return
-        members = [node for node in self.engines if node.spec.role != "none"]
-        engine_api.wait_for(lambda: len(self.ready_nodes()) == len(members), "all nodes ready", timeout)
+        self._wait_for_members(timeout)
         if self.spec.sample:
             expected = dict(sample.EXPECTED)
             try:
@@ -80,6 +79,12 @@ class Lab:
         """The names of the nodes that the manager sees as ready."""
         listing: Any = self.manager.api("GET", "/nodes", timeout=5.0)
         return [node["Description"]["Hostname"] for node in listing if node["Status"].get("State") == "ready"]
+
+    def _unready_members(self) -> set[str]:
+        return {node.name for node in self.engines if node.spec.role != "none"}.difference(self.ready_nodes())
+
+    def _wait_for_members(self, timeout: float) -> None:
+        engine_api.wait_for(lambda: not self._unready_members(), "all nodes ready", timeout)
 
     def deploy_sample(self) -> None:
         """Create the sample's network, services and container."""
@@ -103,11 +108,10 @@ class Lab:
 
     def restart_down_nodes(self) -> None:
         """Swarm leaves a node down for ever if it registers just as its last heartbeat expires. A restart ends that."""
-        members = {node.name for node in self.engines if node.spec.role != "none"}
         try:
-            engine_api.wait_for(lambda: members <= {*self.ready_nodes()}, "all nodes ready", _REGISTER_TIMEOUT)
+            self._wait_for_members(_REGISTER_TIMEOUT)
         except TimeoutError:
-            for name in members.difference(self.ready_nodes()):
+            for name in self._unready_members():
                 self.nodes[name].restart_engine()
 
     def settle(self) -> None:
