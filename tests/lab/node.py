@@ -12,6 +12,7 @@ import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from tests.lab import engine_api, engines
 from tests.lab.engine_api import TIMEOUT
@@ -203,6 +204,23 @@ class LabNode:
     def containers_of(self, service: str) -> list[str]:
         """IDs of the running containers of a service. Not by name: ``db`` may be part of any task's ID."""
         return self.docker("ps", "-q", "--filter", f"label=com.docker.swarm.service.name={service}").split()
+
+    def kill_disconnected_tasks(self) -> None:
+        """Lets Swarm replace each running task that a race in Docker 28 has left without its networks.
+
+        The end of a task removes an overlay from the node if no other container is connected to it. A task that is
+        starting just then is started again, and the late clean-up of its first start disconnects it for good.
+        """
+        try:
+            containers: Any = self.api("GET", "/containers/json")
+        except engine_api.EngineError:  # it is restarting
+            return
+        for container in containers:
+            endpoints = container["NetworkSettings"]["Networks"].values()
+            if "com.docker.swarm.task.id" in container["Labels"] and not all(one["EndpointID"] for one in endpoints):
+                print(f"Docker has disconnected {container['Names'][0]} on {self.name}; killing it")
+                with contextlib.suppress(CommandError):  # it was stopping anyway
+                    self.docker("kill", container["Id"])
 
     def wait_engine(self, timeout: float = TIMEOUT) -> None:
         """Wait until the engine answers."""

@@ -22,6 +22,8 @@ from tests.walk.test_headless_walk import objects
 _TIMEOUT = float(os.environ.get("DNET_WHY_TIMEOUT", "150"))
 #: Seconds between API calls, and for which the tasks must stay the same.
 _POLL, _STEADY = 0.4, 3.0
+#: Seconds after which a fix that has not worked yet may have met a race in Docker.
+_SUSPICIOUS = 20.0
 #: A command that may start a task without its data is only advice.
 _CONDITIONAL = r"Only then run(?: on (\S+))?: (.+)"
 _COMMAND = r"""(?:'[^']*'|"[^"]*"|\\.|[^;&])+"""
@@ -190,10 +192,13 @@ def _working(bench):
 
 def _await_steady(bench):
     before, since = None, time.monotonic()
-    deadline = since + _TIMEOUT
+    deadline, next_repair = since + _TIMEOUT, since + _SUSPICIOUS
     while True:
         if (working := _working(bench)) is None or working != before:
             assert time.monotonic() < deadline, "Docker does not show all replicas and nodes as working"
+            if time.monotonic() > next_repair:
+                bench.lab.nodes[W].kill_disconnected_tasks()
+                next_repair += _SUSPICIOUS
             before, since = working, time.monotonic()
         elif time.monotonic() - since >= _STEADY:
             return working
