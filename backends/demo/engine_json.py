@@ -55,3 +55,9 @@ def equivalent(first: object, second: object) -> bool:
 def encode(value: object) -> bytes:
     """Encodes JSON as Go does: without whitespace, and without escaping non-ASCII characters."""
     return msgspec.json.encode(value)
+
+
+def copied[T](value: T) -> T:
+    """Returns a deep copy of a JSON value, ten times as fast as ``copy.deepcopy``."""
+    duplicate: T = msgspec.json.decode(encode(value))
+    return duplicate

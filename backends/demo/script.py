@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Callable
 
 from backends.demo import container_ops
-from backends.demo.engine_json import Obj, equivalent
+from backends.demo.engine_json import Obj, copied, equivalent
 from backends.demo.make.storage import add_config
 from backends.demo.make.task import set_state
 from backends.demo.scenario import Scene
@@ -85,8 +84,8 @@ class DemoActivity:
         self._since_rollout += 1
         if self._since_rollout >= 60 and service.get("PreviousSpec"):
             self._since_rollout = 0
-            spec = copy.deepcopy(service["PreviousSpec"])
-            spec["Mode"] = copy.deepcopy(service["Spec"]["Mode"])
+            spec = copied(service["PreviousSpec"])
+            spec["Mode"] = copied(service["Spec"]["Mode"])
             self.scene.rollouts.update(service, spec)
 
     def _checked(self, host: FakeHost) -> list[Obj]:
@@ -127,7 +126,7 @@ class DemoActivity:
         node = self.world.nodes.get(self.world.hosts["manager-2"].node_id)
         if node is None:
             return
-        spec = copy.deepcopy(node["Spec"])
+        spec = copied(node["Spec"])
         if spec["Labels"].pop("maintenance", None) is None:
             spec["Labels"]["maintenance"] = "planned"
         cluster.update_node(self.world, self.scene.orchestrator, node, spec)

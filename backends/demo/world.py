@@ -6,6 +6,7 @@ as API responses.
 
 from __future__ import annotations
 
+import functools
 import ipaddress
 import random
 import time
@@ -24,6 +25,7 @@ from backends.model.wire import rfc3339
 NetworkFault = Callable[[str, str, Obj], None]
 #: Final task states. In these, a task's IP addresses have been released, although the task still lists them.
 ENDED = frozenset({"complete", "shutdown", "failed", "rejected", "remove", "orphaned"})
+_parsed_subnet = functools.lru_cache(ipaddress.ip_network)
 
 
 @dataclass(eq=False)
@@ -237,11 +239,11 @@ class World:
         configs = self.networks[network_id]["IPAM"].get("Config") or []
         if not configs:
             return None
-        subnet = ipaddress.ip_network(configs[0]["Subnet"])
+        subnet = _parsed_subnet(configs[0]["Subnet"])
         if requested:
             return f"{requested}/{subnet.prefixlen}"
         used = self.taken(network_id) | {configs[0].get("Gateway", "")}
-        scope = ipaddress.ip_network(configs[0].get("IPRange") or configs[0]["Subnet"])
+        scope = _parsed_subnet(configs[0].get("IPRange") or configs[0]["Subnet"])
         first, capacity = int(scope.network_address) + 1, scope.num_addresses - 2
         start = self._last_allocated.get(network_id, first - 1) + 1 - first
         for number in (first + (start + n) % capacity for n in range(capacity)):

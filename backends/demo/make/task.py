@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import copy
-
-from backends.demo.engine_json import Obj, hex_id, mac
+from backends.demo.engine_json import Obj, copied, hex_id, mac
 from backends.demo.make.network import allocate_balancer
 from backends.demo.make.service import attached_networks
 from backends.demo.world import World
@@ -54,7 +52,7 @@ def add_task(
     task: Obj = {
         **world.new_object(key, age, since),
         "Labels": {},
-        "Spec": copy.deepcopy(spec or service["Spec"]["TaskTemplate"]),
+        "Spec": copied(spec or service["Spec"]["TaskTemplate"]),
         "ServiceID": service["ID"],
     }
     if slot:

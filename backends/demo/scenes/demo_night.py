@@ -5,10 +5,9 @@ A node rebooted and was then drained, a task ran out of memory, a deploy was rol
 
 from __future__ import annotations
 
-import copy
 from typing import Any
 
-from backends.demo.engine_json import Obj, swarm_id
+from backends.demo.engine_json import Obj, copied, swarm_id
 from backends.demo.make.container import task_container
 from backends.demo.make.task import add_task
 from backends.demo.scenes.demo_base import DAY, HOUR, MINUTE
@@ -85,7 +84,7 @@ def _disk_full(world: World) -> None:
 def _bad_deploy(world: World) -> None:
     service, rollback = world.find("service", "observe_grafana"), _DEPLOY - 11
     good, bad = pinned("grafana/grafana:11.2.0"), pinned("grafana/grafana:11.3.0")
-    template = copy.deepcopy(service["Spec"]["TaskTemplate"])
+    template = copied(service["Spec"]["TaskTemplate"])
     template["ContainerSpec"]["Image"] = bad
     running = _started(world, "observe_grafana", 1, created=rollback, since=rollback - 8)
     _ended(world, running, "shutdown", 20 * DAY, _DEPLOY - 2)
@@ -167,7 +166,7 @@ def _ended(
         error=f"task: non-zero exit ({code})" if state == "failed" else "",
         key=swarm_id(f"night/{service['ID']}/{slot}/{ended}"), **options,
     )  # fmt: skip
-    task["NetworksAttachments"] = copy.deepcopy(successor["NetworksAttachments"])
+    task["NetworksAttachments"] = copied(successor["NetworksAttachments"])
     container = task_container(world, task, state="exited", exit_code=code, since=stopped or ended)
     container["Created"], container["State"]["StartedAt"] = task["CreatedAt"], world.stamp(created - 5)
     if stopped is None:

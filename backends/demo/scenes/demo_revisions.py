@@ -7,10 +7,9 @@ so this module builds them itself.
 from __future__ import annotations
 
 import base64
-import copy
 import zlib
 
-from backends.demo.engine_json import Obj, encode
+from backends.demo.engine_json import Obj, copied, encode
 from backends.demo.make.storage import add_config
 from backends.demo.scenes.demo_base import DAY, HOUR
 from backends.demo.scenes.demo_services import pinned
@@ -53,7 +52,7 @@ def _specs(world: World, tags: dict[str, str]) -> Obj:
     for service in world.services.values():
         if service["Spec"]["Labels"].get(STACK_LABEL) != "shop":
             continue
-        spec = copy.deepcopy(service.get("PreviousSpec") or service["Spec"])
+        spec = copied(service.get("PreviousSpec") or service["Spec"])
         if (name := spec["Name"].removeprefix("shop_")) in tags:
             image = spec["Labels"]["com.docker.stack.image"] = f"shop/{name}:{tags[name]}"
             spec["TaskTemplate"]["ContainerSpec"]["Image"] = pinned(image)

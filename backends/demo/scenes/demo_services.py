@@ -5,9 +5,7 @@ Three of them belong to no stack. The others form three stacks.
 
 from __future__ import annotations
 
-import copy
-
-from backends.demo.engine_json import Obj, hex_id, swarm_id
+from backends.demo.engine_json import Obj, copied, hex_id, swarm_id
 from backends.demo.make.service import SECOND, add_service, port, rollout, spec
 from backends.demo.make.storage import config_ref, secret_ref, volume_mount
 from backends.demo.scenes.demo_base import DAY, HOUR, NFS
@@ -62,7 +60,7 @@ def _record_update(world: World, service: Obj, ago: float, took: float, image: s
         "Message": "update completed",
     }
     if image:
-        previous = copy.deepcopy(service["Spec"])
+        previous = copied(service["Spec"])
         previous["TaskTemplate"]["ContainerSpec"]["Image"] = pinned(image)
         service["PreviousSpec"] = previous
 
@@ -273,7 +271,7 @@ def _api(world: World, frontend: str, backend: str, db: Obj) -> None:
     )
     api["Labels"]["com.docker.stack.image"] = "shop/api:2.7.4"
     service = add_service(world, api, age=34 * DAY, updated=9.0, key=swarm_id("service/shop_api", "w7m2q0x9c4t1"))
-    previous = copy.deepcopy(api)
+    previous = copied(api)
     container_spec = previous["TaskTemplate"]["ContainerSpec"]
     container_spec["Image"] = pinned("shop/api:2.8.0")
     container_spec["Env"][1] = "DB_POOL=40"

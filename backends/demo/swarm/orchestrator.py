@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import copy
 import math
 from collections import Counter
 from collections.abc import Callable
 
 from backends.demo import container_ops
-from backends.demo.engine_json import Obj
+from backends.demo.engine_json import Obj, copied
 from backends.demo.http import HttpError
 from backends.demo.make.container import task_container
 from backends.demo.make.service import add_service, published, refresh_endpoint
@@ -69,7 +68,7 @@ class Orchestrator:
         """
         self._check_ports(spec, service["ID"])
         old = service["Spec"]
-        service["PreviousSpec"] = copy.deepcopy(old)
+        service["PreviousSpec"] = copied(old)
         service["Spec"] = spec
         refresh_endpoint(self.world, service)
         attributes = {"name": spec["Name"]}

@@ -5,9 +5,7 @@ If a task fails, the update pauses, rolls back or continues, as the service's sp
 
 from __future__ import annotations
 
-import copy
-
-from backends.demo.engine_json import Obj, equivalent
+from backends.demo.engine_json import Obj, copied, equivalent
 from backends.demo.http import HttpError
 from backends.demo.make.container import host_ports
 from backends.demo.swarm.orchestrator import Orchestrator
@@ -150,7 +148,7 @@ class Rollouts:
                 400,
                 f"rpc error: code = FailedPrecondition desc = service {service['ID']} does not have a previous spec",
             )
-        self.update(service, copy.deepcopy(previous), rollback=True)
+        self.update(service, copied(previous), rollback=True)
 
     def _finish(self, service: Obj, run: int, rollback: bool) -> None:
         if not self._alive(service, run):

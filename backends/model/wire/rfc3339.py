@@ -29,5 +29,5 @@ def utc_offset(text: str) -> float:
 
 def render(seconds: float) -> str:
     """Formats seconds since the epoch as a Docker timestamp, such as ``2024-05-01T10:00:00.500000000Z``."""
-    utc_time = datetime.fromtimestamp(seconds, UTC)
-    return utc_time.strftime("%Y-%m-%dT%H:%M:%S.") + f"{utc_time.microsecond:06d}000Z"
+    with_offset = datetime.fromtimestamp(seconds, UTC).isoformat(timespec="microseconds")
+    return f"{with_offset.removesuffix('+00:00')}000Z"
