@@ -30,6 +30,8 @@ _LONGEST_JUMP = 0.05
 
 _real_monotonic, _real_time, _real_time_ns = time.monotonic, time.time, time.time_ns
 _real_select = selectors.DefaultSelector.select
+#: A descriptor of each thread's ``stat`` file, kept during a test: opening it takes four times as long as reading it.
+_stat_files: dict[str, int] = {}
 
 
 class Clock:
@@ -102,15 +104,23 @@ def _has_children() -> bool:
 def _other_threads_sleep() -> bool:
     """Looks twice, because a thread may wake one that was looked at before it."""
     threads = set(os.listdir("/proc/self/task")) - {str(threading.get_native_id())}
+    for ended in _stat_files.keys() - threads:
+        os.close(_stat_files.pop(ended))
     return all(_sleeps(thread) for _ in range(2) for thread in threads)
 
 
 def _sleeps(thread: str) -> bool:
     try:
-        with open(f"/proc/self/task/{thread}/stat", "rb", buffering=0) as file:
-            return file.read(100).rpartition(b") ")[2].startswith(b"S")
+        if thread not in _stat_files:
+            _stat_files[thread] = os.open(f"/proc/self/task/{thread}/stat", os.O_RDONLY)
+        return os.pread(_stat_files[thread], 100, 0).rpartition(b") ")[2].startswith(b"S")
     except OSError:  # it has just ended
         return False
+
+
+def _close_stat_files() -> None:
+    while _stat_files:
+        os.close(_stat_files.popitem()[1])
 
 
 CLOCK = Clock()
@@ -140,3 +150,4 @@ def pytest_runtest_protocol(item: pytest.Item) -> Iterator[None]:
     finally:
         CLOCK.may_jump = False
         CLOCK.skipped = CLOCK.ahead = 0.0
+        _close_stat_files()
