@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 import json
 import subprocess
-import sys
 import time
 from collections.abc import AsyncIterator, Callable, Iterator
 from dataclasses import dataclass, replace
@@ -35,6 +34,7 @@ from backends.model.api import Interest
 from backends.nodes.transport.base import transport_for
 from backends.util.errors import ReadOnly
 from tests.fake import FakeServer, ThreadedFakeServer
+from tests.in_process import run_in_process
 
 ENVIRONMENT = CommandEnvironment(environ={})
 SERVICES = frozenset({Kind.NODE, Kind.SERVICE})
@@ -399,15 +399,7 @@ def swarm() -> Iterator[str]:
 
 
 def _run(url: str, tmp_path: Path, *args: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(
-        [sys.executable, "-m", "tui.app.cli", "-H", url, *args],
-        capture_output=True,
-        text=True,
-        stdin=subprocess.DEVNULL,
-        timeout=120,
-        env={"PATH": "/usr/bin:/bin", "HOME": str(tmp_path), "XDG_STATE_HOME": str(tmp_path / "state")},
-        check=False,
-    )
+    return run_in_process("-H", url, *args, environment={"XDG_STATE_HOME": str(tmp_path / "state")})
 
 
 def test_do_exit_codes(swarm: str, tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""Sub-commands as processes, as scripts use them, on the simulated engine."""
+"""Sub-commands as scripts use them, on the simulated engine."""
 
 from __future__ import annotations
 
@@ -19,6 +19,7 @@ from typing import Any
 import pytest
 
 from tests.fake import ThreadedFakeServer
+from tests.in_process import run_in_process
 from tests.needs import needs_docker
 
 DEADLINE = 60.0
@@ -44,7 +45,7 @@ def run(url: str, *args: str, stdin: bytes = b"") -> subprocess.CompletedProcess
     return subprocess.run(argv(url, *args), capture_output=True, input=stdin, timeout=DEADLINE)
 
 
-def objects(result: subprocess.CompletedProcess[bytes]) -> list[dict[str, Any]]:
+def objects(result: subprocess.CompletedProcess[Any]) -> list[dict[str, Any]]:
     return [json.loads(row) for row in result.stdout.splitlines()]
 
 
@@ -97,7 +98,7 @@ def test_flows_are_filtered_by_service_or_task() -> None:
     # WHEN the flows of a service and of one of its tasks are requested
     flows = {}
     for name in ("shop_api", "shop_api.6"):
-        result = subprocess.run([sys.executable, "-m", "tui", "flows", "--demo", "--json", name], capture_output=True)
+        result = run_in_process("flows", "--demo", "--json", name)
         *rows, missing = objects(result)
         assert (result.returncode, [node["node"] for node in missing["unasked"]]) == (3, ["worker-5"])
         assert all([*row] == ["from", "to", "port", "protocol", "connections", "via", "network"] for row in rows)
@@ -111,21 +112,21 @@ def test_flows_are_filtered_by_service_or_task() -> None:
 
 @pytest.mark.parametrize("command", ["ps", "networks", "events"])
 def test_standalone_engine_lists_are_complete(plain_engine: str, command: str) -> None:
-    result = run(plain_engine, command)
-    assert (result.returncode, result.stderr) == (0, b"")
-    assert b"blog" in result.stdout or command == "events"
+    result = run_in_process("-H", plain_engine, command)
+    assert (result.returncode, result.stderr) == (0, "")
+    assert "blog" in result.stdout or command == "events"
 
 
 @pytest.mark.parametrize("command", ["services", "tasks", "nodes", "stacks", "secrets"])
 def test_swarm_lists_fail_on_a_standalone_engine(plain_engine: str, command: str) -> None:
-    result = run(plain_engine, command)
-    assert (result.returncode, result.stdout) == (1, b"")
-    assert result.stderr == b"dnet-tui: This engine is not part of a swarm.\n"
+    result = run_in_process("-H", plain_engine, command)
+    assert (result.returncode, result.stdout) == (1, "")
+    assert result.stderr == "dnet-tui: This engine is not part of a swarm.\n"
 
 
 def test_piped_table_is_aligned_and_untruncated(plain_engine: str) -> None:
     # WHEN it is printed into a pipe
-    head, *rows = run(plain_engine, "ps", "-a").stdout.decode().splitlines()
+    head, *rows = run_in_process("-H", plain_engine, "ps", "-a").stdout.splitlines()
     # THEN columns align with their titles, and nothing is truncated, coloured or empty
     assert len(rows) == 4
     assert all(len(row.split()) == len(head.split()) for row in rows)
@@ -136,7 +137,7 @@ def test_piped_table_is_aligned_and_untruncated(plain_engine: str) -> None:
 
 def test_stopped_containers_need_all_or_a_state_filter(plain_engine: str) -> None:
     def names(*args: str) -> set[str]:
-        return {str(row["name"]) for row in objects(run(plain_engine, "ps", "--json", *args))}
+        return {str(row["name"]) for row in objects(run_in_process("-H", plain_engine, "ps", "--json", *args))}
 
     # GIVEN a container that has ended
     running, ended = {"blog-web-1", "blog-app-1", "blog-db-1"}, {"blog-migrate-1"}
@@ -148,25 +149,28 @@ def test_stopped_containers_need_all_or_a_state_filter(plain_engine: str) -> Non
 
 def test_filters_use_the_tui_syntax(plain_engine: str) -> None:
     # WHEN two filters are given, THEN both hold
-    rows = objects(run(plain_engine, "ps", "--json", "-f", "image=postgres", "--filter", "!web"))
+    rows = objects(run_in_process("-H", plain_engine, "ps", "--json", "-f", "image=postgres", "--filter", "!web"))
     assert [row["name"] for row in rows] == ["blog-db-1"]
     # WHEN a filter is invalid THEN it is a usage error: a script cannot see how it was interpreted
-    result = run(plain_engine, "ps", "-f", "colour=red")
+    result = run_in_process("-H", plain_engine, "ps", "-f", "colour=red")
     assert result.returncode == 2
-    assert b"Containers has no field colour" in result.stderr
+    assert "Containers has no field colour" in result.stderr
 
 
 def test_count_filters_load_the_data_they_need(plain_engine: str, swarm: str) -> None:
+    def names(url: str, command: str, condition: str) -> list[str | None]:
+        return [row.get("name") for row in objects(run_in_process("-H", url, command, "--json", "-f", condition))]
+
     # GIVEN a network that only containers are on, and nodes that run tasks WHEN these are counted THEN they are there
-    assert [row["name"] for row in objects(run(plain_engine, "networks", "--json", "-f", "used>0"))] == ["blog_default"]
-    assert "manager-1" in [row.get("name") for row in objects(run(swarm, "nodes", "--json", "-f", "tasks>0"))]
+    assert names(plain_engine, "networks", "used>0") == ["blog_default"]
+    assert "manager-1" in names(swarm, "nodes", "tasks>0")
 
 
 def test_missing_engine_gives_a_one_line_error() -> None:
-    result = run("unix:///nowhere/docker.sock", "ps")
-    assert (result.returncode, result.stdout) == (1, b"")
-    assert result.stderr.count(b"\n") == 1
-    assert b"/nowhere/docker.sock" in result.stderr
+    result = run_in_process("-H", "unix:///nowhere/docker.sock", "ps")
+    assert (result.returncode, result.stdout) == (1, "")
+    assert result.stderr.count("\n") == 1
+    assert "/nowhere/docker.sock" in result.stderr
 
 
 @needs_docker
@@ -174,8 +178,10 @@ def test_deploy_without_changes_prints_a_message(swarm: str, tmp_path: Path) -> 
     # GIVEN a compose file without services
     (tmp_path / "c.yaml").write_text("version: '3.8'\nservices: {}\n")
     # WHEN it is deployed THEN it succeeds, with a message
-    result = run(swarm, "do", "--", "docker", "stack", "deploy", "-c", str(tmp_path / "c.yaml"), "none")
-    assert (result.returncode, result.stdout) == (0, b"none already matches the file; nothing changes\n")
+    result = run_in_process(
+        "-H", swarm, "do", "--", "docker", "stack", "deploy", "-c", str(tmp_path / "c.yaml"), "none"
+    )
+    assert (result.returncode, result.stdout) == (0, "none already matches the file; nothing changes\n")
 
 
 def test_control_characters_in_names_are_escaped() -> None:
@@ -184,9 +190,9 @@ def test_control_characters_in_names_are_escaped() -> None:
         url = f"unix://{server.socket_path}"
         for args in (["ps"], ["ps", "--json"], ["nodes"], ["services"], ["tasks"], ["networks"], ["events"]):
             # WHEN it is listed
-            result = run(url, *args)
+            result = run_in_process("-H", url, *args)
             # THEN no control character is written
-            written = (result.stdout + result.stderr).decode()
+            written = result.stdout + result.stderr
             bad = [c for c in written if (not c.isprintable() and c != "\n") or c in "\u202e\u200b"]
             assert (result.returncode, bad) == (0, []), args
 

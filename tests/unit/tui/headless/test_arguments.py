@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import subprocess
-import sys
-
 import pytest
 
+from tests.in_process import run_in_process
 from tui.app.cli import parse as parse_global
 from tui.config import options as cli
 from tui.headless import arguments
@@ -105,7 +103,7 @@ def test_since_takes_dates_with_a_zone() -> None:
 @pytest.mark.parametrize("command", COMMANDS)
 def test_command_help_lists_all_options(command: str) -> None:
     # WHEN --help follows the command
-    done = subprocess.run([sys.executable, "-m", "tui", command, "--help"], capture_output=True, text=True, timeout=60)
+    done = run_in_process(command, "--help")
     # THEN all options are there, the shared ones as well, within a terminal's width
     assert (done.returncode, done.stderr) == (0, "")
     assert all(option.name in done.stdout for option in COMMANDS[command].options())

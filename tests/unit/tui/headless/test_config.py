@@ -2,23 +2,16 @@
 
 from __future__ import annotations
 
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
+from tests.in_process import run_in_process
 from tui.headless.config import SAMPLE
 
 
 def run(path: Path, *argv: str) -> tuple[int, str, str]:
-    done = subprocess.run(
-        [sys.executable, "-m", "tui", "config", *argv],
-        env={"PATH": "/usr/bin:/bin", "HOME": str(path.parent), "DNET_TUI_CONFIG": str(path)},
-        capture_output=True,
-        text=True,
-        timeout=60,
-    )
+    done = run_in_process("config", *argv, environment={"HOME": str(path.parent), "DNET_TUI_CONFIG": str(path)})
     return done.returncode, done.stdout, done.stderr
 
 

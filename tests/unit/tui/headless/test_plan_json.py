@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import json
 import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from backends.change.network.requests import NetworkConnect
+from tests.in_process import run_in_process
 from tests.recorder.record import stand_in
 from tests.recorder.server import Served, serving
 from tests.recorder.state import write_files
@@ -38,16 +38,8 @@ def engine(tmp_path: Path, monkeypatch) -> Iterator[tuple[Served, Path]]:
 
 
 def _plan(socket: Path, line: str) -> subprocess.CompletedProcess[str]:
-    home = socket.parent
-    return subprocess.run(
-        [sys.executable, "-m", "tui", "plan", "--json", "--host", f"unix://{socket}", "--", *line.split()],
-        capture_output=True,
-        text=True,
-        input="in",
-        timeout=120,
-        cwd=Path(__file__).parents[4],
-        env={"PATH": "/usr/bin:/bin", "HOME": str(home), "FROM_ENV": "yes"},
-    )
+    arguments = ("plan", "--json", "--host", f"unix://{socket}", "--", *line.split())
+    return run_in_process(*arguments, stdin="in", environment={"HOME": str(socket.parent), "FROM_ENV": "yes"})
 
 
 @pytest.mark.parametrize(
@@ -140,8 +132,7 @@ PORT_IN_USE = "docker service create --name x -p 80:80 nginx"
 
 
 def on_demo(line: str) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-m", "tui", "--demo", *line.split()]
-    return subprocess.run(command, capture_output=True, text=True, input="", timeout=120)
+    return run_in_process("--demo", *line.split())
 
 
 def test_predicted_failure_is_reported_beside_the_json() -> None:
@@ -167,12 +158,10 @@ def test_json_flag_of_a_container_command_is_not_ours() -> None:
     ("flag", "expected"), [("false", "no longer need the unlock key"), ("true", "no task restarts")]
 )
 def test_a_plan_knows_that_autolock_is_on(flag: str, expected: str) -> None:
-    argv = [sys.executable, "-m", "tui", "--demo", "plan", "--", "swarm", "update", f"--autolock={flag}"]
-    done = subprocess.run(argv, capture_output=True, text=True, timeout=120, cwd=Path(__file__).parents[4])
+    done = on_demo(f"plan -- swarm update --autolock={flag}")
     assert expected in done.stdout
 
 
 def test_a_short_service_name_gets_the_full_one_suggested() -> None:
-    argv = [sys.executable, "-m", "tui", "--demo", "plan", "--", "service", "scale", "api=5"]
-    done = subprocess.run(argv, capture_output=True, text=True, timeout=120, cwd=Path(__file__).parents[4])
+    done = on_demo("plan -- service scale api=5")
     assert (done.returncode, "did you mean shop_api?" in done.stderr) == (2, True)

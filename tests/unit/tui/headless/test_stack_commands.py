@@ -16,6 +16,7 @@ from backends.change.plan import Plan
 from backends.change.stack.revisions import Revision, RevisionData, StackState
 from backends.change.stack_change import FileNote, Variable
 from backends.util.errors import BackendError
+from tests.in_process import run_in_process
 from tests.unit.tui.headless.test_arguments import parse
 from tui.config.options import UsageError
 from tui.headless import plain, revisions
@@ -37,8 +38,7 @@ def test_other_commands_do_not_import_the_verbs():
 
 
 def _demo(*words):
-    command = [sys.executable, "-m", "tui", "--demo", *words]
-    return subprocess.run(command, capture_output=True, text=True, input="", timeout=120)
+    return run_in_process("--demo", *words)
 
 
 @pytest.mark.parametrize(
