@@ -13,8 +13,10 @@ run_tests = PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest --maxfail=20 --max-
 or_none_selected = $(and $(ARGS),$(RESULTS),|| [ $$? = 5 ])
 # Simulated tests sometimes wait, so two cores get a third worker. A fourth would add work: tests poll in real time.
 WORKERS ?= $(if $(filter 1 2,$(shell nproc 2>/dev/null)),3,4)
+IS_ROOT := $(filter 0,$(shell id -u))
 # Lab tests spend most of their time waiting for Swarm, so there are more labs than cores. Without root, all are skipped.
-LABS   ?= $(if $(filter 0,$(shell id -u)),6,0)
+LABS   ?= $(if $(IS_ROOT),6,0)
+MARKERS := not lab
 QUICK  := $(addprefix tests/unit/backends/,state diagnosis/capture diagnosis/dns diagnosis/trace) \
           $(addprefix tests/unit/tui/,actions forms text views/details views/tables)
 LAB_SUITES := tests/differential tests/walk tests/contract tests/lab tests/package
@@ -50,18 +52,19 @@ test-all: ## install what the tests need, build the packages, and run every test
 	  DNET_LAB=require DNET_SLOW=1 $(MAKE) --no-print-directory test-remaining RESULTS=build/test-results/$$id
 
 # Runs the tests that the folder RESULTS does not list as passed, and sums up.
+# Without root, the lab tests are only skipped, and need no run of their own.
 test-remaining:
-	@$(MAKE) --no-print-directory --keep-going test-simulated test-lab; status=$$?; \
+	@$(MAKE) --no-print-directory --keep-going test-simulated $(if $(IS_ROOT),test-lab,MARKERS=); status=$$?; \
 	  [ ! -d $(RESULTS) ] || $(BIN)/python -m tests.summary $(RESULTS)/*.jsonl || status=1; \
 	  [ $$status = 0 ] || echo "Not all tests may have run: a failed check or many failures stop a suite."; exit $$status
 
 test-simulated: check ## run the linters, type checks and the tests that need no real Swarm
-	$(call run_tests,simulated) -n $(WORKERS) --dist worksteal -m "not lab" $(SUITES) $(ARGS) $(or_none_selected)
+	$(call run_tests,simulated) -n $(WORKERS) --dist worksteal -m "$(MARKERS)" $(SUITES) $(ARGS) $(or_none_selected)
 
 test-lab: $(DEV) ## run the tests on real Swarms, one per worker (needs root); ARGS="--shuffle 7" changes their order
 	$(call run_tests,lab) -n $(LABS) --dist loadgroup --no-loadscope-reorder -m "lab and not alone" $(LAB_SUITES) $(ARGS) $(or_none_selected); status=$$?; \
 	  $(call run_tests,alone) -m alone tests/walk $(ARGS) $(if $(ARGS),|| [ $$? = 5 ]) && exit $$status
-	@[ $$(id -u) = 0 ] || echo "The lab needs root, so none of its tests ran."
+	@[ -n "$(IS_ROOT)" ] || echo "The lab needs root, so none of its tests ran."
 
 mutations: $(DEV) ## disable each early exit of the procedures that handle data, and expect a test to fail
 	$(BIN)/python -m tests.mutations $(ARGS)

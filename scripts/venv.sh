@@ -40,7 +40,7 @@ if ! is_new_enough "$dir/bin/python" || ! "$dir/bin/python" -m pip --version >/d
 fi
 for lock in "$@"; do
   echo "Installing $(grep -c == "$lock") packages of $lock into $dir; this takes a while the first time …" >&2
-  "$dir/bin/python" -m pip install --quiet --disable-pip-version-check --require-hashes -r "$lock"
+  "$dir/bin/python" -m pip install --quiet --disable-pip-version-check --no-compile --require-hashes -r "$lock"
 done
 # Locate the checkout relative to the environment: an editable install would record its absolute path.
 "$dir/bin/python" -m pip uninstall --quiet --yes dnet-tui 2>/dev/null || true
@@ -54,5 +54,6 @@ if [ -L "$self" ]; then self=$(readlink -f "$self"); fi
 exec "${self%/*}/python" -P -m dnet_tui "$@"
 SCRIPT
 chmod 755 "$dir/bin/dnet-tui"
-# Compile to bytecode now; otherwise the first start takes half a second longer.
-"$dir/bin/python" -m compileall -q dnet_tui.py backends tui
+# Compile to bytecode now, on all cores, as pip does not; otherwise the first start takes seconds longer.
+"$dir/bin/python" -W ignore -m compileall -qq -j0 "$packages" || true # like pip, ignore files that are not meant to be imported
+"$dir/bin/python" -m compileall -q -j0 dnet_tui.py backends tui
