@@ -118,6 +118,7 @@ class Keymap:
             )
         self.actions, conflicts = _apply_bindings(self.defaults, bindings)
         self.clashes += conflicts
+        self._by_id = {action.id: action for action in self.actions}
         self._views: dict[str, dict[str, list[ActionSpec]]] = {}
         self._actions: dict[tuple[str, Kind | None, str], tuple[ActionSpec, ...]] = {}
         self.mode_keys = ModeKeys(self.actions)
@@ -262,7 +263,7 @@ class Keymap:
         return display(action.keys[0]) if action is not None and action.keys else ""
 
     def by_id(self, action_id: str) -> ActionSpec | None:
-        return next((action for action in self.actions if action.id == action_id), None)
+        return self._by_id.get(action_id)
 
     def _bindings(self, view: str) -> dict[str, list[ActionSpec]]:
         if view not in self._views:
