@@ -52,9 +52,9 @@ test-all: ## install what the tests need, build the packages, and run every test
 	  DNET_LAB=require DNET_SLOW=1 $(MAKE) --no-print-directory test-remaining RESULTS=build/test-results/$$id
 
 # Runs the tests that the folder RESULTS does not list as passed, and sums up.
-# Without root, the lab tests are only skipped, and need no run of their own.
+# Lab tests that will only be skipped need no run of their own.
 test-remaining:
-	@$(MAKE) --no-print-directory --keep-going test-simulated $(if $(IS_ROOT),test-lab,MARKERS=); status=$$?; \
+	@$(MAKE) --no-print-directory --keep-going test-simulated $(if $(IS_ROOT)$(filter require,$(DNET_LAB)),test-lab,MARKERS=); status=$$?; \
 	  [ ! -d $(RESULTS) ] || $(BIN)/python -m tests.summary $(RESULTS)/*.jsonl || status=1; \
 	  [ $$status = 0 ] || echo "Not all tests may have run: a failed check or many failures stop a suite."; exit $$status
 

@@ -114,7 +114,8 @@ def _sleeps(thread: str) -> bool:
         if thread not in _stat_files:
             _stat_files[thread] = os.open(f"/proc/self/task/{thread}/stat", os.O_RDONLY)
         return os.pread(_stat_files[thread], 100, 0).rpartition(b") ")[2].startswith(b"S")
-    except OSError:  # it has just ended
+    except OSError:  # it has just ended, and a new thread may get its ID
+        _close_stat_files()
         return False
 
 

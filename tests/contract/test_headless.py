@@ -126,7 +126,7 @@ def test_swarm_lists_fail_on_a_standalone_engine(plain_engine: str, command: str
 
 def test_piped_table_is_aligned_and_untruncated(plain_engine: str) -> None:
     # WHEN it is printed into a pipe
-    head, *rows = run_in_process("-H", plain_engine, "ps", "-a").stdout.splitlines()
+    head, *rows = run(plain_engine, "ps", "-a").stdout.decode().splitlines()
     # THEN columns align with their titles, and nothing is truncated, coloured or empty
     assert len(rows) == 4
     assert all(len(row.split()) == len(head.split()) for row in rows)
