@@ -6,6 +6,7 @@ import contextlib
 import re
 from pathlib import Path
 
+from backends.history.recording.errors import RecordingError
 from backends.model import Snapshot
 
 
@@ -23,14 +24,14 @@ def recording_path(state_folder: Path, snapshot: Snapshot) -> Path:
 
 
 def find_recording(state_folder: Path, snapshot: Snapshot) -> Path | None:
-    """Returns ``None`` only if the cluster is known to have no recording. One in an unreadable directory may exist."""
+    """Returns ``None`` if the cluster has no recording. Raises ``RecordingError`` if that cannot be told."""
     path = recording_path(state_folder, snapshot)
     try:
         path.stat()
     except FileNotFoundError, NotADirectoryError:
         return None
-    except OSError:
-        pass  # opening it reports the cause
+    except OSError as error:
+        raise RecordingError(f"{path.parent} cannot be searched for recordings: {error.strerror}.") from error
     return path
 
 

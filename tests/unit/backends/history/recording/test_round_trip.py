@@ -173,5 +173,5 @@ def test_a_recording_that_cannot_be_reached_is_not_taken_for_a_missing_one(tmp_p
     assert open_recording_of(tmp_path, state()) is None
     # Unlike a mode, a loop also stops root.
     (tmp_path / "recordings").symlink_to("recordings")
-    with pytest.raises(RecordingError, match="cannot be read: Too many levels of symbolic links"):
+    with pytest.raises(RecordingError, match="cannot be searched for recordings: Too many levels of symbolic links"):
         open_recording_of(tmp_path, state())
