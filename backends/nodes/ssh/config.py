@@ -14,7 +14,7 @@ import pwd
 import re
 import shutil
 import signal
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -232,7 +232,7 @@ def _parse_output(output: str) -> dict[str, tuple[str, ...]]:
         if name == "controlpath":
             continue  # usually contains the host name, and is not used here
         if name in ("userknownhostsfile", "globalknownhostsfile"):
-            values[name] = tuple(_split_args(value))
+            values[name] = tuple(_split_paths(value))
         elif name in _LISTS:
             values[name] = (*values.get(name, ()), value)
         else:
@@ -240,9 +240,15 @@ def _parse_output(output: str) -> dict[str, tuple[str, ...]]:
     return values
 
 
-def _split_args(text: str) -> Sequence[str]:
-    """Splits arguments like OpenSSH, with double quotes around file names that contain spaces."""
-    return [quoted or plain for quoted, plain in re.findall(r'"([^"]*)"|(\S+)', text)]
+def _split_paths(text: str) -> Iterator[str]:
+    """``ssh -G`` does not quote file names. A space belongs to one only if the file, or its directory, shows that."""
+    for part in re.split(r" (?=[/~])", text):
+        path = os.path.expanduser(part)
+        directory = os.path.dirname(path)
+        if os.path.isfile(path) or (" " in directory and os.path.isdir(directory)):
+            yield part
+        else:
+            yield from (quoted or plain for quoted, plain in re.findall(r'"([^"]*)"|(\S+)', part))
 
 
 def _error_line(stderr: str) -> str:

@@ -52,6 +52,15 @@ async def test_default_targets_are_host_name_then_address(tmp_path: Path, progra
     assert first.origin == "the node's host name"
 
 
+async def test_known_hosts_files_may_have_spaces_in_their_paths(tmp_path: Path, program: str) -> None:
+    (tmp_path / "my hosts").touch()
+    (tmp_path / "a b").mkdir()
+    files = (f"{tmp_path}/my hosts", f"{tmp_path}/a b/new", f"{tmp_path}/plain", "relative")
+    text = f"UserKnownHostsFile {' '.join(f'"{file}"' for file in files)}\n"
+    resolution = await resolver(tmp_path, program, text).node("worker-1", "10.0.0.1")
+    assert resolution.targets[0].known_hosts == files
+
+
 async def test_duplicate_name_tries_address_first(tmp_path: Path, program: str) -> None:
     resolution = await resolver(tmp_path, program).node("debian", "10.0.0.1", duplicate_name=True)
     assert [target.host for target in resolution.targets] == ["10.0.0.1", "debian"]
