@@ -189,7 +189,7 @@ class KnownHosts:
                 summary = f"The known key of {target.key_name} cannot be read, so the key it presented is not trusted"
             return HostKeyChanged(
                 f"{summary}: not connected, and nothing was sent to it.",
-                hint="Only if the machine was reinstalled, remove the old key: "
+                hint="Only if the machine was reinstalled, remove the old key, for its name and for its address: "
                 + command_line("ssh-keygen -R", target.key_name, "-f", str(entry.file)),
                 old_fingerprint=key.get_fingerprint() if key else "an unreadable key",
                 old_algorithm=key.get_algorithm() if key else entry.key.partition(" ")[0],

@@ -191,7 +191,7 @@ def _steps(error: HostKeyChanged, name: str, ctx: RenderContext) -> list[tuple[s
     return [
         ("On the host's console: ", compare_command(error.algorithm), "   must match the new fingerprint"),
         ("If the keys match, run locally: ", forget_command(error, name), "   removes the old key"),
-        (f"Then press {ctx.hint('t')} to be prompted for the new key, as for any unknown key", "", ""),
+        (f"Do that for both its name and its address, then press {ctx.hint('t')} for the new key", "", ""),
         ("If the keys differ: do not connect, and tell your network administrator", "", ""),
     ]
 
