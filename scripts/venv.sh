@@ -29,7 +29,10 @@ install_debian_pip() (
   "$target" "$1/pip" install --quiet --no-index "$1"
 )
 
-if ! is_new_enough "$dir/bin/python" || ! "$dir/bin/python" -m pip --version >/dev/null 2>&1; then
+# A pip whose installation was interrupted may still start. INSTALLER is among the last files that it gets.
+has_pip() { ls "$dir"/lib/*/site-packages/pip-*.dist-info/INSTALLER && "$dir/bin/python" -m pip --version; }
+
+if ! is_new_enough "$dir/bin/python" || ! has_pip >/dev/null 2>&1; then
   echo "Making the environment $dir …" >&2
   if "$python" -c 'import ensurepip' >/dev/null 2>&1; then
     "$python" -m venv --clear "$dir"
