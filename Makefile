@@ -40,7 +40,7 @@ demo: $(STAMP) ## start dnet-tui on the built-in demo cluster
 quick: check ## run the linters, type checks and the unit tests that need no engine or terminal
 	$(call run_tests,quick) -n 2 $(QUICK)
 
-test: ## run the checks and all but the slow tests, and list what was skipped; ARGS="-k NAME" selects tests
+test: ## run the checks and all but the slow tests, and list what was skipped; ARGS="-k NAME" or ARGS=FILE selects tests
 	@rm -rf build/test-results/last
 	@$(MAKE) --no-print-directory test-remaining RESULTS=build/test-results/last
 
@@ -56,14 +56,14 @@ test-all: ## install what the tests need, build the packages, and run every test
 test-remaining:
 	@$(MAKE) --no-print-directory --keep-going test-simulated $(if $(IS_ROOT)$(filter require,$(DNET_LAB)),test-lab,MARKERS=); status=$$?; \
 	  [ ! -d $(RESULTS) ] || $(BIN)/python -m tests.summary $(RESULTS)/*.jsonl || status=1; \
-	  [ $$status = 0 ] || echo "Not all tests may have run: a failed check or many failures stop a suite."; exit $$status
+	  [ -e $(RESULTS)/simulated.jsonl ] || echo "The simulated tests did not start: see the error of a check or of pytest above."; exit $$status
 
 test-simulated: check ## run the linters, type checks and the tests that need no real Swarm
-	$(call run_tests,simulated) -n $(WORKERS) --dist worksteal -m "$(MARKERS)" $(SUITES) $(ARGS) $(or_none_selected)
+	$(call run_tests,simulated) -n $(WORKERS) --dist worksteal -m "$(MARKERS)" -o testpaths="$(SUITES)" $(ARGS) $(or_none_selected)
 
 test-lab: $(DEV) ## run the tests on real Swarms, one per worker (needs root); ARGS="--shuffle 7" changes their order
-	$(call run_tests,lab) -n $(LABS) --dist loadgroup --no-loadscope-reorder -m "lab and not alone" $(LAB_SUITES) $(ARGS) $(or_none_selected); status=$$?; \
-	  $(call run_tests,alone) -m alone tests/walk $(ARGS) $(if $(ARGS),|| [ $$? = 5 ]) && exit $$status
+	$(call run_tests,lab) -n $(LABS) --dist loadgroup --no-loadscope-reorder -m "lab and not alone" -o testpaths="$(LAB_SUITES)" $(ARGS) $(or_none_selected); status=$$?; \
+	  $(call run_tests,alone) -m alone -o testpaths=tests/walk $(ARGS) $(if $(ARGS),|| [ $$? = 5 ]) && exit $$status
 	@[ -n "$(IS_ROOT)" ] || echo "The lab needs root, so none of its tests ran."
 
 mutations: $(DEV) ## disable each early exit of the procedures that handle data, and expect a test to fail

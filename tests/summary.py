@@ -12,7 +12,7 @@ from tests.results import read_results
 
 _FILES_SHOWN = 4
 _FAILURES_SHOWN = 10
-_HOW = """As root, `bash .ci/run` installs the missing programs and adds the lab tests.
+_HOW = """As root, after `sh tests/lab/packages.sh`, `make test` adds the lab tests.
 `make test-all` also adds the slow tests."""
 
 
@@ -42,12 +42,14 @@ def summary(paths: Iterable[Path]) -> str:
         lines += [f"{files.total():5} skipped: {reason}", textwrap.indent(textwrap.fill(names, 72), " " * 8)]
     total = f"{passed} passed, {len(failed)} failed, {sum(files.total() for files in skipped.values())} skipped"
     if len(failed) > _FAILURES_SHOWN:
-        failed[_FAILURES_SHOWN:] = [f"The other {len(failed) - _FAILURES_SHOWN} commands are above."]
+        failed[_FAILURES_SHOWN:] = [
+            f"The other {len(failed) - _FAILURES_SHOWN} commands are above. Many failures end a suite early."
+        ]
     return "\n".join([*lines, *([_HOW] if skipped else []), *flaky, *failed, total])
 
 
 if __name__ == "__main__":
     files = [Path(name) for name in sys.argv[1:]]
-    print(f"\n{summary(files)}")
+    print(f"\n{summary(files)}", flush=True)
     if not any(map(read_results, files)):
-        sys.exit("No test was run.")
+        sys.exit("No test was run. Unless an error is shown above, ARGS selects none.")

@@ -75,7 +75,7 @@ def test_the_summary_of_many_failures_fits_a_screen(run):
     Path("test_a.py").write_text("import pytest\n@pytest.mark.parametrize('n', range(12))\ndef test_n(n): assert 0")
     run()
     assert summary([Path("results")]).splitlines()[10:] == [
-        "The other 2 commands are above.",
+        "The other 2 commands are above. Many failures end a suite early.",
         "0 passed, 12 failed, 0 skipped",
     ]
 
