@@ -68,6 +68,13 @@ def run(options: StartOptions, args: ConfiguredCommand) -> int:
         return report_failure(args.name, options.args, f"dnet-tui: {clean(str(problem))}", 2)
     except BackendError as error:
         return report_failure(args.name, options.args, f"dnet-tui: {clean(error.with_hint)}", 1)
+    except UnicodeEncodeError as error:
+        character = error.object[error.start]
+        if error.encoding != "utf-8" or not any(character in argument for argument in options.args):
+            raise
+        byte = os.fsencode(character).hex()
+        text = f"dnet-tui: an argument has the byte 0x{byte}, but Docker needs UTF-8; convert it, as with iconv"
+        return report_failure(args.name, options.args, text, 1)
     except BrokenPipeError:
         return _PIPE
     except OSError as error:

@@ -149,6 +149,15 @@ def test_do_prints_json_if_nothing_was_sent(line: str, code: int) -> None:
     assert (done.returncode, json.loads(done.stdout)["outcome"]) == (code, "error")
 
 
+@pytest.mark.parametrize(
+    "line", ["service update -d --env-add A=\udcff webapp1", "network create --label a=\udcff n", "service rm \udcff"]
+)
+def test_an_argument_that_is_not_utf_8_is_an_error(line: str) -> None:
+    done = on_demo(f"do --yes -- docker {line}")
+    assert done.returncode == 1
+    assert "an argument has the byte 0xff, but Docker needs UTF-8" in done.stderr
+
+
 def test_json_flag_of_a_container_command_is_not_ours() -> None:
     done = on_demo("--readonly do -- docker service create nginx serve --json")
     assert (done.returncode != 0, done.stdout) == (True, "")
