@@ -8,7 +8,7 @@ DEV    := $(VENV)/.installed-dev
 # Only `test` and `test-all` set it, not the environment.
 RESULTS :=
 # With bytecode, pytest's workers and the programs that tests start do not compile the same files again.
-run_tests = PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest --maxfail=20 --max-worker-restart=3 -rfE $(if $(RESULTS),--results $(RESULTS)/$(1).jsonl)
+run_tests = PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest --maxfail=20 --max-worker-restart=3 -rfE $(if $(RESULTS),--results=$(RESULTS)/$(1).jsonl)
 # ARGS may select tests in only one of the three runs of `make test`. The summary fails if it selects none.
 or_none_selected = $(and $(ARGS),$(RESULTS),|| [ $$? = 5 ])
 # Simulated tests sometimes wait, so two cores get a third worker. A fourth would add work: tests poll in real time.
