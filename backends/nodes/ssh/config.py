@@ -243,7 +243,7 @@ def _parse_output(output: str) -> dict[str, tuple[str, ...]]:
 def _split_paths(text: str) -> Iterator[str]:
     """``ssh -G`` does not quote file names. A space belongs to one only if the file, or its directory, shows that."""
     for part in re.split(r" (?=[/~])", text):
-        path = os.path.expanduser(part)
+        path = folders.expand(part)
         directory = os.path.dirname(path)
         if os.path.isfile(path) or (" " in directory and os.path.isdir(directory)):
             yield part

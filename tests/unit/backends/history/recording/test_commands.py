@@ -91,7 +91,7 @@ async def test_snapshot_does_not_mistake_an_unreadable_recording_for_none(server
     recordings.parent.mkdir(parents=True)
     recordings.symlink_to(recordings)  # unlike a lack of permission, this stops root too
     code, messages = await run(server, "snapshot", str(tmp_path / "night"))
-    assert (code, "cannot be read" in messages) == (1, True)
+    assert (code, "cannot be searched for recordings" in messages) == (1, True)
 
 
 async def test_snapshot_without_a_recording_has_the_present(server: FakeServer, tmp_path: Path) -> None:
