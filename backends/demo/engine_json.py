@@ -58,6 +58,6 @@ def encode(value: object) -> bytes:
 
 
 def copied[T](value: T) -> T:
-    """Returns a deep copy of a JSON value, ten times as fast as ``copy.deepcopy``."""
+    """Returns a deep copy of a JSON value, four times as fast as ``copy.deepcopy``."""
     duplicate: T = msgspec.json.decode(encode(value))
     return duplicate
