@@ -305,8 +305,14 @@ class LabNode:
         # ARP requests that a cut link has lost would fail new connections for another second.
         commands.append("ip neighbour flush dev eth0 nud incomplete")
         self._shell("\n".join(commands))
-        if self.spec.engine:
+        if not self.spec.engine:
+            return
+        try:
             self.wait_engine()
+        except TimeoutError as error:  # after SIGKILL, Docker may hang while it starts
+            print(f"Starting the engine once more: {error}")
+            self.kill_engine()
+            self.start_engine()
 
     @property
     def _pid_file(self) -> Path:
