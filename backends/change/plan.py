@@ -18,6 +18,8 @@ from backends.change.cli.secrets import has_redacted_secret
 from backends.change.diagnostic import Diagnostic, DiagnosticLevel, format_diagnostic
 from backends.change.effects import Action, PredictedEffect, RiskLevel, danger_of
 from backends.change.kept_volumes import with_kept_volumes
+from backends.change.overrides.override import OverrideKind
+from backends.change.overrides.respecting import respect
 from backends.change.pins.choice import choose_pins, written_services
 from backends.change.pins.writes import after_extra_pins, keeping_pins, pin_notes, pin_text, with_pins
 from backends.change.plan_summary import PlanSummary, Undo
@@ -31,18 +33,15 @@ from backends.change.service.check import checked_service
 from backends.change.service.logins import with_matching_logins
 from backends.change.service.missing_placement import with_placements
 from backends.change.service.requests import ServiceUpdate
-from backends.change.stack.holding import refuse_if_held
 from backends.change.stack.requests import StackDeploy
 from backends.change.steps import ApiCall, Compiled, Lookup, Recorder
 from backends.change.verb import CheckContext, PreflightCheck
 from backends.change.verbs import verb_of
 from backends.model import Service, Snapshot
 from backends.model.api import Json
-from backends.model.base import CONFINED_LABEL, HELD_LABEL
 from backends.model.ip_routes import SubnetRoute
 from backends.model.spec import Spec, as_object
 from backends.state.data.advice import advised_pin
-from backends.util.quoting import command_line
 from backends.util.redaction import HIDDEN, NO_SECRETS, masked, secrets_of
 
 
@@ -233,22 +232,16 @@ async def plan(
         return await plan_of(calls, inspector, env, undo)
 
     try:
-        _respect_restrictions(compiled)
+        _respect_overrides(compiled)
         return await _with_pin_choice(compiled, checked, inspector, alongside)
     except BadCommand as refused:
         return refused.errors
 
 
-def _respect_restrictions(compiled: Compiled) -> None:
-    """Refuses to start or release a held service, and to release one that waits for the node with its data."""
-    for old, new in _rewritten(compiled, HELD_LABEL):
-        if not (new.is_stopped and HELD_LABEL in new.labels):
-            refuse_if_held(old)
-    for old, new in _rewritten(compiled, CONFINED_LABEL):
-        if old.mounts and CONFINED_LABEL not in new.labels:
-            release = command_line("docker service update --label-rm", CONFINED_LABEL, old.name)
-            message = f"{old.name} waits for a drained node, and could start elsewhere without its data"
-            raise refuse(message, "", f"run dnet-tui activate NODE first, or give that up with {release}")
+def _respect_overrides(compiled: Compiled) -> None:
+    for kind in OverrideKind:
+        for old, new in _rewritten(compiled, kind):
+            respect(kind, old, new)
 
 
 def _rewritten(compiled: Compiled, label: str) -> list[tuple[Service, Service]]:

@@ -16,9 +16,11 @@ from urllib.parse import parse_qsl, quote, unquote, urlencode
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
 from backends.change.effects import PredictedEffect
+from backends.change.procedure_state import ProcedureState
 from backends.change.request import MultiTargetRequest, Request
 from backends.change.stack_change import ServicePort, StackChange
 from backends.model.api import Json
+from backends.model.guard import is_guard_spec
 from backends.model.spec import Spec, as_object, nested
 from backends.util.errors import ApiError, BackendError, BadResponse, NotFound
 from backends.util.redaction import redacted
@@ -230,9 +232,13 @@ class Compiled:
     """IDs of the nodes that must be reached to keep a prune from deleting the volumes of what this stops."""
     guarded_by_services: tuple[str, ...] = ()
     """IDs of the nodes that cannot be reached, but on which guard services will protect those volumes."""
-    procedure: Any = None
-    """The first ``ProcedureState`` of a procedure, whose ``steps`` only describe what its verb will send."""
+    procedure: ProcedureState | None = None
+    """The first state of a procedure, whose ``steps`` only describe what its verb will send."""
     pins: tuple[Pin, ...] = ()
+
+    def state[S: ProcedureState](self, kind: type[S]) -> S | None:
+        """Returns the first state of the procedure, if it is of this kind. One with nothing to do has no state."""
+        return self.procedure if isinstance(self.procedure, kind) else None
 
     @property
     def own_targets(self) -> tuple[SpecChange, ...]:
@@ -512,3 +518,13 @@ async def inspect(engine: Lookup, collection: str, name: str) -> Spec | None:
         return as_object(await engine.call("GET", inspect_path(collection, name)))
     except NotFound:
         return None
+
+
+async def list_objects(engine: Lookup, collection: str, *labels: str) -> list[Spec]:
+    """Lists the Docker objects of a type, such as ``configs``, with all of ``labels``. Raises ``BackendError``.
+
+    The services and configs of guards are left out.
+    """
+    listed: Any = await engine.call("GET", f"/{collection}{query(filters=filters(label=[*labels])) if labels else ''}")
+    items = map(as_object, listed if isinstance(listed, list) else ())
+    return [item for item in items if not is_guard_spec(as_object(item.get("Spec")))]

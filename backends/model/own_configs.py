@@ -36,3 +36,19 @@ def is_own_config(config: Config) -> bool:
     if parsed is None:
         return False
     return config.labels.get(REVISION_LABEL) == parsed[1] if parsed[1] else LOCK_LABEL in config.labels
+
+
+def object_name(stack: str, suffix: str) -> str:
+    """Returns the name for a swarm config in which dnet-tui stores data about a stack.
+
+    For example, ``dnet-tui.shop.revision-3`` holds a revision of the stack ``shop``.
+
+    Docker limits config names to 64 characters from a restricted set. A stack name that does not fit is shortened, and
+    a hash is appended.
+    """
+    from hashlib import blake2b  # not needed for the first paint
+
+    if not re.fullmatch(r"[\w.-]{1,40}", stack, re.ASCII):
+        digest = blake2b(stack.encode(errors="replace"), digest_size=6).hexdigest()
+        stack = f"{re.sub(r'[^a-zA-Z0-9]', '-', stack)[:27]}-{digest}"
+    return f"dnet-tui.{stack}.{suffix}"

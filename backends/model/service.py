@@ -6,7 +6,17 @@ import re
 from collections.abc import Mapping
 from enum import StrEnum
 
-from backends.model.base import STACK_LABEL, STOPPED_CONSTRAINT, STOPPED_LABEL, Key, Kind, Value
+from backends.model.base import (
+    CONFINED_LABEL,
+    HELD_LABEL,
+    STACK_LABEL,
+    STOPPED_CONSTRAINT,
+    STOPPED_LABEL,
+    SURGE_LABEL,
+    Key,
+    Kind,
+    Value,
+)
 
 #: Label on a temporary copy of a service, which dnet-tui creates to run a one-off command, and on the copy's container.
 #: Its value is the name of the original service.
@@ -250,6 +260,25 @@ class Service(Value, frozen=True, kw_only=True):
     def is_stopped(self) -> bool:
         """True if dnet-tui stopped the service as part of stopping its stack, and it has not been scaled up since."""
         return STOPPED_LABEL in self.labels and (self.replicas == 0 or STOPPED_CONSTRAINT in self.constraints)
+
+    @property
+    def holder(self) -> str:
+        """The title of the procedure that has stopped the service, or is starting it again, if any."""
+        return self.labels.get(HELD_LABEL, "")
+
+    @property
+    def is_held(self) -> bool:
+        return HELD_LABEL in self.labels
+
+    @property
+    def is_confined(self) -> bool:
+        """True if a drain keeps the service on its nodes."""
+        return CONFINED_LABEL in self.labels
+
+    @property
+    def is_surged(self) -> bool:
+        """True if a drain or rebalancing has changed the replica count for a moment."""
+        return SURGE_LABEL in self.labels
 
     @property
     def is_rolled_back(self) -> bool:

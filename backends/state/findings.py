@@ -8,7 +8,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from backends.model import Config, Container, Key, Kind, Network, NetworkCheckFault, Node, Service, Snapshot, Task
-from backends.model.base import HELD_LABEL, LOCK_LABEL
+from backends.model.base import LOCK_LABEL
 from backends.model.load import HEAVY_THROTTLING, ID_LENGTH
 from backends.model.own_configs import LOCK_EXPIRY
 from backends.model.service import ONE_OFF_LABEL
@@ -317,7 +317,7 @@ def _service_findings(s: Snapshot, health: Mapping[str, ServiceHealth], now: flo
 
 
 _HELD: Grouping[Service] = Grouping(
-    "services", lambda each: ("held",) if HELD_LABEL in each.labels and each.is_stopped else (), lambda each: each.name
+    "services", lambda each: ("held",) if each.is_held and each.is_stopped else (), lambda each: each.name
 )
 
 

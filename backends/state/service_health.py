@@ -8,7 +8,6 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from backends.model import STOPPED_LABEL, Mode, Node, Service, Task
-from backends.model.base import HELD_LABEL
 from backends.model.service import ONE_OFF_LABEL
 from backends.state.constraints import matching_nodes
 from backends.state.exits import SCHEDULE_DELAY, is_periodic, keeps_running
@@ -446,5 +445,4 @@ def _job(base: ServiceHealth, service: Service, nodes: Mapping[str, Node]) -> Se
 
 
 def stop_reason(service: Service) -> str:
-    title = service.labels.get(HELD_LABEL)
-    return f'stopped for "{title}"' if title else "its stack was stopped"
+    return f'stopped for "{service.holder}"' if service.holder else "its stack was stopped"

@@ -1,8 +1,10 @@
-"""Names a process so that another one can tell whether it has ended."""
+"""Names this process and its user, so that another process can tell who started it and whether it has ended."""
 
 from __future__ import annotations
 
+import getpass
 import os
+import socket
 from pathlib import Path
 
 
@@ -29,3 +31,12 @@ def is_alive(process: str) -> bool | None:
         return Path(f"/proc/{pid}/stat").read_bytes().rpartition(b") ")[2][:1] != b"Z"
     except OSError as error:
         return not isinstance(error, ProcessLookupError)
+
+
+def operator() -> str:
+    """Returns ``NAME@HOST`` of the person who runs dnet-tui."""
+    try:
+        user = os.environ.get("SUDO_USER") or getpass.getuser()
+    except KeyError, OSError:
+        user = f"uid {os.getuid()}"
+    return f"{user}@{socket.gethostname()}"

@@ -24,8 +24,8 @@ from backends.change.stack.fingerprints import add_fingerprints
 from backends.change.stack.history import plan_revision
 from backends.change.stack.loopback import loopback_ports
 from backends.change.stack.order import COMPLETED, HEALTHY, in_dependency_order
-from backends.change.stack.revisions import list_objects, read_revisions, read_stack
-from backends.change.steps import Recorder
+from backends.change.stack.revisions import read_revisions, read_stack
+from backends.change.steps import Recorder, list_objects
 from backends.model import Snapshot
 from backends.model.spec import as_object
 from backends.util import folders

@@ -10,14 +10,14 @@ from dataclasses import replace
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.deploy.requests import StackImageUpdate, StackInterruption, StackRestart, StackStart, StackStop
+from backends.change.overrides.respecting import refuse_if_held
 from backends.change.service.compile import platforms_of
 from backends.change.service.logins import has_login
 from backends.change.service.registry import failure_reason, look_up
+from backends.change.service.stopping import is_job, is_stopped, started, stopped
 from backends.change.stack.history import plan_revision, without_revision
-from backends.change.stack.holding import refuse_if_held
 from backends.change.stack.order import COMPLETED, HEALTHY, STARTED, in_dependency_order, inverted
 from backends.change.stack.revisions import StackState, read_stack
-from backends.change.stack.stopping import is_job, is_stopped, started, stopped
 from backends.change.stack_change import DependsOn
 from backends.change.steps import Lookup, Recorder
 from backends.model import Snapshot

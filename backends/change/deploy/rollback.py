@@ -16,12 +16,12 @@ from backends.change.request import render
 from backends.change.service.images import check_images, warned
 from backends.change.service.logins import has_login, registry_in
 from backends.change.service.pinning import overruled_warnings, restored
+from backends.change.service.stopping import is_job, stopped
 from backends.change.stack.history import plan_revision
 from backends.change.stack.order import HEALTHY, in_dependency_order
 from backends.change.stack.reconcile import reconciled_spec
-from backends.change.stack.revisions import Revision, StackState, differences, list_objects, read_stack, references
-from backends.change.stack.stopping import is_job, stopped
-from backends.change.steps import Compiled, Lookup, Recorder, segment
+from backends.change.stack.revisions import Revision, StackState, differences, read_stack, references
+from backends.change.steps import Compiled, Lookup, Recorder, list_objects, segment
 from backends.model import Snapshot
 from backends.model.spec import Spec, assign, ensure_dict, image_of, nested
 from backends.util import quoting

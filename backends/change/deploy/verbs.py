@@ -28,10 +28,10 @@ from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.request import SingleTargetRequest
 from backends.change.service.changes import REPLICA_COUNTS
 from backends.change.service.images import with_restart_warnings
+from backends.change.service.stopping import log_facts
 from backends.change.stack import plan
 from backends.change.stack.compile import remember_deploy
 from backends.change.stack.requests import StackRemove
-from backends.change.stack.stopping import log_facts
 from backends.change.steps import Compiled
 from backends.change.verb import CheckContext, Verb
 from backends.model import Kind, Snapshot

@@ -18,10 +18,9 @@ from backends.change.guarding.placing import (
 )
 from backends.change.guarding.planning import being_stopped, nodes_for_services
 from backends.change.predict.inspector import engine_in_time
-from backends.change.stack.stopping import is_stopped
+from backends.change.service.stopping import is_stopped
 from backends.change.steps import Compiled
 from backends.model import STOPPED_LABEL, Kind, Service, Snapshot
-from backends.model.base import HELD_LABEL
 from backends.model.guard import as_guard, is_guard
 from backends.model.spec import as_object, nested
 from backends.nodes.cluster_api import Cluster
@@ -44,7 +43,7 @@ async def before_change(compiled: Compiled, snapshot: Snapshot, cluster: Cluster
     """Guards what a change stops, and frees the volumes that it removes, unless a procedure needs them."""
     if compiled.request.short_name() == "volume rm":
         users = {name: store(cluster.snapshot, name).services for name in compiled.request.subjects}
-        free = {name for name, services in users.items() if not any(HELD_LABEL in each.labels for each in services)}
+        free = {name for name, services in users.items() if not any(each.is_held for each in services)}
         return await _free(cluster, snapshot.node_id, free)
     if unused := _deleted(compiled, "volumes"):  # a prune spares the volumes that a service mounts
         await remove_containers(cluster, [snapshot.node_id], lambda owner, volume: owner == DRAIN and volume in unused)
@@ -193,7 +192,7 @@ async def _remove_containers_of(cluster: Cluster, services: Collection[Service],
     ids = {service.id for service in marked}
     node_ids = {node.id for node in snapshot.nodes.values() if any(may_run_on(service, node) for service in marked)}
     # The record of the procedure that held a service may have been discarded.
-    held = {name for service in marked if HELD_LABEL in service.labels for name, _ in named_mounts(service)}
+    held = {name for service in marked if service.is_held for name, _ in named_mounts(service)}
     await remove_containers(
         cluster, node_ids, lambda owner, volume: owner in ids or (volume in held and owner != DRAIN)
     )

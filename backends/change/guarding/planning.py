@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from backends.change.predict.inspector import Inspector
 from backends.change.service.pinning import constraints_of, pin_of
-from backends.change.stack.stopping import is_stopped
+from backends.change.service.stopping import is_stopped
 from backends.change.steps import Compiled
 from backends.model import STOPPED_LABEL, Service, Snapshot, Task
 from backends.model.guard import GUARD_PREFIX

@@ -11,14 +11,14 @@ from backends.change.maintenance import planning, returning, steps
 from backends.change.maintenance.requests import NodeActivate, NodeDrain
 from backends.change.maintenance.stalling import keeps_slots, stalled_replicas
 from backends.change.names import node_named
+from backends.change.overrides.override import extra_of, own_spec
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict.inspector import Inspector
 from backends.change.prediction import predicted
 from backends.change.run.procedure import ProcedureRun, ProcedureVerb, Remaining
-from backends.change.stack.surging import extra_of, own_spec
 from backends.change.steps import Compiled, Recorder, segment
 from backends.model import Kind, Node, Service, Snapshot
-from backends.model.base import MAINTENANCE_LABEL, SURGE_LABEL
+from backends.model.base import MAINTENANCE_LABEL
 from backends.nodes.cluster_api import Cluster
 from backends.state.balance import crowding_note
 from backends.state.relations import relations
@@ -41,7 +41,7 @@ async def draft(request: NodeActivate, inspector: Inspector, cluster: Cluster, e
     if node.availability != "active" or labels != node.labels:
         recorder.update("node", current, {**current["Spec"], "Availability": "active", "Labels": labels}, node.name)
     calls = [*(await predicted(recorder.compiled(request), inspector)).steps]
-    surges = [service for service in snapshot.services.values() if SURGE_LABEL in service.labels]
+    surges = [service for service in snapshot.services.values() if service.is_surged]
     for service in {each.id: each for each in (*returning.waiting_for(node, snapshot), *surges)}.values():
         spec = (await inspector.service(service.id))["Spec"]
         if fields := changed_fields(spec, own_spec(spec)):

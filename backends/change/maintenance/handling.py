@@ -17,13 +17,12 @@ from backends.change.maintenance.extra_replicas import (
     surge_default,
     surge_obstacle,
 )
+from backends.change.overrides.applying import confined
 from backends.change.plan_summary import ServiceRow
 from backends.change.predict.capacity import with_new_tasks
 from backends.change.predict.drain import DisplacedTasks, drain, emptied
 from backends.change.predict.tasks import will_restart
-from backends.change.stack.surging import confined
 from backends.model import Mode, Node, Service, Snapshot
-from backends.model.base import CONFINED_LABEL
 from backends.model.spec import Spec
 from backends.state.constraints import matching_nodes
 from backends.state.data.advice import can_leave_data
@@ -195,7 +194,7 @@ def _chosen(
     others = (each for each in matching_nodes(snapshot.nodes.values(), service.constraints) if each.id != node.id)
     is_pinned = all(0 < service.max_per_node <= homes[other.id] for other in others)
     can_leave = not is_pinned and (can_leave_data(service, snapshot) if plan.has_data else plan.room > 0)
-    confines = CONFINED_LABEL not in service.labels and (can_leave or not plan.restarts)
+    confines = not service.is_confined and (can_leave or not plan.restarts)
     # Scaling back may keep the slot of a task that was not replaced.
     no_restart = "" if plan.restarts else "Swarm does not restart its tasks"
     uneven = "its replicas are spread unevenly" if min(homes.values()) < homes[node.id] else ""
@@ -213,7 +212,7 @@ def _chosen(
     candidates = (choices.get(service.id), *_preferred_methods(plan, choices), Method.DRAIN)
     method = Method(next(each for each in candidates if each in set(Method) and each not in plan.obstacles))
     if method is Method.DRAIN and plan.restarts and plan.room and may_outlast_drain(service, snapshot):
-        can_hold = is_alone and CONFINED_LABEL not in service.labels and not change_obstacle(service, snapshot)
+        can_hold = is_alone and not service.is_confined and not change_obstacle(service, snapshot)
         return replace(plan, method=method, stops_slowly=True, confines=can_hold)
     return replace(plan, method=method, confines=confines and method is Method.WAIT)
 

@@ -13,15 +13,15 @@ from backends.change.maintenance.handling import LOCAL_DATA, Handling, Method, r
 from backends.change.maintenance.request_signs import is_health_checked
 from backends.change.maintenance.steps import read_swarm
 from backends.change.names import find_service
+from backends.change.overrides.applying import constraint_facts, surged
+from backends.change.overrides.interference import deploy_warnings
+from backends.change.overrides.override import own_spec
 from backends.change.plan_summary import ServiceRow
 from backends.change.predict import volumes
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.tasks import deleted, login_may_differ
 from backends.change.prediction import predicted
 from backends.change.request import Request
-from backends.change.run.interference import deploy_warnings
-from backends.change.stack.holding import constraint_facts
-from backends.change.stack.surging import own_spec, surged
 from backends.change.steps import ApiCall, Recorder, segment
 from backends.model import Node, Service, Snapshot
 from backends.model.base import MAINTENANCE_LABEL, SINGLETON_LABEL

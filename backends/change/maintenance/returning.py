@@ -25,13 +25,14 @@ from backends.change.maintenance.steps import (
     scale_back,
     set_availability,
 )
+from backends.change.overrides.applying import surged
+from backends.change.overrides.interference import started_elsewhere
+from backends.change.overrides.override import extra_of, own_spec, temporary_limit
 from backends.change.predict.tasks import will_restart
-from backends.change.run.interference import started_elsewhere
 from backends.change.run.procedure import ProcedureRun
 from backends.change.run.watch import NodeWatch
-from backends.change.stack.surging import extra_of, own_spec, surged, temporary_limit
 from backends.model import Mode, Node, Service, Snapshot
-from backends.model.base import CONFINED_LABEL, MAINTENANCE_LABEL, SURGE_LABEL
+from backends.model.base import CONFINED_LABEL, MAINTENANCE_LABEL
 from backends.model.spec import forced, replicas
 from backends.state.constraints import matching_nodes
 from backends.state.data.advice import can_leave_data
@@ -52,12 +53,12 @@ def waiting_for(node: Node, snapshot: Snapshot) -> list[Service]:
     after = _activated(node, snapshot)
 
     def waits(service: Service) -> bool:
-        if CONFINED_LABEL in service.labels:
+        if service.is_confined:
             homes = matching_nodes(after.nodes.values(), service.constraints)
             return node.id in {home.id for home in homes} and all(home.takes_tasks for home in homes)
         pending = [task for task in relations(snapshot).tasks_of(service.id) if task.is_active and not task.node_id]
         is_last = len(pending) == 1 or not any(t.is_up for t in relations(snapshot).tasks_of(service.id))
-        is_withdrawn = SURGE_LABEL in service.labels and not service.replicas
+        is_withdrawn = service.is_surged and not service.replicas
         if not ((pending and is_last) or is_withdrawn):
             return False
         if any(each.id != node.id for each in placement(service, snapshot).fitting):
@@ -78,7 +79,7 @@ def stalled_for(node: Node, snapshot: Snapshot) -> list[Service]:
             return False
         if service.id in waiting:
             return True
-        if not any(task.is_active for task in tasks) or CONFINED_LABEL in service.labels:
+        if not any(task.is_active for task in tasks) or service.is_confined:
             return False
         fitting = [each.id for each in placement(service, after).fitting]
         return node.id in fitting and not (fitting[1:] and local_data(service, snapshot))
@@ -101,7 +102,7 @@ async def hold_waiting(run: ProcedureRun[Any], node_id: str) -> None:
 
 def has_leftovers(node: Node, snapshot: Snapshot) -> bool:
     """Whether activating a node takes more than setting its availability."""
-    confined_here = (each for each in snapshot.services.values() if CONFINED_LABEL in each.labels)
+    confined_here = (each for each in snapshot.services.values() if each.is_confined)
     is_marked = MAINTENANCE_LABEL in node.labels or any(matches(service, node) for service in confined_here)
     return is_marked or bool(stalled_for(node, snapshot))
 
@@ -122,9 +123,7 @@ async def bring_back(
     node, waiting, problems = snapshot.nodes.get(node_id), list[Service](), dict[str, str]()
     surplus: dict[str, int] = {}
     if node is not None and availability != "drain":
-        waiting = [
-            s for s in waiting_for(node, snapshot) if s.id not in run.state.failing or CONFINED_LABEL in s.labels
-        ]
+        waiting = [s for s in waiting_for(node, snapshot) if s.id not in run.state.failing or s.is_confined]
         for service in waiting:
             if local_data(service, snapshot):
                 await run.holds.keep_placement(service.id)
@@ -136,7 +135,7 @@ async def bring_back(
                 if service in waiting or service.id not in run.state.failing:
                     await _withdraw_stalled(run, service)
             await set_availability(run, node_id, "active")
-    surges = (service.id for service in snapshot.services.values() if SURGE_LABEL in service.labels)
+    surges = (service.id for service in snapshot.services.values() if service.is_surged)
     await scale_back(run, {*run.state.written, *surges} - surplus.keys())
     for id, count in surplus.items():
         await run.update_service(id, partial(surged, extra=-count))
@@ -199,7 +198,7 @@ async def _restart_abandoned(run: ProcedureRun[Any], returned: Collection[str], 
 
 async def _release_guards(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot, failed: Collection[str]) -> None:
     """A service that stays confined keeps them until the next activation."""
-    if any(CONFINED_LABEL in service.labels for id, service in snapshot.services.items() if id in failed):
+    if any(service.is_confined for id, service in snapshot.services.items() if id in failed):
         return
     node, seen = snapshot.nodes.get(node_id), run.cluster.snapshot.nodes.get(node_id)
     if node and seen and seen.availability != node.availability:  # the relay service does not try a drained node

@@ -16,7 +16,8 @@ from backends.change.maintenance.overlays import check_overlays
 from backends.change.maintenance.planning import require_none_out
 from backends.change.maintenance.rolling_state import MaintainState, MaintenanceProgress, NodeStep, QueuedNode, Reboot
 from backends.change.predict.quorum import is_manager, votes
-from backends.change.run.procedure import INTERFERED, Halted, ProcedureRun, reach
+from backends.change.run.procedure import INTERFERED, Halted, ProcedureRun
+from backends.change.run.reaching import reach
 from backends.change.run.watch import NodeWatch
 from backends.model import Kind, Node, Snapshot
 from backends.model.base import MAINTENANCE_LABEL

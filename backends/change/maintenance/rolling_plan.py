@@ -22,7 +22,8 @@ from backends.change.names import node_named
 from backends.change.plan_summary import PlanRefusal, PlanSummary, ServiceRow
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.quorum import is_manager, votes
-from backends.change.run.procedure import ProcedureVerb, Remaining, RootNeeded, reach
+from backends.change.run.procedure import ProcedureVerb, Remaining
+from backends.change.run.reaching import RootNeeded, reach
 from backends.change.steps import ApiCall, Compiled, segment
 from backends.model import Kind, Node, Snapshot
 from backends.nodes.cluster_api import Cluster

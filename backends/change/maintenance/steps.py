@@ -17,12 +17,13 @@ from backends.change.maintenance.dependents import has_crashed, possible_depende
 from backends.change.maintenance.extra_replicas import RequestSigns, spec_obstacle
 from backends.change.maintenance.handling import Handling, handlings, slow_stop_warning
 from backends.change.maintenance.request_signs import read_signs
+from backends.change.overrides.applying import confined, surged
+from backends.change.overrides.override import OverrideKind, extra_of, own_spec, without
 from backends.change.predict.inspector import Inspector, engine_in_time
+from backends.change.procedure_state import ProcedureState
 from backends.change.run.moves import MoveWatch
-from backends.change.run.procedure import ProcedureRun, ProcedureState
+from backends.change.run.procedure import ProcedureRun
 from backends.change.run.watch import NodeWatch
-from backends.change.stack.history import operator
-from backends.change.stack.surging import confined, extra_of, own_spec, surged, unsurged
 from backends.model import Kind, Mode, Node, Service, Snapshot, Task
 from backends.model.base import CONFINED_LABEL, MAINTENANCE_LABEL, SURGE_LABEL
 from backends.model.spec import DEFAULT_GRACE, Spec, nested, replicas
@@ -33,6 +34,7 @@ from backends.state.fold.inputs import Listing
 from backends.state.fresh_tasks import fetch_tasks
 from backends.state.relations import relations
 from backends.util.errors import BackendError
+from backends.util.processes import operator
 from backends.util.wording import listing
 
 #: Held by each of these commands, so that only one of them runs in a swarm.
@@ -187,7 +189,7 @@ async def scale_back(run: ProcedureRun[Any], service_ids: Collection[str], at_on
             if up < (replicas(spec) or 0) - extra and id not in at_once:
                 await run.wait([id])
             await _withdraw_failing(run, id)
-        await rewrite(run, id, SURGE_LABEL, own_spec if extra > 0 else unsurged)
+        await rewrite(run, id, SURGE_LABEL, own_spec if extra > 0 else lambda spec: without(spec, OverrideKind.SURGE))
 
 
 async def _withdraw_failing(run: ProcedureRun[Any], service_id: str) -> None:
@@ -299,7 +301,7 @@ async def _lost_surges(run: ProcedureRun[Any], extras: Mapping[str, int], before
         spec, service = (await run.service(id)).get("Spec"), snapshot.services.get(id)
         if not (spec and service and service.replicas):
             continue
-        obstacle = spec_obstacle(changed(service, replicas=replicas(unsurged(spec))), snapshot)
+        obstacle = spec_obstacle(changed(service, replicas=replicas(without(spec, OverrideKind.SURGE))), snapshot)
         # An unchanged service has an obstacle too if the storage of its new node is unknown.
         old = before.services[id]
         if obstacle and (service.mounts != old.mounts or obstacle != spec_obstacle(old, snapshot)):
@@ -407,7 +409,7 @@ async def _await_replacements(run: ProcedureRun[Any], node_id: str, before: Snap
         await raise_with_causes(run, await run.follow((node, *(move for move in moves if move.service_id in ids))))
 
     async def is_short(id: str) -> bool:
-        own = replicas(unsurged((await run.service(id)).get("Spec", {}))) or 0
+        own = replicas(without((await run.service(id)).get("Spec", {}), OverrideKind.SURGE)) or 0
         return sum(task.is_up for task in await _active_tasks(run, id)) < min(own, expected[id])
 
     async def await_short(ids: set[str]) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from backends.change.maintenance.activating import ACTIVATE
-from backends.change.maintenance.draining import DRAIN
+from backends.change.maintenance.drain_plan import DRAIN
 from backends.change.maintenance.rebalancing import REBALANCE
 from backends.change.maintenance.rolling_plan import MAINTAIN
 

@@ -21,7 +21,6 @@ from backends.change.predict.quorum import QuorumChange, demoting, is_manager, p
 from backends.change.predict.summary import task_counts, task_summary
 from backends.change.steps import Compiled
 from backends.model import Node, Snapshot
-from backends.model.base import CONFINED_LABEL
 from backends.model.spec import as_object
 from backends.state.placement import matches
 from backends.util.quoting import command_line
@@ -82,7 +81,7 @@ def _availability(
         return PlanSummary(f"Pause {name}", (message,), action="Pause")
     if availability != "drain":
         message = f"Allows new tasks on {name} again; running tasks are not rebalanced."
-        confined = (each for each in snapshot.services.values() if CONFINED_LABEL in each.labels)
+        confined = (each for each in snapshot.services.values() if each.is_confined)
         waiting = listing(sorted(each.name for each in confined if any(matches(each, node) for node in nodes)))
         caution = (
             f"The constraint that makes {waiting} wait stays; {command_line('dnet-tui activate', name)} removes it."

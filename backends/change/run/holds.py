@@ -7,18 +7,19 @@ import contextlib
 from collections.abc import Awaitable, Callable
 from functools import partial
 
-from backends.change.run.interference import (
+from backends.change.overrides.applying import surged
+from backends.change.overrides.interference import (
     added_replicas,
     crowded_nodes,
     harm,
-    is_overridden,
+    is_overwritten,
     is_restricted,
     overlaps,
-    override_warning,
+    overwrite_warning,
     reimposed,
 )
+from backends.change.overrides.override import OverrideKind, without
 from backends.change.run.shutdown import uninterrupted
-from backends.change.stack.surging import surged, unsurged
 from backends.change.steps import Recorder, inspect
 from backends.model import Task
 from backends.model.spec import Spec, ensure_dict, replicas
@@ -103,7 +104,7 @@ class Holds:
 
     async def _read(self, id: str) -> Spec:
         current, ours = await self._inspect(id), self._specs.get(id)
-        if not (current and ours and is_overridden(ours, current["Spec"], self._cluster.snapshot.nodes.values())):
+        if not (current and ours and is_overwritten(ours, current["Spec"], self._cluster.snapshot.nodes.values())):
             return current
         await uninterrupted(self._reimpose(ours, current))
         return await self._inspect(id)
@@ -146,11 +147,11 @@ class Holds:
             if text := harm(ours, theirs, started, snapshot):
                 self._fail(" ".join((text, *overlaps(ours, tasks, snapshot))))
             if added or not text:
-                self._warn(override_warning(ours, theirs))
+                self._warn(overwrite_warning(ours, theirs))
 
     async def _withdraw(self, id: str, count: int) -> None:
         """Makes replicas wait again. Swarm stops no task for a limit per node, but scales down on the fullest node."""
-        for change in (partial(surged, extra=-count), unsurged):
+        for change in (partial(surged, extra=-count), lambda spec: without(spec, OverrideKind.SURGE)):
             if not (current := await self._inspect(id)):
                 return
             spec = change(current["Spec"])

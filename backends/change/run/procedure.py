@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Awaitable, Callable, Iterable, Iterator
+from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Awaitable, Callable, Iterable
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -22,29 +22,30 @@ from backends.change.effects import PredictedEffect
 from backends.change.guarding import placing as guards
 from backends.change.guarding.planning import NodeVolumes
 from backends.change.predict.inspector import Inspector
+from backends.change.procedure_state import ProcedureState
 from backends.change.request import Request
 from backends.change.run.bound import Prepared
 from backends.change.run.holds import Holds, Overtaken, ResponseLost
 from backends.change.run.journal import ChangeStatus, Journal, JournalEntry
+from backends.change.run.locks import StackLock
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.progress import TransferProgress
+from backends.change.run.reaching import offering
 from backends.change.run.report import ChangeResult
 from backends.change.run.send import send, with_outcome
 from backends.change.run.shutdown import uninterrupted
 from backends.change.run.unfinished import ChangeRecord, Operation, abandoned, folder_of
 from backends.change.run.watch import Goal, progress_text, watch_all
 from backends.change.service.convergence import Convergence, ConvergenceState, Watch
-from backends.change.stack.lock import StackLock
 from backends.change.steps import ApiCall, Compiled, Recorder, inspect
 from backends.change.verb import Verb
 from backends.model import KnownCause, Task
 from backends.model.api import Engine
 from backends.model.spec import Spec
 from backends.nodes.cluster_api import Cluster
-from backends.nodes.unprompted import unprompted_engine
 from backends.state.feed.clock import Clock
 from backends.state.fresh_tasks import fetch_service_tasks
-from backends.util.errors import BackendError, Unreachable
+from backends.util.errors import BackendError
 from backends.util.wording import duration, listing
 
 #: Seconds between two reports of a transfer's progress.
@@ -52,28 +53,6 @@ _REPORT_INTERVAL = 0.25
 #: Seconds for which a failure is checked against a service's current tasks, and between two such checks.
 _FEED_TIMEOUT, _FEED_POLL = 20.0, 0.3
 INTERFERED = "another change interfered."
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ProcedureState:
-    """What a procedure needs in order to run, finish or undo. It is stored as JSON, so it holds no secret or spec."""
-
-    phase: str = "stopping the services"
-    """Completes the sentence "It was interrupted while"."""
-    locks: tuple[str, ...] = ()
-    """The stacks, and other things such as ``volume db``, that no other session may change meanwhile."""
-    nodes: tuple[str, ...] = ()
-    """IDs of the nodes whose engines it needs."""
-    spare_image: str = ""
-    """For the relay service on one of ``nodes`` that has no tasks."""
-    committed: bool = False
-    """True once it can only be finished: it is then neither cancelled nor undone."""
-    part: dict[str, Any] = field(default_factory=dict)
-    """The state of another procedure that runs as its current step."""
-    restarts: tuple[str, ...] = ()
-    """IDs of the nodes whose engines it may restart, by a reboot or by the user's command."""
-    guarded: tuple[str, ...] = ()
-    """IDs of the nodes on which it may place guard containers."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,48 +88,6 @@ class ProcedureVerb[R: Request, S: ProcedureState](Verb[R]):
 
 class Halted(BackendError):
     """Ends a procedure without undoing it. Its record is kept."""
-
-
-class NodesNeeded(Unreachable):
-    """Raised if a procedure cannot reach some nodes. The UI then offers ways to connect."""
-
-    ids: tuple[str, ...] = ()
-    spare_image: str = ""
-
-
-class RootNeeded(NodesNeeded):
-    """Raised if only a helper container would give root on some nodes."""
-
-
-@contextlib.contextmanager
-def offering(cluster: Cluster, image: str, node_ids: Iterable[str]) -> Iterator[None]:
-    """Lets the relay service fall back on ``image`` for these nodes, if there is one."""
-    spare = cluster.nodes.relay_service.spare_images if image and cluster.nodes else {}
-    offers = dict.fromkeys(node_ids, image)
-    outer = {id: spare[id] for id in offers if id in spare}
-    spare.update(offers)
-    try:
-        yield
-    finally:
-        for id in offers:
-            spare.pop(id, None)
-        spare.update(outer)
-
-
-async def reach(cluster: Cluster, node_ids: Iterable[str], spare_image: str = "") -> dict[str, Engine]:
-    """Returns the nodes' engines by node ID. Raises ``NodesNeeded``."""
-    ids = sorted(set(node_ids))
-    with offering(cluster, spare_image, ids):
-        results = await asyncio.gather(*(unprompted_engine(cluster, id) for id in ids), return_exceptions=True)
-    by_node = dict(zip(ids, results, strict=True))
-    failed = {id: each for id, each in by_node.items() if isinstance(each, BaseException)}
-    for error in failed.values():
-        if not isinstance(error, BackendError):
-            raise error
-        needed = NodesNeeded(str(error), hint=error.hint, nodes=sorted(map(cluster.snapshot.node_name, failed)))
-        needed.ids, needed.spare_image = tuple(failed), spare_image
-        raise needed
-    return {id: each for id, each in by_node.items() if not isinstance(each, BaseException)}
 
 
 def blocking_records(journal: Journal, cluster: Cluster, locks: Iterable[str]) -> list[ChangeRecord]:

@@ -23,6 +23,7 @@ from backends.change.line import parse_line
 from backends.change.plan import Plan
 from backends.change.plan_summary import AtomicSequence, PlanSummary
 from backends.change.predict.inspector import Inspector
+from backends.change.procedure_state import ProcedureState
 from backends.change.request import Request
 from backends.change.run.atomic import AtomicBatch, Part, apply_concurrently, refused, wait_for_network_removal
 from backends.change.run.batch import merge_plans
@@ -30,8 +31,9 @@ from backends.change.run.bound import Prepared
 from backends.change.run.changer import AcceptedCallback, Changer, ProgressCallback
 from backends.change.run.identity import digest, fingerprint, inspected_identity
 from backends.change.run.journal import ChangeStatus, new_entry
+from backends.change.run.locks import remove_dead_locks
 from backends.change.run.outcome import Outcome, OutcomeState
-from backends.change.run.procedure import ProcedureState, ProcedureVerb
+from backends.change.run.procedure import ProcedureVerb
 from backends.change.run.recording import step_of
 from backends.change.run.report import ChangeResult, target_noun
 from backends.change.run.unfinished import (
@@ -47,11 +49,10 @@ from backends.change.run.unfinished import (
 )
 from backends.change.service.images import check_images, warned
 from backends.change.service.requests import is_rollback
-from backends.change.stack.lock import remove_dead_locks
 from backends.change.stack.remains import may_write
 from backends.change.stack.requests import StackDeploy
-from backends.change.stack.revisions import list_objects, read_revisions
-from backends.change.steps import ApiCall, Compiled, inspect
+from backends.change.stack.revisions import read_revisions
+from backends.change.steps import ApiCall, Compiled, inspect, list_objects
 from backends.change.verbs import verb_of
 from backends.model import STACK_LABEL, Key, Kind, Service
 from backends.model.spec import Spec, nested

@@ -19,12 +19,12 @@ from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run.bound import Prepared
 from backends.change.run.identity import fingerprint
+from backends.change.run.locks import StackLock
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.unfinished import InUse, Operation, abandoned
 from backends.change.run.watch import Goal, progress_text, watch_all, watches
 from backends.change.service.convergence import Convergence, ConvergenceState, Watch
 from backends.change.stack import history
-from backends.change.stack.lock import StackLock
 from backends.change.stack.remains import read_remains
 from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.stack.revisions import RevisionStatus, differences, read_revisions, read_stack

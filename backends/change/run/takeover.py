@@ -12,7 +12,7 @@ from backends.change.run.journal import ChangeStatus
 from backends.change.run.recovery import RecoveryPlan, Unfinished, prepare_recovery
 from backends.change.run.report import ChangeResult
 from backends.change.run.unfinished import ChangeRecord
-from backends.change.stack.revisions import list_objects
+from backends.change.steps import list_objects
 from backends.model.container import PROJECT_LABEL, TASK_LABEL
 from backends.model.spec import nested
 from backends.util.errors import BackendError

@@ -45,7 +45,7 @@ def with_pin(spec: Spec, pin: str, dropped: Iterable[str] = ()) -> Spec:
     """Returns a copy of ``spec`` with the constraint ``pin`` as its pin, and without the constraints in ``dropped``."""
     result, unwanted = copy.deepcopy(spec) if pin_of(spec) == pin else unpinned(spec), set(dropped)
     kept = [text for text in constraints_of(result) if text not in unwanted]
-    _set_constraints(result, kept if parse_constraint(pin) in map(parse_constraint, kept) else [*kept, pin])
+    set_constraints(result, kept if parse_constraint(pin) in map(parse_constraint, kept) else [*kept, pin])
     ensure_dict(result, "Labels")[PINNED_LABEL] = pin
     return result
 
@@ -54,7 +54,7 @@ def unpinned(spec: Spec) -> Spec:
     """Returns a copy of ``spec`` without its pin. Constraints that the pin replaced do not come back."""
     result = copy.deepcopy(spec)
     if pin := parse_constraint(pin_of(spec)):
-        _set_constraints(result, [text for text in constraints_of(spec) if parse_constraint(text) != pin])
+        set_constraints(result, [text for text in constraints_of(spec) if parse_constraint(text) != pin])
     (result.get("Labels") or {}).pop(PINNED_LABEL, None)
     return result
 
@@ -117,5 +117,11 @@ def compose_line(constraint: str) -> str:
     return f"deploy: {{placement: {{constraints: [{constraint}]}}}}"
 
 
-def _set_constraints(spec: Spec, constraints: list[str]) -> None:
+def with_constraints(spec: Spec, constraints: Iterable[str]) -> Spec:
+    result = copy.deepcopy(spec)
+    set_constraints(result, list(constraints))
+    return result
+
+
+def set_constraints(spec: Spec, constraints: list[str]) -> None:
     assign(ensure_dict(ensure_dict(spec, "TaskTemplate"), "Placement"), "Constraints", constraints)

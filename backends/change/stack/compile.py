@@ -27,6 +27,7 @@ from backends.change.service.check import taken_ports
 from backends.change.service.logins import has_login
 from backends.change.service.pinning import keep_pin, overruled_warnings
 from backends.change.service.registry import LookupFailure, failure_fix, failure_reason, look_up
+from backends.change.service.stopping import is_job
 from backends.change.stack.adopted import adopt, adopted
 from backends.change.stack.compose_file import Culprit
 from backends.change.stack.hints import DeployHints
@@ -40,7 +41,6 @@ from backends.change.stack.remains import is_removed, read_remains
 from backends.change.stack.requests import StackDeploy, StackRemove
 from backends.change.stack.revisions import StackState, read_revisions, read_stack
 from backends.change.stack.shared_versions import warn_of_old_versions
-from backends.change.stack.stopping import is_job
 from backends.change.stack.validity import violations
 from backends.change.steps import ApiCall, Lookup, Recorder, filters, query, segment
 from backends.model import STACK_LABEL

@@ -21,10 +21,9 @@ import yaml
 
 from backends.change.cli.image_reference import with_tag
 from backends.change.cli.numbers import show_cpus, show_duration, show_size
-from backends.change.stack.holding import holder, released
+from backends.change.overrides.override import holder, own_spec, released
+from backends.change.service.stopping import started
 from backends.change.stack.interpolation import escaped
-from backends.change.stack.stopping import started
-from backends.change.stack.surging import own_spec
 from backends.change.steps import Recorder, segment
 from backends.model import STACK_LABEL
 from backends.model.base import PINNED_LABEL

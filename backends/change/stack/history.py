@@ -3,9 +3,6 @@
 from __future__ import annotations
 
 import base64
-import getpass
-import os
-import socket
 from collections.abc import Collection, Container, Iterable, Mapping
 from dataclasses import replace
 
@@ -30,19 +27,11 @@ from backends.change.steps import ApiCall, Lookup, Recorder, query, segment
 from backends.model import STACK_LABEL
 from backends.model.own_configs import STATUS_LABEL
 from backends.model.spec import Spec, as_object, nested
+from backends.util.processes import operator
 
 #: The fields of a network that are needed to create it again. The swarm chooses the VXLAN ID.
 _NETWORK_FIELDS = ("Name", "Driver", "Scope", "Internal", "Attachable", "EnableIPv6", "IPAM", "Labels")
 _VXLAN_IDS = "com.docker.network.driver.overlay.vxlanid_list"
-
-
-def operator() -> str:
-    """Returns ``NAME@HOST`` of the person who runs dnet-tui."""
-    try:
-        user = os.environ.get("SUDO_USER") or getpass.getuser()
-    except KeyError, OSError:
-        user = f"uid {os.getuid()}"
-    return f"{user}@{socket.gethostname()}"
 
 
 def declared_by(specs: Iterable[Spec]) -> dict[str, str]:

@@ -18,7 +18,7 @@ import msgspec
 
 from backends.change.service.changes import changes, fields
 from backends.change.service.defaults import normalized
-from backends.change.stack.stopping import started
+from backends.change.service.stopping import started
 from backends.model.spec import Spec
 from backends.util import folders
 

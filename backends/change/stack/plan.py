@@ -14,8 +14,8 @@ from backends.change.service.check import checked_service, ignored_settings
 from backends.change.service.edit import network_names
 from backends.change.service.plan import task_count
 from backends.change.service.requests import ServiceRemove, ServiceRollback
+from backends.change.service.stopping import is_stopped
 from backends.change.stack.requests import StackDeploy, StackRemove
-from backends.change.stack.stopping import is_stopped
 from backends.change.stack_change import StackChange
 from backends.change.steps import ApiCall, Compiled, SpecChange
 from backends.model import Service, Snapshot

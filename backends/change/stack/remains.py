@@ -11,9 +11,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from backends.change.service.check import checked_service
-from backends.change.stack.revisions import list_objects
-from backends.change.stack.stopping import is_job, is_stopped
-from backends.change.steps import ApiCall, Lookup
+from backends.change.service.stopping import is_job, is_stopped
+from backends.change.steps import ApiCall, Lookup, list_objects
 from backends.model import STACK_LABEL
 from backends.model.spec import Spec, as_object, nested
 from backends.state.data.mounts import store_name

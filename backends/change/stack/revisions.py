@@ -12,23 +12,20 @@ import zlib
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
-from hashlib import blake2b
 from typing import Any
 
 import msgspec
 
+from backends.change.overrides.override import OverrideKind, without
 from backends.change.plan_summary import DeployAction, ServiceChange
 from backends.change.service.changes import ServiceFieldChange, changed_values, changes
 from backends.change.service.defaults import normalized
 from backends.change.service.pinning import restored
-from backends.change.stack.holding import holder, released
+from backends.change.service.stopping import started
 from backends.change.stack.last_deploy import LastDeploy, deploy_record
-from backends.change.stack.stopping import started
-from backends.change.stack.surging import own_spec
-from backends.change.steps import Lookup, filters, inspect, query
+from backends.change.steps import Lookup, inspect, list_objects
 from backends.model import REVISION_LABEL, STACK_LABEL
-from backends.model.guard import is_guard_spec
-from backends.model.own_configs import STATUS_LABEL
+from backends.model.own_configs import STATUS_LABEL, object_name
 from backends.model.spec import Spec, as_object, mount_path, nested
 from backends.model.wire import rfc3339
 
@@ -137,8 +134,8 @@ class StackState:
         ``dnet-tui stop`` has stopped appears as it was before the stop.
         """
         names = self.network_names
-        specs = {name: started(own_spec(item["Spec"])) for name, item in sorted(self.services.items())}
-        return {name: with_targets(released(spec) if holder(spec) else spec, names) for name, spec in specs.items()}
+        specs = {name: without(item["Spec"], *OverrideKind) for name, item in sorted(self.services.items())}
+        return {name: with_targets(started(spec), names) for name, spec in specs.items()}
 
     @property
     def drift(self) -> tuple[ServiceChange, ...] | None:
@@ -225,20 +222,6 @@ def differences(before: Mapping[str, Spec], after: Mapping[str, Spec]) -> tuple[
     return tuple(result)
 
 
-def object_name(stack: str, suffix: str) -> str:
-    """Returns the name for a swarm config in which dnet-tui stores data about a stack.
-
-    For example, ``dnet-tui.shop.revision-3`` holds a revision of the stack ``shop``.
-
-    Docker limits config names to 64 characters from a restricted set. A stack name that does not fit is shortened, and
-    a hash is appended.
-    """
-    if not re.fullmatch(r"[\w.-]{1,40}", stack, re.ASCII):
-        digest = blake2b(stack.encode(errors="replace"), digest_size=6).hexdigest()
-        stack = f"{re.sub(r'[^a-zA-Z0-9]', '-', stack)[:27]}-{digest}"
-    return f"dnet-tui.{stack}.{suffix}"
-
-
 def encoded(data: RevisionData) -> bytes:
     return gzip.compress(msgspec.json.encode(data), 6, mtime=0)
 
@@ -282,16 +265,6 @@ def revision_of(config: Spec) -> Revision | None:
         return None
     created, status = rfc3339.parse(config.get("CreatedAt")), str(labels.get(STATUS_LABEL, ""))
     return Revision(config["ID"], spec["Name"], int(number), status, created, *_decoded(spec.get("Data") or ""))
-
-
-async def list_objects(engine: Lookup, collection: str, *labels: str) -> list[Spec]:
-    """Lists the Docker objects of a type, such as ``configs``, with all of ``labels``. Raises ``BackendError``.
-
-    The services and configs of guards are left out.
-    """
-    listed: Any = await engine.call("GET", f"/{collection}{query(filters=filters(label=[*labels])) if labels else ''}")
-    items = map(as_object, listed if isinstance(listed, list) else ())
-    return [item for item in items if not is_guard_spec(as_object(item.get("Spec")))]
 
 
 async def read_revisions(engine: Lookup, stack: str) -> tuple[Revision, ...]:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 
-from backends.change.stack.revisions import list_objects, references
-from backends.change.steps import Recorder
+from backends.change.stack.revisions import references
+from backends.change.steps import Recorder, list_objects
 from backends.model import STACK_LABEL
 from backends.model.spec import Spec, as_object, nested
 from backends.util.errors import ApiError

@@ -17,7 +17,7 @@ from backends.change.cli.image_reference import reference_error
 from backends.change.diagnostic import choose_from
 from backends.change.names import check_data_name, check_name
 from backends.change.service.parts import CONTAINER, RESOURCES
-from backends.change.stack.stopping import is_job
+from backends.change.service.stopping import is_job
 from backends.model.spec import DATA_LIMITS, Spec, as_object, nested
 from backends.state.constraints import parse_constraint
 from backends.util.wording import listing

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from backends.change.cli.flag_error import refuse
 from backends.change.names import find_node, find_service
 from backends.change.predict.summary import lost_volumes, mounted_at
-from backends.change.run.procedure import reach
+from backends.change.run.reaching import reach
 from backends.change.steps import ApiCall
 from backends.model import MountSpec, Snapshot
 from backends.model.storage import DISPOSABLE_LABEL

@@ -9,13 +9,14 @@ from functools import partial
 from typing import Any
 
 from backends.change.guarding.planning import volumes_in_use
+from backends.change.overrides.applying import held, starting
+from backends.change.overrides.interference import scale_warning, started_elsewhere
+from backends.change.overrides.override import holder, released
 from backends.change.run.identity import digest
-from backends.change.run.interference import scale_warning, started_elsewhere
 from backends.change.run.procedure import ProcedureRun
 from backends.change.service.check import checked_service
-from backends.change.service.pinning import constraints_of, pinned
-from backends.change.stack.holding import held, holder, released, starting, with_constraints
-from backends.change.stack.stopping import is_stopped, started, stopped
+from backends.change.service.pinning import constraints_of, pinned, with_constraints
+from backends.change.service.stopping import is_stopped, started, stopped
 from backends.change.stack_change import DependsOn
 from backends.change.steps import ApiCall, filters, inspect, query, segment
 from backends.change.transfer.passing_writers import node_time, writers_since

@@ -10,17 +10,19 @@ from pathlib import PurePosixPath
 from backends.change.cli.flag_error import refuse
 from backends.change.effects import Action, PredictedEffect, changed_fields
 from backends.change.guarding.planning import guard_facts, volumes_in_use
+from backends.change.overrides.applying import constraint_facts, held, needs_constraint
+from backends.change.overrides.interference import deploy_warnings
+from backends.change.overrides.override import released
+from backends.change.overrides.respecting import refuse_if_held
 from backends.change.predict import volumes
 from backends.change.predict.inspector import Inspector
 from backends.change.prediction import predicted
 from backends.change.request import Request
 from backends.change.run.identity import digest
-from backends.change.run.interference import deploy_warnings
-from backends.change.run.procedure import reach
-from backends.change.stack.holding import constraint_facts, held, needs_constraint, refuse_if_held, released
+from backends.change.run.reaching import reach
+from backends.change.service.stopping import is_stopped, log_facts, stopped
 from backends.change.stack.order import HEALTHY
 from backends.change.stack.revisions import read_revisions
-from backends.change.stack.stopping import is_stopped, log_facts, stopped
 from backends.change.stack_change import DependsOn
 from backends.change.steps import ApiCall, Recorder, inspect, segment
 from backends.model import STACK_LABEL, Container, Kind, Service, Snapshot, Task

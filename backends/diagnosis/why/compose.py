@@ -13,11 +13,11 @@ import yaml
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand
 from backends.change.line import parse_line
+from backends.change.overrides.override import holder
 from backends.change.service.compile import rollback, scale, update
 from backends.change.service.requests import ServiceRollback, ServiceScale, ServiceUpdate
+from backends.change.service.stopping import is_stopped
 from backends.change.stack.export import export_stack, yaml_text
-from backends.change.stack.holding import holder
-from backends.change.stack.stopping import is_stopped
 from backends.change.steps import Lookup, Recorder
 from backends.diagnosis.faults.moving import unused_name
 from backends.diagnosis.fix import Fix, FixStep

@@ -10,8 +10,8 @@ from typing import NamedTuple
 
 from backends.change.service.changes import IMAGE, changed_values, changes
 from backends.change.service.defaults import normalized
-from backends.change.stack.revisions import Revision, RevisionStatus, StackState, list_objects, revision_of
-from backends.change.steps import filters, query
+from backends.change.stack.revisions import Revision, RevisionStatus, StackState, revision_of
+from backends.change.steps import filters, list_objects, query
 from backends.history.timeline.past import slots_of
 from backends.history.timeline.past_change import PastChange, of_value
 from backends.history.timeline.sources import StackRevision

@@ -7,7 +7,6 @@ from collections.abc import Collection, Iterable
 
 from backends.model import Node, Snapshot, Task
 from backends.model.access.relay_service import RelayPlan
-from backends.model.base import HELD_LABEL
 from backends.nodes.relay import entry, specs
 from backends.state.constraints import matching_nodes, without_stop
 from backends.util.errors import Unreachable
@@ -96,7 +95,7 @@ def held_images(snapshot: Snapshot) -> dict[str, str]:
     return guarded | {
         node.id: each.image
         for each in snapshot.services.values()
-        if HELD_LABEL in each.labels
+        if each.is_held
         for node in matching_nodes(snapshot.nodes.values(), without_stop(each.constraints))
     }
 

@@ -32,7 +32,7 @@ from backends.change.run.dispatch import execute
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import written_fields
-from backends.change.run.procedure import NodesNeeded, RootNeeded, offering
+from backends.change.run.reaching import NodesNeeded, RootNeeded, offering
 from backends.change.run.recovery import Recovery, prepare_recovery
 from backends.change.run.report import ChangeResult, is_inconclusive, target_noun
 from backends.change.run.watch import Goal, interest_for, is_watched

@@ -8,7 +8,6 @@ from dataclasses import replace
 from backends.change.effects import Action, PredictedEffect
 from backends.change.predict.data.starts import Start, per_node_limit
 from backends.model import Kind, MountSpec, Service, Snapshot
-from backends.model.base import HELD_LABEL
 from backends.state.constraints import matching_nodes
 from backends.state.data.current import possible_homes
 from backends.state.data.freeing import freed
@@ -152,7 +151,7 @@ class Hazards:
             yield self._beside(replace(effect, advisory=is_advice), others)
         for other in self._data.services:
             old = self._before.services.get(other.id)
-            if old and old.id != service.id and old.is_stopped and HELD_LABEL in old.labels:
+            if old and old.id != service.id and old.is_stopped and old.is_held:
                 yield replace(effect, note=f"{old.name} is {stop_reason(old)}, which has not finished")
 
     def _is_rival(self, use: DataUse, service: Service) -> bool:
@@ -211,7 +210,7 @@ def _can_roam(service: Service, snapshot: Snapshot) -> bool:
 
 def is_stopping(old: Service, new: Service, snapshot: Snapshot) -> bool:
     """Returns whether a service is scaled to 0, and neither a constraint nor a procedure will return it to its node."""
-    return bool(old.replicas) and new.replicas == 0 and HELD_LABEL not in new.labels and _can_roam(new, snapshot)
+    return bool(old.replicas) and new.replicas == 0 and not new.is_held and _can_roam(new, snapshot)
 
 
 def forgotten(old: Service, new: Service, snapshot: Snapshot) -> Iterator[PredictedEffect]:

@@ -10,12 +10,12 @@ from msgspec.structs import replace
 
 from backends.change.cli.environment import Credentials
 from backends.change.cli.flag_error import FlagError, refuse
+from backends.change.overrides.override import released
 from backends.change.stack.history import network_body
-from backends.change.stack.holding import released
 from backends.change.stack.reconcile import reconciled_spec
 from backends.change.stack.remains import is_removed
-from backends.change.stack.revisions import StackState, list_objects, read_stack, references
-from backends.change.steps import Lookup, Recorder, inspect
+from backends.change.stack.revisions import StackState, read_stack, references
+from backends.change.steps import Lookup, Recorder, inspect, list_objects
 from backends.change.transfer.archive.manifest import Manifest
 from backends.model import STACK_LABEL
 from backends.model.spec import Spec, assign, image_of, nested

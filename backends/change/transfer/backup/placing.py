@@ -10,8 +10,15 @@ from msgspec.structs import replace
 from backends.change.cli.flag_error import FlagError, did_you_mean, refuse
 from backends.change.names import node_named
 from backends.change.service.check import checked_service
-from backends.change.service.pinning import conflicts, constraint_for, constraints_of, names_node, pinned, unpinned
-from backends.change.stack.holding import with_constraints
+from backends.change.service.pinning import (
+    conflicts,
+    constraint_for,
+    constraints_of,
+    names_node,
+    pinned,
+    unpinned,
+    with_constraints,
+)
 from backends.change.transfer.archive.manifest import BackupPart, Manifest
 from backends.change.transfer.users import is_reproducible
 from backends.model import Node, Snapshot

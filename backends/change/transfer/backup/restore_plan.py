@@ -13,15 +13,15 @@ from backends.change.plan_summary import DeployAction, PlanSummary, ServiceChang
 from backends.change.predict.data.hazards import unmounted
 from backends.change.predict.inspector import Inspector
 from backends.change.prediction import predicted
-from backends.change.run.procedure import reach
+from backends.change.run.reaching import reach
 from backends.change.service.changes import changed_values, changes
 from backends.change.service.check import checked_service
 from backends.change.service.edit import network_names
 from backends.change.service.images import check_images, warned
 from backends.change.service.pinning import constraints_of, pin_of
+from backends.change.service.stopping import is_job, stopped
 from backends.change.stack.history import plan_revision
 from backends.change.stack.revisions import reference_key, references
-from backends.change.stack.stopping import is_job, stopped
 from backends.change.steps import ApiCall, Compiled, Recorder
 from backends.change.transfer.archive.files import PIPE, reading, resolved
 from backends.change.transfer.archive.manifest import BackupPart, Manifest

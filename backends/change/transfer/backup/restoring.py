@@ -13,14 +13,16 @@ from functools import partial
 
 from backends.change.effects import Action, PredictedEffect
 from backends.change.guarding import placing as guards
-from backends.change.run.interference import reimposed
+from backends.change.overrides.applying import held
+from backends.change.overrides.interference import reimposed
+from backends.change.overrides.override import holder
+from backends.change.procedure_state import ProcedureState
 from backends.change.run.outcome import id_of
-from backends.change.run.procedure import ProcedureRun, ProcedureState, Remaining
+from backends.change.run.procedure import ProcedureRun, Remaining
+from backends.change.service.stopping import is_stopped, stopped
 from backends.change.stack import history
-from backends.change.stack.holding import held, holder
-from backends.change.stack.revisions import RevisionStatus, list_objects
-from backends.change.stack.stopping import is_stopped, stopped
-from backends.change.steps import ApiCall, segment
+from backends.change.stack.revisions import RevisionStatus
+from backends.change.steps import ApiCall, list_objects, segment
 from backends.change.transfer.archive.files import reading
 from backends.change.transfer.archive.manifest import Manifest
 from backends.change.transfer.archive.tar import ArchiveReader

@@ -3,55 +3,31 @@
 from __future__ import annotations
 
 import contextlib
-import re
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 from msgspec import structs
 
-from backends.change.cli.environment import CommandEnvironment
-from backends.change.cli.flag_error import refuse
-from backends.change.names import node_named
-from backends.change.plan_summary import PlanSummary
-from backends.change.predict.inspector import Inspector
-from backends.change.run.procedure import ProcedureRun, ProcedureState, Remaining
-from backends.change.service.check import checked_service
-from backends.change.stack.history import operator
-from backends.change.steps import Compiled
-from backends.change.transfer.anonymous import check_anonymous
-from backends.change.transfer.archive.earlier import EarlierBackup, read_earlier
-from backends.change.transfer.archive.files import PIPE, check_output, remove_partial, resolved, writing
-from backends.change.transfer.archive.manifest import BackupPart, Manifest, SavedNode
+from backends.change.procedure_state import ProcedureState
+from backends.change.run.procedure import ProcedureRun, Remaining
+from backends.change.transfer.archive.earlier import read_earlier
+from backends.change.transfer.archive.files import remove_partial, writing
+from backends.change.transfer.archive.manifest import Manifest
 from backends.change.transfer.archive.members import Contents
-from backends.change.transfer.backup import selection
 from backends.change.transfer.backup.comparing import (
     objections_to_copy,
-    objections_to_plan,
     refusal,
-    replacement_warning,
 )
-from backends.change.transfer.backup.objects import with_objects
 from backends.change.transfer.downtime import check_stopped, start_in_order, stop
 from backends.change.transfer.requests import Backup
 from backends.change.transfer.users import (
     DataUsers,
-    Place,
-    downtime_facts,
-    downtime_warnings,
-    guarded_nodes,
-    helper_step,
-    planned_steps,
-    read_depends_on,
     restart_effects,
 )
-from backends.model import Service, Snapshot
-from backends.nodes.cluster_api import Cluster
+from backends.model import Snapshot
 from backends.nodes.volumes.data import NodeData
-from backends.nodes.volumes.measurement import estimate_seconds
-from backends.state.data.stores import store
-from backends.state.slots import has_finished
-from backends.util.wording import duration, listing, plural, size
+from backends.util.wording import listing, size
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -59,54 +35,6 @@ class BackupState(ProcedureState):
     file: str
     users: DataUsers
     depends_on: dict[str, dict[str, str]]
-
-
-async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: CommandEnvironment) -> Compiled:
-    check_output(file := resolved(request.file, env))
-    kind, members = await selection.subject_of(request, inspector, cluster)
-    manifest = Manifest(kind=kind, name=request.name, user=operator(), live=request.options.flag("live"))
-    earlier = await read_earlier(file, manifest)  # may take long, so the specs and tasks are read afterwards
-    if ids := {service.name: service.id for service in members}:
-        manifest = await with_objects(manifest, ids, inspector.engine)
-    services = [checked_service(spec, ids[name]).service for name, spec in manifest.services.items()]
-    await selection.read_tasks(inspector, cluster)
-    finished = tuple(service.name for service in members if has_finished(service, inspector.snapshot))
-    manifest = structs.replace(manifest, finished=finished)
-    source = request.options.text("from")
-    # With an earlier backup, _check_plan decides about a displaced service.
-    manifest = await _with_parts(manifest, services, source, inspector, cluster, allows_strays=earlier is not None)
-    selection.check_outside(file, manifest.parts, inspector.snapshot)
-    warnings = await _check_plan(request, earlier, manifest, inspector, cluster) if earlier else []
-    check_output(file, sum(part.measurement.stream_bytes for part in manifest.parts))
-    users = DataUsers(places=tuple(Place(part.node, part.kind, part.name) for part in manifest.parts))
-    if not manifest.live:
-        users = await selection.users_of(users.places, inspector, cluster, writers_only=True)
-    stops, starts = await planned_steps(request, users, inspector)
-    warnings += await downtime_warnings(users, inspector)
-    await check_anonymous(stops, inspector.snapshot, cluster)
-    state = BackupState(
-        phase="writing the backup",
-        locks=users.locks,
-        nodes=tuple({user.node for user in users.containers}),
-        guarded=guarded_nodes(users, inspector.snapshot) if users.names else (),
-        file=file,
-        users=users,
-        depends_on=await read_depends_on(users, inspector),
-    )
-    steps = (*stops, helper_step(), *starts)
-    request = replace(request, file=file, manifest=manifest, earlier=earlier)
-    return Compiled(request, steps, tuple(warnings), procedure=state)
-
-
-async def _check_plan(
-    request: Backup, earlier: EarlierBackup, manifest: Manifest, inspector: Inspector, cluster: Cluster
-) -> list[str]:
-    """Raises ``BadCommand`` if the earlier backup is better. With ``--replace``, returns a warning instead."""
-    await selection.read_sharing(manifest.parts, inspector, cluster)
-    objections = objections_to_plan(earlier, manifest, inspector.snapshot)
-    if objections and not request.options.flag("replace"):
-        raise refusal(earlier, objections, manifest, inspector.snapshot)
-    return [replacement_warning(earlier, objections)] if objections else []
 
 
 async def _check_copy(
@@ -118,93 +46,6 @@ async def _check_copy(
         return
     if objections := objections_to_copy(earlier, manifest, archived, written, snapshot):
         raise refusal(earlier, objections, manifest, snapshot)
-
-
-async def _with_parts(
-    manifest: Manifest,
-    services: Sequence[Service],
-    source: str,
-    inspector: Inspector,
-    cluster: Cluster,
-    *,
-    allows_strays: bool,
-) -> Manifest:
-    snapshot, parts = inspector.snapshot, list[BackupPart]()
-    chosen = node_named(snapshot, source, "from") if source else None
-    stores = selection.saved_stores(services, snapshot)
-    stores = stores if services else {manifest.name: [*store(snapshot, manifest.name).services]}
-    omitted = [*selection.omissions(services, stores, snapshot)]
-    for name, users in stores.items():
-        nodes = await selection.source_nodes(name, users, chosen, inspector, cluster, allows_strays=allows_strays)
-        omitted += [] if nodes else [f"{name} (does not exist)"]
-        data = store(inspector.snapshot, name)
-        others = (copy.node_id for copy in data.copies if copy.in_use and data.at_risk and copy.node_id not in nodes)
-        omitted += [f"{name} on {snapshot.node_name(id)} (another copy in use)" for id in others]
-        for node in nodes:
-            _add(parts, await _part(name, node, users, inspector.snapshot, cluster, is_only=len(nodes) == 1))
-    if (source or not services) and not any(chosen in (None, part.node) for part in parts):
-        raise refuse(f"{manifest.name} has no data on {source or 'any node'}", "", "dnet-tui volumes lists the copies")
-    saved = {part.node: SavedNode(snapshot.node_name(part.node)) for part in parts}
-    saved |= {id: SavedNode(node.hostname, node.role) for id, node in snapshot.nodes.items()}
-    return structs.replace(manifest, parts=tuple(parts), nodes=saved, omitted=tuple(dict.fromkeys(omitted)))
-
-
-async def _part(
-    name: str, node: str, users: Sequence[Service], snapshot: Snapshot, cluster: Cluster, *, is_only: bool
-) -> BackupPart:
-    data, known = NodeData(await cluster.engine_at(node), name, snapshot.node_name(node)), store(snapshot, name)
-    if not (measurement := await data.measure()).exists:
-        raise refuse(f"{name} was last used on {data.node}, but is gone", "from", "choose a copy with --from NODE")
-    definition, label = await data.definition(), name.lstrip("/") + ("" if is_only else f"@{data.node}")
-    return BackupPart(
-        path=f"{known.kind}s/" + re.sub(r"^\W|[^\w.@-]", "_", label, flags=re.ASCII)[:240],
-        kind="bind" if known.kind == "bind" else "volume",
-        name=name,
-        node=node,
-        shared=known.sharing == "shared",
-        users=tuple(sorted({user.name for user in users})),
-        size=measurement.bytes,
-        entries=measurement.entries,
-        is_file=measurement.is_file,
-        remap=measurement.remap,
-        driver=definition.get("Driver", "local"),
-        options=definition.get("DriverOpts", {}),
-        labels=definition.get("Labels", {}),
-    )
-
-
-def _add(parts: list[BackupPart], new: BackupPart) -> None:
-    """Adds a part under an unused path, unless it lies inside an earlier one."""
-    for index, part in enumerate(parts):
-        if (part.kind, part.node) == ("bind", new.node) and new.name.startswith(f"{part.name}/"):
-            users = tuple(sorted({*part.users, *new.users}))
-            parts[index] = structs.replace(part, users=users, inner=(*part.inner, new))
-            return
-    while any(part.path == new.path for part in parts):
-        new = structs.replace(new, path=f"{new.path}_")
-    parts.append(new)
-
-
-def plan(request: Backup, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
-    title, manifest = f"Back up {request.name}", request.manifest
-    if compiled is None or manifest is None:
-        return PlanSummary(title, ())
-    main = [f"Writes the {manifest.kind} {manifest.name} to {_name(request.file)}: {manifest.contents}."]
-    if names := compiled.procedure.users.names:
-        seconds = sum(estimate_seconds(part.measurement, verified=False) for part in manifest.parts)
-        main.append(f"Stops {listing(names, 8)} for about {duration(seconds)}, plus the time to stop and start.")
-    facts = [(str(p.kind), f"{p.name} on {snapshot.node_name(p.node)}, {size(p.size)}") for p in manifest.parts]
-    facts += downtime_facts(compiled.procedure.users, snapshot)
-    if manifest.services:
-        counts = f"{plural(len(manifest.networks), 'network')}, {plural(len(manifest.configs), 'config')}"
-        facts.append(("includes", f"{counts} and all environment variables, unencrypted"))
-    if manifest.secrets:
-        facts.append(("secrets", f"{listing([*manifest.secrets], 8)}: not included; a restore needs their values"))
-    return PlanSummary(title, tuple(main), action="Back up", cautions=manifest.cautions, facts=tuple(facts))
-
-
-def _name(file: str) -> str:
-    return "standard output" if file == PIPE else file
 
 
 async def forward(run: ProcedureRun[BackupState]) -> str:

@@ -10,9 +10,9 @@ from dataclasses import replace
 from typing import Literal
 
 from backends.change.cli.flag_error import did_you_mean, refuse
+from backends.change.overrides.respecting import refuse_if_held
 from backends.change.predict.inspector import Inspector
-from backends.change.run.procedure import reach
-from backends.change.stack.holding import refuse_if_held
+from backends.change.run.reaching import reach
 from backends.change.transfer.archive.manifest import BackupPart
 from backends.change.transfer.requests import Backup
 from backends.change.transfer.users import DataUsers, Place, find_users

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from backends.change.cli.flags import Source
 from backends.change.run.procedure import ProcedureVerb
-from backends.change.transfer.backup import restore_plan, restoring, saving
+from backends.change.transfer.backup import backup_plan, restore_plan, restoring, saving
 from backends.change.transfer.requests import Backup, Restore
 from backends.model import Kind
 
@@ -12,11 +12,11 @@ _NEEDS = frozenset({Kind.SERVICE, Kind.TASK})
 
 BACKUP = ProcedureVerb(
     request=Backup,
-    plan=saving.plan,
+    plan=backup_plan.plan,
     sources=(Source.STACK, Source.FILE),
     needs=_NEEDS,
     state=saving.BackupState,
-    draft=saving.draft,
+    draft=backup_plan.draft,
     forward=saving.forward,
     back=saving.back,
     remaining=saving.remaining,

@@ -10,12 +10,13 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.cli.flags import OptionSet, Source
 from backends.change.names import find_service, node_named
+from backends.change.overrides.override import released
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict.inspector import Inspector
-from backends.change.run.procedure import ProcedureVerb, reach
+from backends.change.run.procedure import ProcedureVerb
+from backends.change.run.reaching import reach
 from backends.change.service import pinning
 from backends.change.service.check import checked_service
-from backends.change.stack.holding import released
 from backends.change.steps import Compiled
 from backends.change.transfer.anonymous import check_anonymous
 from backends.change.transfer.marking import mark_step

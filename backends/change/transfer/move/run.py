@@ -10,10 +10,11 @@ import contextlib
 
 from backends.change.effects import Action, PredictedEffect
 from backends.change.guarding import placing as guards
-from backends.change.run.procedure import ProcedureRun, Remaining, reach
+from backends.change.overrides.override import holder, released
+from backends.change.run.procedure import ProcedureRun, Remaining
+from backends.change.run.reaching import reach
 from backends.change.service.pinning import compose_line, pin_of
-from backends.change.stack.holding import holder, released
-from backends.change.stack.stopping import is_stopped
+from backends.change.service.stopping import is_stopped
 from backends.change.transfer.downtime import check_stopped, hold, launch, release, start_in_order, stop
 from backends.change.transfer.marking import mark_current
 from backends.change.transfer.move.state import MovePhase, MoveState, kind_of

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from backends.change.cli.flag_error import refuse
-from backends.change.stack.holding import refuse_if_held
+from backends.change.overrides.respecting import refuse_if_held
 from backends.change.transfer.users import placed
 from backends.model import Service, Snapshot
 from backends.state.constraints import matching_nodes

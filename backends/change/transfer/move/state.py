@@ -5,9 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
-from backends.change.run.procedure import ProcedureState
-from backends.change.service.pinning import unpinned, with_pin
-from backends.change.stack.holding import with_constraints
+from backends.change.procedure_state import ProcedureState
+from backends.change.service.pinning import unpinned, with_constraints, with_pin
 from backends.change.transfer.users import DataUsers, ServiceUser
 from backends.model.spec import Spec
 

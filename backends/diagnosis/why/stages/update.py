@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from backends.change.overrides.override import OverrideKind, label_names, override_of
 from backends.diagnosis.fix import Fix, FixEffect
 from backends.diagnosis.why.case import Case, CauseRule
 from backends.diagnosis.why.causes import ServiceCause as Cause
@@ -13,7 +14,7 @@ from backends.diagnosis.why.fixes import stop_first
 from backends.diagnosis.why.process import rivals
 from backends.diagnosis.why.stages import program
 from backends.model import STOPPED_LABEL, Task
-from backends.model.base import HELD_CONSTRAINTS_LABEL, HELD_LABEL, PINNED_LABEL, STOPPED_CONSTRAINT
+from backends.model.base import PINNED_LABEL, STOPPED_CONSTRAINT
 from backends.state.exits import SCHEDULE_DELAY, keeps_running
 from backends.state.health_checks import has_health_check
 from backends.state.placement import placement, taken_ports
@@ -44,7 +45,7 @@ def _stopped(case: Case) -> Explanation | None:
         return Explanation(Cause.STOPPED, "it is scaled to 0", (), case.update("--replicas", 1), confirmed=True)
     count = service.labels[STOPPED_LABEL] if service.labels[STOPPED_LABEL].isdecimal() else "1"
     flags = ("--constraint-rm", STOPPED_CONSTRAINT) if service.mode.is_global else ("--replicas", count)
-    if HELD_LABEL in service.labels:
+    if service.is_held:
         return _held(case, *flags)
     advice = service.stack and f"To start the whole stack: {command_line('dnet-tui start', service.stack)}"
     fix = case.update(*flags, "--label-rm", STOPPED_LABEL)
@@ -54,10 +55,13 @@ def _stopped(case: Case) -> Explanation | None:
 def _held(case: Case, *flags: str) -> Explanation:
     """The fix ends a hold without its record. The hold's constraint becomes a pin, unless there is one."""
     labels = case.service.labels
-    if (constraint := labels.get(HELD_CONSTRAINTS_LABEL, "")).startswith("node.id=="):
+    hold = override_of({"Labels": labels}, OverrideKind.HOLD)
+    added = hold.constraints if hold else ()
+    if added and added[0].startswith("node.id=="):
+        constraint = added[0]
         is_pinned = labels.get(PINNED_LABEL) in case.service.constraints
         flags += ("--constraint-rm", constraint) if is_pinned else ("--label-add", f"{PINNED_LABEL}={constraint}")
-    for label in (STOPPED_LABEL, HELD_LABEL, HELD_CONSTRAINTS_LABEL):
+    for label in (STOPPED_LABEL, *label_names(OverrideKind.HOLD)):
         flags += ("--label-rm", label)
     fix = case.update(*flags).warned(
         "Only if that change was interrupted and its record is gone. A restore or move may be half done: repeat it."

@@ -260,7 +260,7 @@ class SmallSwarm:
     def lose_lock(self, name):
         """Removes a lock, at a time when its renewal is due."""
         self.world.configs = {id: c for id, c in self.world.configs.items() if c["Spec"]["Labels"][LOCK_LABEL] != name}
-        self._monkeypatch.setattr("backends.change.stack.lock._RENEW_INTERVAL", 0)
+        self._monkeypatch.setattr("backends.change.run.locks._RENEW_INTERVAL", 0)
 
     # What the user does
 

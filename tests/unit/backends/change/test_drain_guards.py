@@ -9,8 +9,8 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from backends.change.maintenance import request_signs, returning
+from backends.change.run.locks import StackLock
 from backends.change.run.procedure import ProcedureRun
-from backends.change.stack.lock import StackLock
 from backends.demo.make.task import add_task, set_state
 from backends.model import Service, Task
 from tests.unit.backends.change import small_swarm

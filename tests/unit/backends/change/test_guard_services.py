@@ -13,8 +13,8 @@ from backends.change.guarding import placing as guards
 from backends.change.guarding.planning import being_stopped
 from backends.change.line import parse_line
 from backends.change.network_survey import survey
+from backends.change.run.locks import StackLock
 from backends.change.stack.export import compose_file
-from backends.change.stack.lock import StackLock
 from backends.change.stack.revisions import read_stack
 from backends.change.steps import Recorder
 from backends.model import STACK_LABEL, STOPPED_LABEL, Kind, Node, Task

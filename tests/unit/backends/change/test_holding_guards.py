@@ -10,12 +10,12 @@ import pytest
 
 from backends.change.guarding import hooks, placing
 from backends.change.guarding.planning import being_stopped
-from backends.change.run.interference import is_overridden, reimposed
+from backends.change.overrides.applying import confined, held
+from backends.change.overrides.interference import is_overwritten, reimposed
 from backends.change.run.procedure import ProcedureRun
 from backends.change.service.convergence import Convergence, ConvergenceState
-from backends.change.stack.holding import held, with_constraints
-from backends.change.stack.stopping import stopped
-from backends.change.stack.surging import confined
+from backends.change.service.pinning import with_constraints
+from backends.change.service.stopping import stopped
 from backends.demo.make.task import set_state
 from backends.model import STACK_LABEL, Node
 from backends.model.guard import GUARD_LABEL
@@ -60,8 +60,8 @@ async def restore(swarm):
     ids=["scaled up", "unmarked", "freed"],
 )
 def test_each_part_of_a_hold_is_set_back(theirs):
-    assert is_overridden(HELD, theirs, NODES)
-    assert not is_overridden(HELD, reimposed(HELD, theirs, NODES), NODES)
+    assert is_overwritten(HELD, theirs, NODES)
+    assert not is_overwritten(HELD, reimposed(HELD, theirs, NODES), NODES)
 
 
 def test_the_limit_that_keeps_a_waiting_replica_off_other_data_is_set_back():

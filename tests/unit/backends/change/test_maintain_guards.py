@@ -9,7 +9,8 @@ import pytest
 from backends.change.maintenance import overlays, rolling, standalone
 from backends.change.run import shutdown
 from backends.change.run.journal import ChangeStatus
-from backends.change.run.procedure import ProcedureRun, RootNeeded
+from backends.change.run.procedure import ProcedureRun
+from backends.change.run.reaching import RootNeeded
 from backends.demo import host as demo_host
 from backends.demo.network_faults import dropped
 from backends.nodes.probe.probes import NodeAccess

@@ -15,6 +15,8 @@ from backends.change.line import parse_line
 from backends.change.maintenance import rolling, rolling_plan, steps
 from backends.change.maintenance.overlays import OverlayCheck, OverlayFault
 from backends.change.maintenance.rolling_state import MaintainState, MaintenanceProgress, NodeStep, QueuedNode
+from backends.change.overrides.applying import confined, surged
+from backends.change.overrides.override import own_spec
 from backends.change.plan import ConfirmationLevel
 from backends.change.run import shutdown
 from backends.change.run.bound import Prepared
@@ -24,7 +26,6 @@ from backends.change.run.procedure import ProcedureRun
 from backends.change.run.recovery import find_unfinished, prepare_recovery
 from backends.change.run.unfinished import Operation
 from backends.change.run.watch import interest_for
-from backends.change.stack.surging import confined, own_spec, surged
 from backends.demo import host as demo_host
 from backends.demo.clock import Schedule
 from backends.demo.launch import DemoCluster, DemoTransport

@@ -11,8 +11,9 @@ from msgspec import structs
 
 from backends.change.maintenance import rolling, steps
 from backends.change.maintenance.stalling import stalled_replicas
+from backends.change.overrides.applying import confined
+from backends.change.overrides.override import own_spec
 from backends.change.run.procedure import ProcedureRun
-from backends.change.stack.surging import confined, own_spec
 from backends.demo import container_ops
 from backends.demo import host as demo_host
 from backends.demo.http import HttpError

@@ -11,10 +11,10 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from backends.change.run.journal import ChangeStatus
+from backends.change.run.locks import StackLock
 from backends.change.run.procedure import ProcedureRun
 from backends.change.run.unfinished import Operation
 from backends.change.service.convergence import ConvergenceState, Watch
-from backends.change.stack.lock import StackLock
 from backends.model import Service
 from backends.nodes.volumes.data import NodeData
 from tests.unit.backends.change import small_swarm
@@ -126,7 +126,7 @@ async def test_a_bug_is_not_reported_as_a_node_out_of_reach(swarm, monkeypatch):
     async def engine(*_):
         raise KeyError("key")
 
-    monkeypatch.setattr("backends.change.run.procedure.unprompted_engine", engine)
+    monkeypatch.setattr("backends.change.run.reaching.unprompted_engine", engine)
     with pytest.raises(KeyError):
         await swarm.plan(MOVE)
 

@@ -7,10 +7,11 @@ import copy
 import pytest
 
 from backends.change.maintenance.stalling import keeps_slots
-from backends.change.run.interference import is_overridden, overlaps, reimposed
-from backends.change.stack.holding import held, released, starting, with_constraints
-from backends.change.stack.stopping import stopped
-from backends.change.stack.surging import confined, temporary_limit
+from backends.change.overrides.applying import confined, held, starting
+from backends.change.overrides.interference import is_overwritten, overlaps, reimposed
+from backends.change.overrides.override import released, temporary_limit
+from backends.change.service.pinning import with_constraints
+from backends.change.service.stopping import stopped
 from backends.model import MountSpec, Node, Service, Snapshot, Task
 from tests.unit.backends.change import small_swarm
 from tests.unit.backends.change.small_swarm import HOME, OLD, OTHER, TABLES
@@ -60,7 +61,7 @@ def test_the_limit_or_pin_of_the_service_itself_is_respected_and_restored(own, c
 
 def test_a_pinned_service_may_be_scaled_while_it_starts():
     ours = starting(with_constraints(OWN, ["node.hostname==a"]), "Backup", "a", NODES, 1)
-    assert not is_overridden(ours, with_replicas(ours, 2), NODES)
+    assert not is_overwritten(ours, with_replicas(ours, 2), NODES)
 
 
 def test_a_deploy_with_more_replicas_gets_the_count_and_the_limit_back():

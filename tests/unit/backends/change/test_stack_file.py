@@ -11,7 +11,9 @@ from typing import Any
 import pytest
 import yaml
 
+from backends.change.overrides.applying import confined, held, surged
 from backends.change.service.changes import changes
+from backends.change.service.stopping import stopped
 from backends.change.stack.compose_file import (
     ComposeFile,
     Culprit,
@@ -20,11 +22,8 @@ from backends.change.stack.compose_file import (
     variable_warnings,
 )
 from backends.change.stack.export import ExportedStack, export_stack
-from backends.change.stack.holding import held
 from backends.change.stack.last_deploy import deploy_record, load_deploy, save_deploy
 from backends.change.stack.reconcile import reconciled_spec
-from backends.change.stack.stopping import stopped
-from backends.change.stack.surging import confined, surged
 from backends.model import Node
 
 FILE = ComposeFile(

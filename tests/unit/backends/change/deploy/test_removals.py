@@ -8,7 +8,8 @@ from unittest.mock import Mock
 import pytest
 
 from backends.change.deploy.rotation import Rotation
-from backends.change.stack import history, lock
+from backends.change.run import locks
+from backends.change.stack import history
 from backends.change.stack.revisions import KEPT, Revision, RevisionData, StackState
 from backends.change.steps import Recorder
 from tests.needs import needs_compose
@@ -80,7 +81,7 @@ async def test_a_lock_is_dead_only_if_its_process_is_known_to_have_ended(machine
     monkeypatch.setattr("backends.util.processes.os", Mock(wraps=os, kill=Mock(side_effect=error)))
     engine, labels = Scripted(), {"dnet-tui.lock": "s", "dnet-tui.lock.process": f"{machine} {os.getpid() + 1} token"}
     engine.reads["/configs"] = [{"ID": "lock", "Spec": {"Labels": labels}}]
-    await lock.remove_dead_locks(engine)
+    await locks.remove_dead_locks(engine)
     assert engine.sent == ([("DELETE", "/configs/lock", None)] if removed else [])
 
 
@@ -89,8 +90,8 @@ async def test_an_old_config_with_the_locks_name_is_not_always_abandoned(shop, l
     engine, name = shop.harness.cluster.engine, "dnet-tui.s.lock"
     created = await engine.call("POST", "/configs/create", body={"Name": name, "Labels": labels})
     shop.world.find("config", name).update(CreatedAt=shop.world.stamp(3600), UpdatedAt=shop.world.stamp(idle))
-    ours = lock.StackLock(engine, "s")
-    with pytest.raises(lock.LockUnavailable):
+    ours = locks.StackLock(engine, "s")
+    with pytest.raises(locks.LockUnavailable):
         await ours.acquire()
     await ours.release()
     assert shop.world.find("config", name)["ID"] == created["ID"]

@@ -11,14 +11,15 @@ from dataclasses import replace
 import pytest
 
 from backends.change.line import parse_line
+from backends.change.run import locks
 from backends.change.run.changer import Changer
+from backends.change.run.locks import LockUnavailable, StackLock
 from backends.change.run.recovery import find_unfinished, prepare_recovery
 from backends.change.run.unfinished import abandoned, folder_of
-from backends.change.stack import history, lock
-from backends.change.stack.lock import LockUnavailable, StackLock
-from backends.change.stack.revisions import object_name, revision_of
+from backends.change.stack import history
+from backends.change.stack.revisions import revision_of
 from backends.demo.swarm.orchestrator import Orchestrator
-from backends.model.own_configs import LOCK_EXPIRY
+from backends.model.own_configs import LOCK_EXPIRY, object_name
 from backends.model.task import CANCELLED
 from backends.util.errors import ApiError
 from tests.contract.test_recover import Interruption
@@ -230,7 +231,7 @@ async def test_an_abandoned_lock_expires_and_its_holder_notices(shop, monkeypatc
     await theirs.acquire()
     with pytest.raises(LockUnavailable, match="has been changing s for"):
         await ours.acquire()
-    monkeypatch.setattr(lock, "_RENEW_INTERVAL", 0.0)
+    monkeypatch.setattr(locks, "_RENEW_INTERVAL", 0.0)
     shop.world.find("config", "dnet-tui.s.lock")["UpdatedAt"] = shop.world.stamp(LOCK_EXPIRY + 1)
     await theirs.confirm()
     with pytest.raises(LockUnavailable):
@@ -239,7 +240,7 @@ async def test_an_abandoned_lock_expires_and_its_holder_notices(shop, monkeypatc
     shop.world.find("config", "dnet-tui.s.lock")["UpdatedAt"] = shop.world.stamp(LOCK_EXPIRY + 1)
     await ours.acquire()
     await ours.release()
-    monkeypatch.setattr(lock, "_RENEW_INTERVAL", 0.0)
+    monkeypatch.setattr(locks, "_RENEW_INTERVAL", 0.0)
     with pytest.raises(LockUnavailable, match="taken or removed the lock"):
         await theirs.confirm()
     await theirs.release()

@@ -72,7 +72,7 @@ async def test_a_backup_records_it_before_the_feed_has_seen_it(swarm, tmp_path):
 
 @pytest.mark.usefixtures("_feed_without_tasks")
 async def test_a_restore_leaves_it_alone_if_it_has_finished_since_the_backup(swarm, finished, tmp_path):
-    with mock.patch("backends.change.transfer.backup.saving.has_finished", return_value=False):
+    with mock.patch("backends.change.transfer.backup.backup_plan.has_finished", return_value=False):
         await run(swarm, f"backup post {tmp_path}/post.tar")
     swarm.server.world.find("service", "seed")["Spec"]["TaskTemplate"]["ContainerSpec"]["Mounts"] = []
 

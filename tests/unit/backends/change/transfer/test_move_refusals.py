@@ -8,7 +8,7 @@ from unittest.mock import Mock
 import pytest
 
 from backends.change.effects import Action, PredictedEffect, RiskLevel
-from backends.change.run.procedure import NodesNeeded
+from backends.change.run.reaching import NodesNeeded
 from backends.change.transfer.anonymous import check_anonymous
 from backends.nodes.volumes.data import NodeData
 from backends.util.errors import BackendError

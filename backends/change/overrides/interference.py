@@ -8,15 +8,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 
+from backends.change.overrides.override import OverrideKind, has_override, holder, label_names, limit_of, override_of
 from backends.change.service.check import checked_service
-from backends.change.service.pinning import compose_line, constraint_for, constraints_of, unpinned
-from backends.change.stack.holding import added_constraints, holder, with_constraints
-from backends.change.stack.stopping import is_stopped
+from backends.change.service.pinning import compose_line, constraint_for, constraints_of, unpinned, with_constraints
+from backends.change.service.stopping import is_stopped
 from backends.model import STACK_LABEL, STOPPED_LABEL, Node, Snapshot, Task
 from backends.model.base import (
-    CONFINED_LABEL,
-    HELD_CONSTRAINTS_LABEL,
-    HELD_LABEL,
     PINNED_LABEL,
 )
 from backends.model.spec import Spec, assign, ensure_dict, nested, replicas
@@ -26,12 +23,13 @@ from backends.state.data.stores import stores_at_risk
 from backends.state.data.writers import written_sharing
 from backends.util.wording import listing
 
-_LABELS = (HELD_LABEL, HELD_CONSTRAINTS_LABEL, STOPPED_LABEL, CONFINED_LABEL, PINNED_LABEL)
+#: The labels that belong to a procedure's placement, and so are written again with it.
+_LABELS = (*label_names(OverrideKind.HOLD), *label_names(OverrideKind.CONFINEMENT), STOPPED_LABEL, PINNED_LABEL)
 
 
 def is_restricted(spec: Spec) -> bool:
     """Whether a procedure has stopped a service, or keeps it on certain nodes."""
-    return bool(holder(spec)) or nested(spec, "Labels", CONFINED_LABEL) is not None
+    return bool(holder(spec)) or has_override(spec, OverrideKind.CONFINEMENT)
 
 
 def _is_held_down(spec: Spec) -> bool:
@@ -42,23 +40,20 @@ def _homes(spec: Spec, nodes: Collection[Node]) -> set[str]:
     return {node.id for node in matching_nodes(nodes, without_stop(constraints_of(spec)))}
 
 
-def _limit(spec: Spec) -> int:
-    return int(nested(spec, "TaskTemplate", "Placement", "MaxReplicas") or 0)
-
-
 def added_replicas(ours: Spec, theirs: Spec) -> int:
     """Returns how many replicas ``theirs`` adds to a service that is starting under temporary constraints."""
-    if not (added_constraints(ours) and replicas(ours)):
+    hold = override_of(ours, OverrideKind.HOLD)
+    if not (hold and hold.constraints and replicas(ours)):
         return 0
     return max(0, (replicas(theirs) or 0) - (replicas(ours) or 0))
 
 
-def is_overridden(ours: Spec, theirs: Spec, nodes: Collection[Node]) -> bool:
-    """Whether ``theirs`` lets a task start that ``ours`` does not, or has lost the mark of the hold."""
+def is_overwritten(ours: Spec, theirs: Spec, nodes: Collection[Node]) -> bool:
+    """Whether ``theirs`` lets a task start that ``ours`` does not, or has lost the label of the override."""
     was_started = _is_held_down(ours) and not is_stopped(theirs)
-    lost_its_mark = is_restricted(ours) and not is_restricted(theirs)
+    lost_its_label = is_restricted(ours) and not is_restricted(theirs)
     was_freed = not _homes(theirs, nodes) <= _homes(ours, nodes)
-    return was_started or lost_its_mark or was_freed or added_replicas(ours, theirs) > 0
+    return was_started or lost_its_label or was_freed or added_replicas(ours, theirs) > 0
 
 
 def reimposed(ours: Spec, theirs: Spec, nodes: Collection[Node]) -> Spec:
@@ -69,7 +64,7 @@ def reimposed(ours: Spec, theirs: Spec, nodes: Collection[Node]) -> Spec:
     result = with_constraints(theirs, dict.fromkeys((*constraints_of(ours), *constraints_of(theirs))))
     if _homes(result, nodes) != _homes(ours, nodes):
         result = with_constraints(theirs, constraints_of(ours))
-    if limit := _limit(ours):
+    if limit := limit_of(ours):
         result["TaskTemplate"]["Placement"]["MaxReplicas"] = limit
     if added_replicas(ours, theirs):
         result["Mode"]["Replicated"]["Replicas"] = replicas(ours)
@@ -87,18 +82,19 @@ def reimposed(ours: Spec, theirs: Spec, nodes: Collection[Node]) -> Spec:
 
 def crowded_nodes(ours: Spec, tasks: Iterable[Task]) -> dict[str, int]:
     """Returns the number of replicas beyond the limit per node of ``ours``, by node ID."""
-    limit = _limit(ours)
-    counts = Counter(node_id for node_id, _ in {(t.node_id, t.slot) for t in tasks if t.node_id and t.is_active})
+    limit = limit_of(ours)
+    slots = {(task.node_id, task.slot) for task in tasks if task.node_id and task.is_active}
+    counts = Counter(node_id for node_id, _ in slots)
     return {id: count - limit for id, count in counts.items() if limit and count > limit}
 
 
 def harm(ours: Spec, theirs: Spec, tasks: Collection[Task], snapshot: Snapshot) -> str:
-    """Says what the ``tasks`` of an overridden service may have written where. Empty if all were allowed to run."""
-    name, homes = ours["Name"], _homes(ours, snapshot.nodes.values())
+    """Says what the ``tasks`` of an overwritten service may have written where. Empty if all were allowed to run."""
+    homes = _homes(ours, snapshot.nodes.values())
     nodes = {task.node_id for task in tasks if task.node_id}
-    cause = f"Someone updated {name} meanwhile, as docker stack deploy does"
+    cause = f"Someone updated {ours['Name']} meanwhile, as docker stack deploy does"
     stores = listing(sorted({data.name for _, data in stores_at_risk(checked_service(ours).service, snapshot)}))
-    if strays := listing(sorted(map(snapshot.node_name, nodes - homes))):
+    if strays := _node_names(nodes - homes, snapshot):
         home = listing(sorted(map(snapshot.node_name, homes)), 3)
         if not stores:
             return f"{cause}, and Swarm sent it to {strays} too early. Its placement was set back."
@@ -106,11 +102,11 @@ def harm(ours: Spec, theirs: Spec, tasks: Collection[Task], snapshot: Snapshot) 
             f"{cause}, and Swarm sent it to {strays} instead of {home}. Its placement was set back. "
             f"Anything that it wrote until then is only in {stores} on {strays}."
         )
-    if crowded := listing(sorted(map(snapshot.node_name, crowded_nodes(ours, tasks)))):
+    if crowded := _node_names(crowded_nodes(ours, tasks), snapshot):
         wrote = f" Until then, both may have written to {stores} on {crowded}." if stores else ""
         return f"{cause}, and Swarm sent a waiting replica to {crowded}, beside another. It was scaled back.{wrote}"
     if _is_held_down(ours) and not is_stopped(theirs):
-        where = listing(sorted(map(snapshot.node_name, nodes)))
+        where = _node_names(nodes, snapshot)
         wrote = f" Until then, it may have written to {stores} on {where}." if stores and where else ""
         return f"{cause}, which started it too early. It was stopped until this command had finished.{wrote}"
     return ""
@@ -118,15 +114,33 @@ def harm(ours: Spec, theirs: Spec, tasks: Collection[Task], snapshot: Snapshot) 
 
 def overlaps(ours: Spec, tasks: Collection[Task], snapshot: Snapshot) -> Iterator[str]:
     """Yields a sentence if one of ``tasks`` was started on the data of another that had not yet stopped."""
-    old = {task.node_id for task in tasks if task.holds_resources and not task.is_active}
-    new = {task.node_id for task in tasks if task.is_active and task.node_id}
-    is_local = written_sharing(checked_service(ours).service, snapshot) == "local"
-    if _is_held_down(ours) and new and (nodes := old & new if is_local else old):
-        where = listing(sorted(map(snapshot.node_name, nodes)))
+    stopping_on = {task.node_id for task in tasks if task.holds_resources and not task.is_active}
+    started_on = {task.node_id for task in tasks if task.is_active and task.node_id}
+    if written_sharing(checked_service(ours).service, snapshot) == "local":
+        stopping_on &= started_on
+    if _is_held_down(ours) and started_on and stopping_on:
+        where = _node_names(stopping_on, snapshot)
         yield f"Its old task on {where} was still stopping, so two may have used the same files: check its data."
 
 
-def override_warning(ours: Spec, theirs: Spec) -> str:
+def started_elsewhere(name: str, tasks: Iterable[Task], homes: Collection[str], snapshot: Snapshot) -> list[str]:
+    """Returns a sentence if a service has left its ``homes`` while no process held it.
+
+    By then both copies of its data may have new writes, so it is not returned.
+    """
+    strays = {task.node_id for task in tasks if task.is_active and task.node_id} - set(homes)
+    if not strays:
+        return []
+    here = _node_names(strays, snapshot)
+    home = _node_names(set(homes), snapshot)
+    return [f"Someone has started {name} on {here} since, but its data is on {home}."]
+
+
+def _node_names(node_ids: Iterable[str], snapshot: Snapshot) -> str:
+    return listing(sorted(map(snapshot.node_name, node_ids)))
+
+
+def overwrite_warning(ours: Spec, theirs: Spec) -> str:
     """Says what was set back in an update that did no harm."""
     if added_replicas(ours, theirs):
         return scale_warning(ours["Name"], replicas(theirs) or 0, replicas(ours) or 0)
@@ -135,16 +149,6 @@ def override_warning(ours: Spec, theirs: Spec) -> str:
 
 def scale_warning(name: str, wanted: int, count: int) -> str:
     return f"{name} was scaled to {wanted} meanwhile, but starts with {count}. Scale it again."
-
-
-def started_elsewhere(name: str, tasks: Iterable[Task], homes: Collection[str], snapshot: Snapshot) -> list[str]:
-    """Returns a sentence if a service has left its ``homes`` while no process held it.
-
-    By then both copies of its data may have new writes, so it is not returned.
-    """
-    strays = {task.node_id for task in tasks if task.is_active and task.node_id} - {*homes}
-    here, home = (listing(sorted(map(snapshot.node_name, ids))) for ids in (strays, {*homes}))
-    return [f"Someone has started {name} on {here} since, but its data is on {home}."] if strays else []
 
 
 def deploy_warnings(homes: Iterable[tuple[Spec, Collection[str]]], snapshot: Snapshot) -> Iterator[str]:

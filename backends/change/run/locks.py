@@ -12,15 +12,13 @@ import contextlib
 import time
 from uuid import uuid4
 
-from backends.change.stack.history import operator
-from backends.change.stack.revisions import list_objects, object_name
-from backends.change.steps import Lookup, inspect, query, segment
+from backends.change.steps import Lookup, inspect, list_objects, query, segment
 from backends.model import LOCK_LABEL
-from backends.model.own_configs import LOCK_EXPIRY
+from backends.model.own_configs import LOCK_EXPIRY, object_name
 from backends.model.spec import Spec, as_object, nested
 from backends.model.wire import rfc3339
 from backends.util.errors import BackendError, Conflict, NotFound
-from backends.util.processes import is_alive, own_process
+from backends.util.processes import is_alive, operator, own_process
 from backends.util.wording import duration
 
 _RENEW_INTERVAL = 15.0
