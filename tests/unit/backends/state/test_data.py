@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 
 import pytest
@@ -161,6 +162,46 @@ def test_data_counts_as_left_behind(name: str) -> None:
     assert "".join("".join(s.home for s in p.strays) + "?" * (not p.is_certain) for p in problems) == expected
     severities = [finding.severity for finding in findings(snapshot, NOW) if finding.check == "data"]
     assert severities == ["warn" if "?" in expected else "err"] * bool(expected)
+
+
+def on_old_engines(snapshot: Snapshot, ids: str) -> Snapshot:
+    old = {id: changed(snapshot.nodes[id], engine_version="20.10.24") for id in ids}
+    return replace(snapshot, nodes=snapshot.nodes | old)
+
+
+def created_at(snapshot: Snapshot, **times: float) -> Snapshot:
+    volumes = {id: changed(one, created=T + times[one.node_id]) for id, one in snapshot.volumes.items()}
+    return replace(snapshot, volumes=volumes)
+
+
+#: Histories in which the ages of the copies do not tell where the service began.
+AGELESS: dict[str, Callable[[str], Snapshot]] = {
+    "volumes made beforehand": lambda path: created_at(swarm(path, volumes="ab"), a=-90, b=-50),
+    "Docker 20.10": lambda path: on_old_engines(created_at(swarm(path, volumes="ab"), a=250, b=150), "ab"),
+    "Docker 20.10 on a": lambda path: on_old_engines(created_at(swarm(path, volumes="ab"), a=250, b=0), "a"),
+    "path": lambda path: replace(
+        swarm(path, mount=MountSpec(type="bind", source="/srv/db")), network_mounts={"a": (), "b": ()}
+    ),
+}
+
+
+@pytest.mark.parametrize("name", AGELESS)
+def test_a_return_by_hand_looks_like_a_move_once_the_first_task_is_deleted(name: str) -> None:
+    # GIVEN a service that has returned to its data on a, and one that has left its data on b
+    returned, moved = AGELESS[name]("aba"), AGELESS[name]("bba")
+    assert [len(data_problems(snapshot)) for snapshot in (returned, moved)] == [0, 1]
+    # WHEN Swarm deletes their first tasks
+    returned, moved = (
+        replace(snapshot, tasks={id: task for id, task in snapshot.tasks.items() if id != "db1.0"})
+        for snapshot in (returned, moved)
+    )
+    # THEN nothing tells them apart, so both are reported
+    assert (returned.tasks, returned.volumes) == (moved.tasks, moved.volumes)
+    (problem,) = data_problems(returned)
+    assert (problem.state, [stray.home for stray in problem.strays]) == ("displaced", ["b"])
+    # AND accepting the copy in use ends that
+    accepted = changed(returned.nodes["a"], labels=marks([problem.stores[0].name], returned, T + 201))
+    assert not data_problems(replace(returned, nodes=returned.nodes | {"a": accepted}))
 
 
 def test_a_false_start_does_not_hide_the_data_of_a_stopped_service() -> None:
