@@ -275,13 +275,36 @@ async def test_the_quit_question_counts_what_it_cannot_list() -> None:
         await s.see("and 3 more")
 
 
-def test_a_list_that_opens_on_a_problem_shows_the_lines_below_it() -> None:
+def opened_on_problem(faulty: list[int]) -> TableLayout:
+    """Returns a list of 60 rows, of which 29 fit. The rows with the indices ``faulty`` have a problem."""
     rows = [(f"service{number:02}", "") for number in range(60)]
-    spec = structs.replace(spec_of(rows), needs=frozenset({Kind.SERVICE}), fault=lambda row, _: row[0] == "service40")
+    spec = structs.replace(
+        spec_of(rows), needs=frozenset({Kind.SERVICE}), fault=lambda row, _: rows.index(row) in faulty
+    )
     table = table_of(spec, 80)
     table.model.select_default()
     table.reveal()
-    assert (table.model.index(table.model.cursor), table.visible()[-1]) == (40, 42)
+    return table
+
+
+@pytest.mark.parametrize("index", [29, 40])
+def test_a_list_that_scrolls_to_a_problem_shows_the_lines_below_it(index: int) -> None:
+    table = opened_on_problem([index])
+    assert (table.model.index(table.model.cursor), table.visible()[-1]) == (index, index + 2)
+
+
+@pytest.mark.parametrize("index", [27, 28])
+def test_a_list_opens_at_its_top_if_the_problem_is_visible_there(index: int) -> None:
+    table = opened_on_problem([index])
+    assert (table.model.index(table.model.cursor), table.visible()) == (index, range(29))
+
+
+def test_an_opening_list_returns_to_its_top_for_a_problem_that_is_found_later() -> None:
+    table = opened_on_problem(faulty := [40])
+    faulty.append(20)
+    table.model.select_default()
+    table.reveal()
+    assert (table.model.index(table.model.cursor), table.visible()) == (20, range(29))
 
 
 async def test_the_title_counts_the_findings_that_do_not_fit() -> None:

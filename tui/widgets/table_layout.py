@@ -299,15 +299,23 @@ class TableLayout:
         self.scroll.height = max(0, self.height - 1 - len(self._foot))
 
     def reveal(self) -> None:
-        """Scrolls as little as possible to show the cursor's whole row and the heading above it."""
+        """Scrolls as little as possible to show the cursor's whole row and the heading above it.
+
+        Until the user moves, the list stays at its top if the row is visible there.
+        """
         other = self._opened != self.model.cursor and rows.expands_on_cursor(self.spec, self.width)
         taller = self._count_near(index := self.model.index(self.model.cursor))
         if other or taller or self.row_lines.count != len(self.model.order) or (self.lost and self.model.lost is None):
             self.relayout(self.anchor())
         if 0 <= index < self.row_lines.count:
             pinned = self.scroll.height > 1 and self.model.heading_of(self.model.cursor) is not None
-            below = 0 if self.model.chosen or self.moved_by_user else 2  # a list opens on a problem; more may follow
-            self.scroll.reveal(self.row_lines.start(index) - pinned, self.row_lines.end(index) + below)
+            start, end = self.row_lines.start(index) - pinned, self.row_lines.end(index)
+            if self.model.chosen or self.moved_by_user:
+                self.scroll.reveal(start, end)
+            elif end <= self.scroll.height:
+                self.scroll.top = 0
+            else:
+                self.scroll.reveal(start, end + 2)  # a list opens on a problem; more may follow
             self.scroll.clamp(self.row_lines.lines)
 
     def _pinned_heading(self) -> Key | None:
