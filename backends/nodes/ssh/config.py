@@ -243,12 +243,18 @@ def _parse_output(output: str) -> dict[str, tuple[str, ...]]:
 def _split_paths(text: str) -> Iterator[str]:
     """``ssh -G`` does not quote file names. A space belongs to one only if the file, or its directory, shows that."""
     for part in re.split(r" (?=[/~])", text):
-        path = folders.expand(part)
-        directory = os.path.dirname(path)
-        if os.path.isfile(path) or (" " in directory and os.path.isdir(directory)):
+        words = [quoted or plain for quoted, plain in re.findall(r'"([^"]*)"|(\S+)', part)]
+        # This runs on the event loop for each host, so the disk is read only if there is a doubt.
+        if words != [part] and _is_one_path(part):
             yield part
         else:
-            yield from (quoted or plain for quoted, plain in re.findall(r'"([^"]*)"|(\S+)', part))
+            yield from words
+
+
+def _is_one_path(text: str) -> bool:
+    path = folders.expand(text)
+    directory = os.path.dirname(path)
+    return os.path.isfile(path) or (" " in directory and os.path.isdir(directory))
 
 
 def _error_line(stderr: str) -> str:

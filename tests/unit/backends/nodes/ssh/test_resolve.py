@@ -7,6 +7,7 @@ import pwd
 import shutil
 import socket
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -59,6 +60,16 @@ async def test_known_hosts_files_may_have_spaces_in_their_paths(tmp_path: Path, 
     text = f"UserKnownHostsFile {' '.join(f'"{file}"' for file in files)}\n"
     resolution = await resolver(tmp_path, program, text).node("worker-1", "10.0.0.1")
     assert resolution.targets[0].known_hosts == files
+
+
+def test_known_hosts_paths_without_spaces_are_not_looked_up(monkeypatch: pytest.MonkeyPatch) -> None:
+    with monkeypatch.context() as patch:
+        patch.setattr(os.path, "isfile", isfile := Mock(return_value=False))
+        values = ssh_config._parse_output(
+            "userknownhostsfile ~/.ssh/known_hosts /etc/hosts2\nglobalknownhostsfile none"
+        )
+    assert values == {"userknownhostsfile": ("~/.ssh/known_hosts", "/etc/hosts2"), "globalknownhostsfile": ("none",)}
+    isfile.assert_not_called()
 
 
 async def test_duplicate_name_tries_address_first(tmp_path: Path, program: str) -> None:
