@@ -4,6 +4,7 @@ Swarm stops a drained node's tasks before their replacements run. So the node is
 be left with too few replicas for its requests gets a *surge*: extra replicas elsewhere, until the replacements run. A
 service with local data is *confined* to its nodes instead, so that its next task waits for the drained one.
 
-``extra_replicas`` says who may and who should get a surge, from what ``request_signs`` has read. ``handling`` chooses
-each service's method, ``planning`` predicts it, and ``steps`` does it. ``returning`` brings the node back.
+``extra_replicas`` says who may and who should get a surge, from what ``request_signs`` has read. ``methods`` chooses
+each service's ``Handling``. ``rows``, ``wording`` and ``plan_warnings`` describe it, ``planning`` predicts it, and
+``steps`` does it. ``returning`` brings the node back.
 """

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from collections.abc import Iterator
+from dataclasses import dataclass
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flags import Source
@@ -16,7 +17,7 @@ from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict.inspector import Inspector
 from backends.change.prediction import predicted
 from backends.change.run.procedure import ProcedureRun, ProcedureVerb, Remaining
-from backends.change.steps import Compiled, Recorder, segment
+from backends.change.steps import ApiCall, Compiled, Recorder, segment
 from backends.model import Kind, Node, Service, Snapshot
 from backends.model.base import MAINTENANCE_LABEL
 from backends.nodes.cluster_api import Cluster
@@ -35,29 +36,47 @@ class ActivateState(steps.EmptyingState):
 
 async def draft(request: NodeActivate, inspector: Inspector, cluster: Cluster, env: CommandEnvironment) -> Compiled:
     snapshot = await planning.read_for_plan(inspector, cluster, with_data=False)
-    node, recorder = snapshot.nodes[node_named(snapshot, request.name, "NODE")], Recorder(inspector.engine)
+    node = snapshot.nodes[node_named(snapshot, request.name, "NODE")]
+    stalled = _restarted(node, snapshot)
+    calls = await _activation_steps(request, node, inspector)
+    calls += await _restoring_steps(node, snapshot, inspector)
+    calls += [await _restart_step(service, snapshot, inspector) for service in stalled]
+    calls = await planning.with_lost_rollbacks(calls, stalled, inspector)
+    inspector.snapshot = snapshot
+    state = ActivateState(node=node.id, name=node.name) if calls else None
+    return Compiled(request, tuple(calls), tuple(returning.displacement_warnings(node.id, snapshot)), procedure=state)
+
+
+async def _activation_steps(request: NodeActivate, node: Node, inspector: Inspector) -> list[ApiCall]:
+    recorder = Recorder(inspector.engine)
     current = await inspector.read(f"/nodes/{segment(node.id)}")
-    labels = {key: value for key, value in node.labels.items() if key != MAINTENANCE_LABEL}
-    if node.availability != "active" or labels != node.labels:
+    if node.availability != "active" or MAINTENANCE_LABEL in node.labels:
+        labels = {key: value for key, value in node.labels.items() if key != MAINTENANCE_LABEL}
         recorder.update("node", current, {**current["Spec"], "Availability": "active", "Labels": labels}, node.name)
-    calls = [*(await predicted(recorder.compiled(request), inspector)).steps]
-    surges = [service for service in snapshot.services.values() if service.is_surged]
-    for service in {each.id: each for each in (*returning.waiting_for(node, snapshot), *surges)}.values():
+    prediction = await predicted(recorder.compiled(request), inspector)
+    return [*prediction.steps]
+
+
+async def _restoring_steps(node: Node, snapshot: Snapshot, inspector: Inspector) -> list[ApiCall]:
+    """Returns the writes that remove what a drain has added to the specs."""
+    services = {service.id: service for service in returning.waiting_for(node, snapshot)}
+    services |= {service.id: service for service in snapshot.services.values() if service.is_surged}
+    calls = []
+    for service in services.values():
         spec = (await inspector.service(service.id))["Spec"]
         if fields := changed_fields(spec, own_spec(spec)):
             change = PredictedEffect(Action.CHANGE, "service", service.name, service.id, fields=fields)
             action = Action.STOP if extra_of(spec) > 0 else Action.START
             tasks = PredictedEffect(action, "task", owner=service.name, certain=False)
             calls.append(planning.service_step(service, own_spec(spec), change, tasks))
-    stalled = _restarted(node, snapshot)
-    for service in stalled:
-        count = stalled_replicas(service, relations(snapshot).tasks_of(service.id))
-        start = PredictedEffect(Action.START, "task", owner=service.name, count=count, certain=False)
-        calls.append(planning.service_step(service, (await inspector.service(service.id))["Spec"], start))
-    calls = await planning.with_lost_rollbacks(calls, stalled, inspector)
-    inspector.snapshot = snapshot
-    state = ActivateState(node=node.id, name=node.name) if calls else None
-    return Compiled(request, tuple(calls), tuple(returning.displacement_warnings(node.id, snapshot)), procedure=state)
+    return calls
+
+
+async def _restart_step(service: Service, snapshot: Snapshot, inspector: Inspector) -> ApiCall:
+    count = stalled_replicas(service, relations(snapshot).tasks_of(service.id))
+    start = PredictedEffect(Action.START, "task", owner=service.name, count=count, certain=False)
+    current = await inspector.service(service.id)
+    return planning.service_step(service, current["Spec"], start)
 
 
 def _restarted(node: Node, snapshot: Snapshot) -> list[Service]:
@@ -68,25 +87,40 @@ def _restarted(node: Node, snapshot: Snapshot) -> list[Service]:
 
 def summary(request: NodeActivate, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     title = f"Activate {request.name}"
-    if compiled is not None and compiled.procedure is None:
-        return PlanSummary(title, (f"{request.name} is already active; nothing changes.",), action="Activate")
-    summary = PlanSummary(title, (f"Allows new tasks on {request.name} again.",), action="Activate")
+    allows = f"Allows new tasks on {request.name} again."
     if compiled is None:
-        return replace(summary, main=(*summary.main, "Starts the services that wait for it."))
-    node = snapshot.nodes[compiled.procedure.node]
-    waiting = [service.name for service in returning.waiting_for(node, snapshot)]
-    written = [effect.name for effect in compiled.effects if (effect.action, effect.kind) == (Action.CHANGE, "service")]
-    main = [*summary.main, *[f"Waits until these run there: {listing(waiting, 8)}."] * bool(waiting)]
-    main += [f"Removes what the drain added to the spec of {listing(written, 8)}."] * bool(written)
-    stalled, index = _restarted(node, snapshot), relations(snapshot)
-    scaled = sorted(each.name for each in stalled if keeps_slots(each, index.tasks_of(each.id), each.replicas or 0))
+        return PlanSummary(title, (allows, "Starts the services that wait for it."), action="Activate")
+    state = compiled.state(ActivateState)
+    if state is None:
+        return PlanSummary(title, (f"{request.name} is already active; nothing changes.",), action="Activate")
+    node = snapshot.nodes[state.node]
+    main = (allows, *_restoring_lines(node, snapshot, compiled), *_restart_lines(node, snapshot))
+    cautions = []
+    if user := planning.taken_out_by(node):
+        cautions.append(f"{user} has taken {node.name} out of service, and may still be working on it.")
+    return PlanSummary(title, main, action="Activate", cautions=tuple(cautions))
+
+
+def _restoring_lines(node: Node, snapshot: Snapshot, compiled: Compiled) -> Iterator[str]:
+    if waiting := [service.name for service in returning.waiting_for(node, snapshot)]:
+        yield f"Waits until these run there: {listing(waiting, 8)}."
+    changes = [effect for effect in compiled.effects if effect.action is Action.CHANGE]
+    if written := [effect.name for effect in changes if effect.kind == "service"]:
+        yield f"Removes what the drain added to the spec of {listing(written, 8)}."
+
+
+def _restart_lines(node: Node, snapshot: Snapshot) -> Iterator[str]:
+    scaled = []
+    forced = set()
+    for service in _restarted(node, snapshot):
+        if keeps_slots(service, relations(snapshot).tasks_of(service.id), service.replicas or 0):
+            scaled.append(service.name)
+        else:
+            forced.add(service.name)
     if scaled:
-        main.append(f"Scales {listing(scaled, 8)} down and up again, because Swarm may not start the missing tasks.")
-    if others := sorted({service.name for service in stalled} - {*scaled}):
-        main.append(f"Forces an update of {listing(others, 8)} to start the missing tasks, unless other replicas run.")
-    mark = node.labels.get(MAINTENANCE_LABEL, "").rpartition(" ")[0]
-    cautions = [f"{mark} has taken {node.name} out of service, and may still be working on it."] * bool(mark)
-    return replace(summary, main=tuple(main), cautions=tuple(cautions))
+        yield f"Scales {listing(sorted(scaled), 8)} down and up again, because Swarm may not start the missing tasks."
+    if forced:
+        yield f"Forces an update of {listing(sorted(forced), 8)} to start the missing tasks, unless other replicas run."
 
 
 async def forward(run: ProcedureRun[ActivateState]) -> str:

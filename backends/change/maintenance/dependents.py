@@ -27,18 +27,23 @@ def shares_network(service: Service, other: Service) -> bool:
 
 def possible_dependents(down_ids: Collection[str], snapshot: Snapshot) -> set[str]:
     """Returns the IDs of the other services that can reach those in ``down_ids``, directly or through a third."""
-    reached = {id: service for id, service in snapshot.services.items() if id in down_ids}
-    host = {name for each in snapshot.networks.values() if each.driver == "host" for name in (each.id, each.name)}
-    if any(service.ports for service in reached.values()) or host & _networks(reached.values()):
+    down = [service for service in snapshot.services.values() if service.id in down_ids]
+    if any(_is_reachable_by_all(service, snapshot) for service in down):
         return snapshot.services.keys() - down_ids
-    while True:
-        networks = _networks(reached.values())
-        near = {
-            id: each for id, each in snapshot.services.items() if id not in reached and networks & _networks([each])
-        }
-        if not near:
-            return reached.keys() - down_ids
-        reached |= near
+    reached = {service.id for service in down}
+    newly_reached = down
+    while newly_reached:
+        networks = _networks(newly_reached)
+        others = [service for service in snapshot.services.values() if service.id not in reached]
+        newly_reached = [service for service in others if networks & _networks([service])]
+        reached.update(service.id for service in newly_reached)
+    return reached.difference(down_ids)
+
+
+def _is_reachable_by_all(service: Service, snapshot: Snapshot) -> bool:
+    host_networks = [network for network in snapshot.networks.values() if network.driver == "host"]
+    targets = _networks([service])
+    return bool(service.ports) or any(network.id in targets or network.name in targets for network in host_networks)
 
 
 def has_crashed(task: Task) -> bool:

@@ -1,25 +1,34 @@
-"""Decides whether a service may get an extra replica, and whether it gets one by default. Does no I/O."""
+"""Decides whether a service may get an extra replica, and whether it gets one by default. Does no I/O.
+
+``methods`` adds what depends on the node: whether the others have room, and whether the service needs one at all.
+"""
 
 from __future__ import annotations
 
 import re
 from dataclasses import dataclass
+from enum import Enum, auto
 
+from backends.change.maintenance.obstacles import Obstacle
+from backends.change.overrides.one_writer import (
+    FALSE_VALUES,
+    SingleWriter,
+    all_labels,
+    has_several_replicas,
+    is_singleton,
+    shared_data,
+    single_writer,
+    uses_slot,
+)
 from backends.model import Service, Snapshot
-from backends.model.base import SINGLETON_LABEL
-from backends.state.data.stores import local_data
-from backends.state.data.writers import written_sharing
 from backends.state.relations import relations
 
 #: The labels with which Traefik and caddy-docker-proxy route to a service.
 _ROUTE_LABEL = re.compile(
     r"traefik\.(enable$|port$|frontend\.|(http|tcp|udp)\.(routers|services)\.)|caddy(_\d+)?(\.|$)"
 )
-_FALSE = ("0", "false", "no", "off")
 #: Swarm waits a minute for a stopping task, and then starts its replacement anyway. A kill takes a moment too.
 _SAFE_GRACE = 55.0
-#: Short enough for a row of the plan at 80 columns, like all reasons here.
-_SHARING = {"shared": "it has shared data", "unknown": "may share its data"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -32,123 +41,111 @@ class RequestSigns:
     """Looked up only if ``ports`` is ``None``."""
 
 
+class SurgeReason(Enum):
+    LABEL = auto()
+    PUBLISHED_PORT = auto()
+    PROXY_ROUTE = auto()
+    OPEN_PORT = auto()
+    NO_OPEN_PORT = auto()
+    HEALTH_CHECK = auto()
+    NO_KNOWN_PORT = auto()
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SurgeDefault:
     """Whether a service gets an extra replica where it needs one, unless the user chooses."""
 
     surges: bool
-    reason: str = ""
+    reason: SurgeReason | SingleWriter
+    port: int | None = None
+    """The one that ``SurgeReason.OPEN_PORT`` means."""
     is_guess: bool = False
     """True if only the task's sockets could tell, and they could not be read."""
 
 
-def change_obstacle(service: Service, snapshot: Snapshot) -> str:
-    """Says why a service must not be scaled or confined now. Any update would resume a paused one."""
-    if obstacle := _update_obstacle(service):
-        return obstacle
-    tasks = relations(snapshot).tasks_of(service.id)
-    is_pending = any(task.is_active and not task.node_id for task in tasks)
-    return "it has pending tasks" if is_pending else ""
-
-
-def _update_obstacle(service: Service) -> str:
-    is_paused = service.update is not None and service.update.state.endswith("paused")
-    return "its update is unfinished" if service.is_updating or is_paused else ""
-
-
-def spec_obstacle(service: Service, snapshot: Snapshot) -> str:
-    """The part of ``surge_obstacle`` that does not depend on the tasks, and so also applies during a surge."""
-    if obstacle := _storage_obstacle(service, snapshot):
-        return obstacle
-    return "it must never run twice" if is_singleton(service) else _update_obstacle(service)
-
-
-def surge_obstacle(service: Service, snapshot: Snapshot) -> str:
+def surge_obstacle(service: Service, snapshot: Snapshot) -> SingleWriter | Obstacle | None:
     """Says why a replicated service must not get an extra replica, whatever the user chooses."""
-    if obstacle := spec_obstacle(service, snapshot) or change_obstacle(service, snapshot):
-        return obstacle
-    running = sum(task.is_up for task in relations(snapshot).tasks_of(service.id))
-    return "" if running == service.replicas else "not all of its replicas run"
+    for rule in (single_writer, _unfinished_update, _pending_tasks, _missing_replicas):
+        if obstacle := rule(service, snapshot):
+            return obstacle
+    return None
 
 
-def _storage_obstacle(service: Service, snapshot: Snapshot) -> str:
-    """A second task may write to storage only if the service's own spec already runs two there."""
-    if local_data(service, snapshot):
-        return "it has local data"
-    sharing = written_sharing(service, snapshot)
-    if sharing == "local":
-        return ""
-    if uses_slot(service) or any(".Node." in mount.source for mount in service.mounts):
-        return "it has data per task"
-    if _has_several_replicas(service) or _starts_first(service):
-        return ""
-    return _SHARING[sharing]
+def spec_obstacle(service: Service, snapshot: Snapshot) -> SingleWriter | Obstacle | None:
+    """The part of ``surge_obstacle`` that does not depend on the tasks, and so also applies during a surge."""
+    return single_writer(service, snapshot) or _unfinished_update(service, snapshot)
 
 
-def may_outlast_drain(service: Service, snapshot: Snapshot) -> bool:
-    """Whether a plain drain could start the replacement on the same files while the old task is still stopping."""
-    if service.stop_grace <= _SAFE_GRACE or written_sharing(service, snapshot) == "local":
-        return False
-    return not _has_several_replicas(service) or uses_slot(service)
+def change_obstacle(service: Service, snapshot: Snapshot) -> Obstacle | None:
+    """Says why a service must not be scaled or confined now."""
+    return _unfinished_update(service, snapshot) or _pending_tasks(service, snapshot)
+
+
+def _unfinished_update(service: Service, snapshot: Snapshot) -> Obstacle | None:
+    """Any update would resume a paused one."""
+    is_paused = service.update is not None and service.update.state.endswith("paused")
+    if service.is_updating or is_paused:
+        return Obstacle.UNFINISHED_UPDATE
+    return None
+
+
+def _pending_tasks(service: Service, snapshot: Snapshot) -> Obstacle | None:
+    tasks = relations(snapshot).tasks_of(service.id)
+    if any(task.is_active and not task.node_id for task in tasks):
+        return Obstacle.PENDING_TASKS
+    return None
+
+
+def _missing_replicas(service: Service, snapshot: Snapshot) -> Obstacle | None:
+    running = [task for task in relations(snapshot).tasks_of(service.id) if task.is_up]
+    if len(running) != service.replicas:
+        return Obstacle.MISSING_REPLICAS
+    return None
 
 
 def surge_default(service: Service, snapshot: Snapshot, signs: RequestSigns) -> SurgeDefault:
     """An extra replica saves requests. It makes a scheduler, which takes none, run its jobs twice."""
-    if declared := declared_default(service, snapshot):
-        return declared
-    if signs.ports:
-        return SurgeDefault(surges=True, reason=f"port {signs.ports[0]} is open")
-    if signs.ports is not None:
-        return SurgeDefault(surges=False, reason="no port is open")
-    if signs.has_health_check:
-        return SurgeDefault(surges=True, reason="has a health check", is_guess=True)
-    return SurgeDefault(surges=False, reason="no known port", is_guess=True)
+    return declared_default(service, snapshot) or _observed_default(signs)
 
 
 def declared_default(service: Service, snapshot: Snapshot) -> SurgeDefault | None:
     """Returns the default that follows from the spec; ``None`` if it depends on the ``RequestSigns``."""
     if is_singleton(service) is False:
-        return SurgeDefault(surges=True, reason="set by its label")
+        return SurgeDefault(surges=True, reason=SurgeReason.LABEL)
     # A whole stack is often start-first, its database included. Docker's own drain ignores that order.
-    sharing = written_sharing(service, snapshot)
-    if sharing != "local" and not _has_several_replicas(service):
-        return SurgeDefault(surges=False, reason=_SHARING[sharing])
+    sharing = shared_data(service, snapshot)
+    if sharing and not has_several_replicas(service):
+        return SurgeDefault(surges=False, reason=sharing)
     if service.ports:
-        return SurgeDefault(surges=True, reason="publishes a port")
+        return SurgeDefault(surges=True, reason=SurgeReason.PUBLISHED_PORT)
     if _is_routed(service):
-        return SurgeDefault(surges=True, reason="has a proxy route")
+        return SurgeDefault(surges=True, reason=SurgeReason.PROXY_ROUTE)
     return None
 
 
-def uses_slot(service: Service) -> bool:
-    paths = (text for mount in service.mounts for text in (mount.source, mount.device))
-    texts = (service.hostname, *service.env, *paths)
-    return any(".Task.Slot" in text for text in texts)
-
-
-def _labels(service: Service) -> dict[str, str]:
-    """In a Compose file, ``labels`` outside ``deploy`` go to the containers."""
-    return service.container_labels | service.labels
-
-
-def is_singleton(service: Service) -> bool | None:
-    """``None`` without the label. A mistyped value counts as true, which is the safe one."""
-    value = _labels(service).get(SINGLETON_LABEL)
-    return None if value is None else value.lower() not in _FALSE
-
-
-def _has_several_replicas(service: Service) -> bool:
-    return (service.replicas or 0) > 1
-
-
-def _starts_first(service: Service) -> bool:
-    return service.update_config is not None and service.update_config.order == "start-first"
+def _observed_default(signs: RequestSigns) -> SurgeDefault:
+    if signs.ports:
+        return SurgeDefault(surges=True, reason=SurgeReason.OPEN_PORT, port=signs.ports[0])
+    if signs.ports is not None:
+        return SurgeDefault(surges=False, reason=SurgeReason.NO_OPEN_PORT)
+    if signs.has_health_check:
+        return SurgeDefault(surges=True, reason=SurgeReason.HEALTH_CHECK, is_guess=True)
+    return SurgeDefault(surges=False, reason=SurgeReason.NO_KNOWN_PORT, is_guess=True)
 
 
 def _is_routed(service: Service) -> bool:
-    labels = {key.lower(): value for key, value in _labels(service).items()}
-    if labels.get("traefik.enable", "").lower() in _FALSE:
+    labels = {key.lower(): value for key, value in all_labels(service).items()}
+    if labels.get("traefik.enable", "").lower() in FALSE_VALUES:
         labels = {key: value for key, value in labels.items() if not key.startswith("traefik.")}
-    if any(_ROUTE_LABEL.match(key) for key in labels):
-        return True
-    return any(variable.startswith("VIRTUAL_HOST=") for variable in service.env)
+    has_route_label = any(_ROUTE_LABEL.match(key) for key in labels)
+    has_virtual_host = any(variable.startswith("VIRTUAL_HOST=") for variable in service.env)
+    return has_route_label or has_virtual_host
+
+
+def may_outlast_drain(service: Service, snapshot: Snapshot) -> bool:
+    """Whether a plain drain could start the replacement on the same files while the old task is still stopping."""
+    if service.stop_grace <= _SAFE_GRACE:
+        return False
+    if not shared_data(service, snapshot):
+        return False
+    return not has_several_replicas(service) or uses_slot(service)

@@ -6,7 +6,7 @@ Swarm adds tasks to the nodes with the fewest and removes them from those with t
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 from backends.change.cli.environment import CommandEnvironment
@@ -14,9 +14,13 @@ from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect
 from backends.change.maintenance import planning, steps
-from backends.change.maintenance.extra_replicas import surge_obstacle, uses_slot
+from backends.change.maintenance.extra_replicas import surge_obstacle
+from backends.change.maintenance.obstacles import AnyObstacle, Obstacle
+from backends.change.maintenance.plan_warnings import missing_health_checks
 from backends.change.maintenance.requests import Rebalance
+from backends.change.maintenance.wording import obstacle_text
 from backends.change.names import find_service
+from backends.change.overrides.one_writer import has_several_replicas, uses_slot
 from backends.change.plan_summary import PlanSummary, ServiceRow
 from backends.change.predict.capacity import with_new_tasks
 from backends.change.predict.inspector import Inspector
@@ -46,98 +50,129 @@ class _Shift:
     leaving: tuple[Task, ...]
     before: Counter[str]
     after: Counter[str]
-    obstacle: str
+    obstacle: AnyObstacle | None
 
 
 def _shifts(services: Iterable[Service], snapshot: Snapshot) -> Iterator[_Shift]:
-    filled = snapshot
-    for service in sorted(services, key=lambda service: service.name):
-        if service.mode is not Mode.REPLICATED or (service.replicas or 0) < 2:
+    """Yields one for each uneven service. Each uses up room that the later ones cannot have."""
+    room = snapshot
+    replicated = [each for each in services if each.mode is Mode.REPLICATED and has_several_replicas(each)]
+    for service in sorted(replicated, key=lambda service: service.name):
+        running = [task for task in relations(snapshot).tasks_of(service.id) if task.is_up]
+        destinations, _ = with_new_tasks(service, len(running), room)
+        leaving, after = _evened_out(running, destinations)
+        if not leaving:
             continue
-        tasks = sorted((t for t in relations(snapshot).tasks_of(service.id) if t.is_up), key=lambda task: task.slot)
-        before, leaving = Counter(task.node_id for task in tasks), list[Task]()
-        after = before.copy()
-        for node_id in with_new_tasks(service, len(tasks), filled)[0]:
-            staying = [task for task in tasks if task not in leaving]
-            last = max(staying, key=lambda task: (after[task.node_id], task.slot))
-            if after[last.node_id] - after[node_id] < 2:
-                break
-            after.update({last.node_id: -1, node_id: 1})
-            leaving.append(last)
-        if leaving:
-            obstacle = _obstacle(service, snapshot)
-            filled = filled if obstacle else with_new_tasks(service, len(leaving), filled)[1]
-            yield _Shift(service, tuple(leaving), before, after, obstacle)
+        obstacle = _obstacle(service, snapshot)
+        if not obstacle:
+            _, room = with_new_tasks(service, len(leaving), room)
+        before = Counter(task.node_id for task in running)
+        yield _Shift(service, tuple(leaving), before, after, obstacle)
 
 
-def _obstacle(service: Service, snapshot: Snapshot) -> str:
+def _evened_out(tasks: Sequence[Task], destinations: Iterable[str]) -> tuple[list[Task], Counter[str]]:
+    """Returns the tasks that leave for ``destinations`` while that evens them out, and the new count of each node."""
+    staying = list(tasks)
+    leaving = []
+    counts = Counter(task.node_id for task in tasks)
+    for destination in destinations:
+        surplus = max(staying, key=lambda task: (counts[task.node_id], task.slot))
+        if counts[surplus.node_id] - counts[destination] < 2:
+            break
+        counts[surplus.node_id] -= 1
+        counts[destination] += 1
+        staying.remove(surplus)
+        leaving.append(surplus)
+    return leaving, counts
+
+
+def _obstacle(service: Service, snapshot: Snapshot) -> AnyObstacle | None:
+    if obstacle := surge_obstacle(service, snapshot):
+        return obstacle
     if uses_slot(service):
-        return surge_obstacle(service, snapshot) or "it depends on its slot numbers"
-    return surge_obstacle(service, snapshot) or "it has a placement preference" * bool(service.preferences)
+        return Obstacle.SLOT_NUMBERS
+    if service.preferences:
+        return Obstacle.PLACEMENT_PREFERENCE
+    return None
 
 
 def _spread(counts: Counter[str], node_ids: Iterable[str]) -> str:
     values = sorted((counts[id] for id in node_ids), reverse=True)
-    return "/".join(map(str, values)) if len(values) <= 6 else f"{values[-1]} to {values[0]} per node"
+    return "/".join(map(str, values)) if len(values) <= 6 else f"{min(values)} to {max(values)} per node"
 
 
-def _named(request: Rebalance, snapshot: Snapshot) -> Iterator[Service]:
-    for name in request.names:
-        members = [service for service in snapshot.services.values() if service.stack == name]
-        if (service := find_service(snapshot, name)) and (service.name == name or not members):
-            members = [service]
-        if not members:
-            names = {name for each in snapshot.services.values() for name in (each.name, each.stack)}
-            raise refuse(f"no service or stack is named {name}", "SERVICE|STACK", did_you_mean(name, names))
-        yield from members
+def _named(name: str, snapshot: Snapshot) -> list[Service]:
+    """A service's exact name wins over a stack's, and that over any other way to name a service."""
+    service = find_service(snapshot, name)
+    members = [each for each in snapshot.services.values() if each.stack == name]
+    if service and (service.name == name or not members):
+        return [service]
+    if not members:
+        known = {text for each in snapshot.services.values() for text in (each.name, each.stack)}
+        raise refuse(f"no service or stack is named {name}", "SERVICE|STACK", did_you_mean(name, known))
+    return members
 
 
 async def draft(request: Rebalance, inspector: Inspector, cluster: Cluster, env: CommandEnvironment) -> Compiled:
     snapshot = await planning.read_for_plan(inspector, cluster)
     planning.require_none_out(snapshot)
-    services = {each.id: each for each in _named(request, snapshot)} if request.names else snapshot.services
+    services = snapshot.services
+    if request.names:
+        services = {service.id: service for name in request.names for service in _named(name, snapshot)}
     shifts = [*_shifts(services.values(), snapshot)]
-    if not (moving := [shift for shift in shifts if not shift.obstacle]):
-        return Compiled(request, (), tuple(f"{s.service.name} is left uneven: {s.obstacle}." for s in shifts))
-    ups, downs, rows = list[ApiCall](), list[ApiCall](), []
-    for shift in shifts:
-        name, now = shift.service.name, _spread(shift.before, shift.after)
-        if shift.obstacle:
-            rows.append(ServiceRow(name, now, "unchanged", shift.obstacle))
-            continue
-        rows.append(
-            ServiceRow(name, now, _spread(shift.after, shift.after), f"moves {plural(len(shift.leaving), 'task')}")
-        )
-        up, down = await planning.surge_steps(shift.service, len(shift.leaving), inspector)
-        ups.append(replace(up, effects=(replace(up.effects[0], certain=True, note=""), *up.effects[1:])))
-        # Swarm chooses among the nodes that have equally many.
-        fullest = (t for t in relations(snapshot).tasks_of(shift.service.id) if shift.before[t.node_id] > 1)
-        stops = (replace(e, certain=False) for e in deleted([*fullest], shift.service, snapshot))
-        downs.append(replace(down, effects=(*down.effects, *await planning.with_lost_volumes(stops, inspector))))
-    calls = await planning.with_lost_rollbacks([*ups, *downs], (shift.service for shift in moving), inspector)
-    serving = {s.service.id: s.service for s in moving if s.service.networks or s.service.ports}
-    nodes = {shift.service.id: shift.leaving[0].node_id for shift in moving}
+    moving = [shift for shift in shifts if not shift.obstacle]
+    if not moving:
+        return Compiled(request, (), tuple(_left_uneven(shifts)))
+
+    surges = [await _shift_steps(shift, snapshot, inspector) for shift in moving]
+    calls = [scale_up for scale_up, _ in surges] + [scale_back for _, scale_back in surges]
+    calls = await planning.with_lost_rollbacks(calls, (shift.service for shift in moving), inspector)
     state = RebalanceState(
         locks=(steps.LOCK, *steps.locks_of(shift.service for shift in moving)),
         extras={shift.service.id: len(shift.leaving) for shift in moving},
-        rows=tuple(rows),
+        rows=tuple(_row(shift) for shift in shifts),
     )
-    warnings = await planning.missing_health_checks(serving, nodes, inspector)
+    warnings = await missing_health_checks([(shift.service, shift.leaving[0].node_id) for shift in moving], inspector)
     return Compiled(request, tuple(calls), tuple(warnings), procedure=state)
+
+
+def _left_uneven(shifts: Iterable[_Shift]) -> Iterator[str]:
+    for shift in shifts:
+        if shift.obstacle:
+            yield f"{shift.service.name} is left uneven: {obstacle_text(shift.obstacle)}."
+
+
+def _row(shift: _Shift) -> ServiceRow:
+    node_ids = shift.after.keys()
+    now = _spread(shift.before, node_ids)
+    if shift.obstacle:
+        return ServiceRow(shift.service.name, now, "unchanged", obstacle_text(shift.obstacle))
+    note = f"moves {plural(len(shift.leaving), 'task')}"
+    return ServiceRow(shift.service.name, now, _spread(shift.after, node_ids), note)
+
+
+async def _shift_steps(shift: _Shift, snapshot: Snapshot, inspector: Inspector) -> tuple[ApiCall, ApiCall]:
+    """Returns the writes of a surge whose new tasks stay, and whose old ones go."""
+    scale_up, scale_back = await planning.surge_steps(shift.service, len(shift.leaving), inspector)
+    start, *other_effects = scale_up.effects
+    scale_up = replace(scale_up, effects=(replace(start, certain=True, note=""), *other_effects))
+    # Swarm chooses among the nodes that have equally many.
+    crowded = [task for task in relations(snapshot).tasks_of(shift.service.id) if shift.before[task.node_id] > 1]
+    stops = [replace(effect, certain=False) for effect in deleted(crowded, shift.service, snapshot)]
+    losses = await planning.with_lost_volumes(stops, inspector)
+    return scale_up, replace(scale_back, effects=(*scale_back.effects, *losses))
 
 
 def summary(request: Rebalance, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     title = f"Rebalance {listing(request.names) or 'all services'}"
-    if compiled is not None and compiled.procedure is None:
-        text = " ".join(
-            (*compiled.warnings, "No replica needs to move." if not compiled.warnings else "Nothing changes.")
-        )
-        return PlanSummary(title, (text,), action="Rebalance")
     text = "Starts replicas on the nodes with the fewest, then stops as many on those with the most."
-    rows = compiled.procedure.rows if compiled else ()
-    return PlanSummary(
-        title, (text, *["The numbers are replicas per node."] * bool(rows)), action="Rebalance", rows=rows
-    )
+    if compiled is None:
+        return PlanSummary(title, (text,), action="Rebalance")
+    state = compiled.state(RebalanceState)
+    if state is None:
+        conclusion = "Nothing changes." if compiled.warnings else "No replica needs to move."
+        return PlanSummary(title, (" ".join((*compiled.warnings, conclusion)),), action="Rebalance")
+    return PlanSummary(title, (text, "The numbers are replicas per node."), action="Rebalance", rows=state.rows)
 
 
 async def forward(run: ProcedureRun[RebalanceState]) -> str:

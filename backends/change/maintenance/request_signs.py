@@ -10,7 +10,7 @@ from backends.change.maintenance.extra_replicas import RequestSigns, declared_de
 from backends.change.predict.inspector import NODE_TIMEOUT, Inspector
 from backends.change.steps import image_segments
 from backends.model import Mode, Service, Snapshot, Task
-from backends.model.spec import nested
+from backends.model.spec import Spec, nested
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.listeners import open_ports
 from backends.state.health_checks import effective_check
@@ -38,11 +38,16 @@ def _samples(node_ids: Collection[str], settled: Collection[str], snapshot: Snap
     for service in snapshot.services.values():
         running = [task for task in relations(snapshot).tasks_of(service.id) if task.is_up]
         leaving = [task for task in running if task.node_id in node_ids]
-        if not leaving or service.id in settled or service.mode is not Mode.REPLICATED or service.is_one_off:
-            continue
-        if surge_obstacle(service, snapshot) or declared_default(service, snapshot):
-            continue
-        yield next((task for task in running if task.node_id == snapshot.node_id), leaving[0])
+        if leaving and service.id not in settled and _depends_on_signs(service, snapshot):
+            on_connected_node = [task for task in running if task.node_id == snapshot.node_id]
+            candidates = on_connected_node or leaving
+            yield candidates[0]
+
+
+def _depends_on_signs(service: Service, snapshot: Snapshot) -> bool:
+    if service.mode is not Mode.REPLICATED or service.is_one_off:
+        return False
+    return surge_obstacle(service, snapshot) is None and declared_default(service, snapshot) is None
 
 
 async def _read_node(
@@ -66,10 +71,17 @@ async def _read_node(
 
 async def is_health_checked(service: Service, node_id: str, inspector: Inspector) -> bool:
     """Whether the spec or the image is known to have a health check. ``node_id`` is a node with the image."""
-    config = None
-    for id in ("", node_id):
-        with contextlib.suppress(BackendError):
-            if config is None and not (service.healthcheck and service.healthcheck.test):
-                image = await inspector.read(f"/images/{image_segments(service.image)}/json", id)
-                config = nested(image, "Config")
+    has_own_check = service.healthcheck is not None and bool(service.healthcheck.test)
+    config = None if has_own_check else await _image_config(service, node_id, inspector)
     return bool(effective_check(service, config).test)
+
+
+async def _image_config(service: Service, node_id: str, inspector: Inspector) -> Spec | None:
+    """Asks the connected node first, which needs no login."""
+    for asked_node in ("", node_id):
+        with contextlib.suppress(BackendError):
+            image = await inspector.read(f"/images/{image_segments(service.image)}/json", asked_node)
+            config: Spec | None = nested(image, "Config")
+            if config is not None:
+                return config
+    return None

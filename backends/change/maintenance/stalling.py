@@ -14,16 +14,23 @@ def stalled_replicas(service: Service, tasks: Sequence[Task]) -> int:
     Swarm forgets a pending task once its service has been written (moby/moby#53722). It also gives up on a service
     whose restart policy is used up. A scale-down removes the tasks without a node first.
     """
+    replicas = service.replicas or 0
     active = [task for task in tasks if task.is_active]
     if not active:
-        return 0 if has_finished_with(service, tasks) else service.replicas or 0
-    placed = {task.slot for task in active if task.node_id}
-    if placed and service.update is not None and service.update.state.endswith("paused"):
+        return 0 if has_finished_with(service, tasks) else replicas
+    placed_slots = {task.slot for task in active if task.node_id}
+    is_paused = service.update is not None and service.update.state.endswith("paused")
+    if placed_slots and is_paused:
         return 0  # any write would resume the update
-    pending = [task for task in active if task.slot not in placed]
-    if not any((task.created or 0.0) < (service.updated or 0.0) for task in pending):
+    pending = [task for task in active if task.slot not in placed_slots]
+    if not any(_is_older_than_spec(task, service) for task in pending):
         return 0
-    return min(len({task.slot for task in pending}), service.replicas or 0)
+    pending_slots = {task.slot for task in pending}
+    return min(len(pending_slots), replicas)
+
+
+def _is_older_than_spec(task: Task, service: Service) -> bool:
+    return (task.created or 0.0) < (service.updated or 0.0)
 
 
 def keeps_slots(service: Service, tasks: Sequence[Task], count: int) -> bool:
@@ -33,7 +40,8 @@ def keeps_slots(service: Service, tasks: Sequence[Task], count: int) -> bool:
     """
     if not any(mount.is_per_slot for mount in service.mounts):
         return True
-    slots = {task.slot for task in tasks if task.is_active} or {task.slot for task in tasks}
+    active = [task for task in tasks if task.is_active]
+    slots = {task.slot for task in active or tasks}
     if len(slots) > count:
         slots &= {task.slot for task in tasks if task.node_id}
     return max(slots, default=0) <= count

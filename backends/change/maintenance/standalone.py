@@ -39,24 +39,29 @@ class Standalone:
 
 async def running(engine: Engine) -> list[Standalone]:
     """Raises ``BackendError``."""
-    listed = (each for each in await engine.list(Kind.CONTAINER) if isinstance(each, Container))
-    standalone = (each for each in listed if each.state == "running" and not each.service_id)
-    users = (each.name for each in standalone if HELPER not in each.labels and not each.name.startswith(_OWN))
-    return await named(engine, sorted(users))
+    containers = [each for each in await engine.list(Kind.CONTAINER) if isinstance(each, Container)]
+    standalone = [container for container in containers if container.state == "running" and not container.service_id]
+    return await named(engine, sorted(container.name for container in standalone if not _is_ours(container)))
+
+
+def _is_ours(container: Container) -> bool:
+    return HELPER in container.labels or container.name.startswith(_OWN)
 
 
 async def named(engine: Engine, names: Iterable[str]) -> list[Standalone]:
     """Leaves out the removed containers. One that was recreated keeps its name. Raises ``BackendError``."""
-    return [
-        Standalone(
-            name=name,
-            has_policy=nested(details, "HostConfig", "RestartPolicy", "Name") not in (None, "", "no"),
-            state=str(nested(details, "State", "Status")),
-            error=str(nested(details, "State", "Error") or ""),
-        )
-        for name in names
-        if (details := await inspect(engine, "containers", name))
-    ]
+    containers = []
+    for name in names:
+        if details := await inspect(engine, "containers", name):
+            policy = nested(details, "HostConfig", "RestartPolicy", "Name")
+            container = Standalone(
+                name=name,
+                has_policy=policy not in (None, "", "no"),
+                state=str(nested(details, "State", "Status")),
+                error=str(nested(details, "State", "Error") or ""),
+            )
+            containers.append(container)
+    return containers
 
 
 async def start_failed(engine: Engine, names: Iterable[str]) -> list[Standalone]:

@@ -15,8 +15,10 @@ from backends.change.guarding import placing as guards
 from backends.change.guarding.planning import volumes_to_drain
 from backends.change.maintenance.dependents import has_crashed, possible_dependents
 from backends.change.maintenance.extra_replicas import RequestSigns, spec_obstacle
-from backends.change.maintenance.handling import Handling, handlings, slow_stop_warning
+from backends.change.maintenance.handling import Handling
+from backends.change.maintenance.methods import handlings
 from backends.change.maintenance.request_signs import read_signs
+from backends.change.maintenance.wording import obstacle_text, slow_stop_warning
 from backends.change.overrides.applying import confined, surged
 from backends.change.overrides.override import OverrideKind, extra_of, own_spec, without
 from backends.change.predict.inspector import Inspector, engine_in_time
@@ -306,7 +308,8 @@ async def _lost_surges(run: ProcedureRun[Any], extras: Mapping[str, int], before
         old = before.services[id]
         if obstacle and (service.mounts != old.mounts or obstacle != spec_obstacle(old, snapshot)):
             await scale_back(run, [id], at_once=[id])  # an undo would first wait for both tasks to run
-            raise BackendError(f"{service.name} was changed meanwhile, and {obstacle}.", hint="Plan it again.")
+            message = f"{service.name} was changed meanwhile, and {obstacle_text(obstacle)}."
+            raise BackendError(message, hint="Plan it again.")
         if extra_of(spec) != extra:
             lost[id] = extra
     return lost
