@@ -83,12 +83,16 @@ class Prepared:
 
 def named_objects(request: Request) -> tuple[NamedObject, ...]:
     sources = verb_of(request).sources
+    if not sources:
+        return ()
     objects = []
-    for number, word in enumerate(request.arguments if sources else ()):
-        kind = _KINDS.get(sources[min(number, len(sources) - 1)])
+    for position, word in enumerate(request.arguments):
+        source = sources[position] if position < len(sources) else sources[-1]
+        kind = _KINDS.get(source)
         if kind is not None:
             # ``service scale`` appends the replica count to the name.
-            objects.append((kind, word.partition("=")[0] if kind is Kind.SERVICE else word))
+            name = word.partition("=")[0] if kind is Kind.SERVICE else word
+            objects.append((kind, name))
     return tuple(objects)
 
 
@@ -108,7 +112,8 @@ def similar_name(request: Request, snapshot: Snapshot) -> str:
     """Returns a hint for the first object that a docker command names but that does not exist."""
     for kind, name in named_objects(request):
         if find(snapshot, kind, name) is None:
-            return did_you_mean(name, (each.name for each in getattr(snapshot, f"{kind}s").values()))
+            known_objects = getattr(snapshot, f"{kind}s").values()
+            return did_you_mean(name, (known.name for known in known_objects))
     return ""
 
 
@@ -119,10 +124,11 @@ def stale_target_message(request: Request, snapshot: Snapshot, expected: Collect
     refer to those objects.
     """
     bound = bind(request, snapshot)
-    for target in named_objects(request):
-        expected_ids = {key.id for key in expected if key.kind is target[0]}
-        if expected_ids and bound.get(target, "") not in expected_ids:
-            return removed_message(target[1], recreated=target in bound)
+    for kind, name in named_objects(request):
+        expected_ids = {key.id for key in expected if key.kind is kind}
+        current_id = bound.get((kind, name), "")
+        if expected_ids and current_id not in expected_ids:
+            return removed_message(name, recreated=bool(current_id))
     return ""
 
 
@@ -131,7 +137,8 @@ def removed_message(name: str, *, recreated: bool = False) -> str:
 
     ``recreated`` means that another object now has the same name.
     """
-    return f"{name} was removed{' and recreated' if recreated else ''} in the meantime; nothing was sent."
+    event = "removed and recreated" if recreated else "removed"
+    return f"{name} was {event} in the meantime; nothing was sent."
 
 
 class BoundEngine:
@@ -150,7 +157,9 @@ class BoundEngine:
         ``planned`` is the snapshot from when the command was prepared. If it is given, a volume or image tag that was
         recreated after that snapshot is not deleted.
         """
-        self._engine, self._bound, self._now = engine, bound, now
+        self._engine = engine
+        self._bound = bound
+        self._now = now
         self._identities = Identities(engine, planned) if planned is not None else None
 
     @property
@@ -172,7 +181,8 @@ class BoundEngine:
             if method == "GET" or missing is None:
                 raise
             recreated = bind_one(missing, self._now()) not in ("", self._bound[missing])
-            raise NotFound(removed_message(missing[1], recreated=recreated), status=error.status) from error
+            _, name = missing
+            raise NotFound(removed_message(name, recreated=recreated), status=error.status) from error
 
     def _with_ids(self, method: str, path: str, body: Json) -> tuple[str, Json]:
         parsed = ApiCall(method, path).parsed
@@ -180,7 +190,8 @@ class BoundEngine:
             if (f"{kind}s", name) == (parsed.collection, parsed.name):
                 path = path.replace(f"/{kind}s/{segment(name)}", f"/{kind}s/{segment(id)}", 1)
         # ``network connect`` and ``disconnect`` name the container in the request body, not in the path.
-        container = body.get("Container") if isinstance(body, dict) else None
-        if isinstance(body, dict) and isinstance(container, str) and (Kind.CONTAINER, container) in self._bound:
-            body = {**body, "Container": self._bound[Kind.CONTAINER, container]}
+        if isinstance(body, dict):
+            container = body.get("Container")
+            if isinstance(container, str) and (Kind.CONTAINER, container) in self._bound:
+                body = {**body, "Container": self._bound[Kind.CONTAINER, container]}
         return path, body

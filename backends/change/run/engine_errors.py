@@ -176,8 +176,12 @@ def explain_error(engine_error: BackendError, known_flags: frozenset[str] = froz
         match = re.search(pattern, engine_error.original, re.IGNORECASE | re.DOTALL)
         if match is None:
             continue
-        groups = match.groupdict()
-        text = message or (_single_line(groups["text"]) if groups.get("text") else str(engine_error))
+        if message:
+            text = message
+        elif detail := match.groupdict().get("text"):
+            text = _single_line(detail)
+        else:
+            text = str(engine_error)
         return error(text, _flag(flag, known_flags), suggestion or engine_error.hint)
     return error(str(engine_error), "", engine_error.hint)
 
@@ -187,5 +191,7 @@ def _flag(flag: str, known: frozenset[str]) -> str:
 
 
 def _single_line(text: str) -> str:
-    words = " ".join(text.split())
-    return f"{words[:1].upper()}{words[1:]}{'' if words.endswith('.') else '.'}"
+    line = " ".join(text.split())
+    if not line.endswith("."):
+        line += "."
+    return line[0].upper() + line[1:]

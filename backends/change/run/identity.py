@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterable
 from hashlib import blake2b
 from typing import Any
 
@@ -82,8 +83,10 @@ def inspected_identity(collection: str, inspected: Json) -> str:
     volume.
     """
     body = as_object(inspected)
+    if collection == "images":
+        return str(body.get("Id", ""))
     if collection != "volumes" or not body:
-        return str(body.get("Id", "")) if collection == "images" else ""
+        return ""
     created = rfc3339.parse(body.get("CreatedAt"))
     return digest((created, body.get("Driver"), as_object(body.get("Labels")), as_object(body.get("Options"))))
 
@@ -101,7 +104,8 @@ class Identities:
     """
 
     def __init__(self, engine: Lookup, planned: Snapshot) -> None:
-        self._engine, self._planned = engine, planned
+        self._engine = engine
+        self._planned = planned
         self._images: ImageStore | None = None
         self._untagged: set[str] = set()
         """Image tags that earlier API calls of the same docker command have removed."""
@@ -109,40 +113,46 @@ class Identities:
     async def delete(self, path: str, **more: Any) -> Json:
         """Sends a ``DELETE`` request, but refuses if the volume or image has changed since the user confirmed."""
         parsed = ApiCall("DELETE", path).parsed
-        collection, name = parsed.collection, parsed.name
-        if collection in ("volumes", "images"):
-            try:
-                current = await self._engine.call("GET", inspect_path(collection, name))
-                problem = (self._volume if collection == "volumes" else self._image)(name, current)
-            except NotFound:
-                problem = ""  # let the engine report it, in docker's own words
-            except BackendError as error:
-                problem = f"could not be checked again ({str(error).rstrip('.')})"
-            if problem:
-                hint = "Run the command again to see the current plan."
-                raise ApiError(f"{name} {problem}; it was not removed.", status=_PRECONDITION_FAILED, hint=hint)
+        if parsed.collection in ("volumes", "images"):
+            await self._require_unchanged(parsed.collection, parsed.name)
         response = await self._engine.call("DELETE", path, **more)
         if isinstance(response, list):
             self._untagged.update(str(nested(item, "Untagged")) for item in response)
         return response
 
-    def _volume(self, name: str, current: Json) -> str:
+    async def _require_unchanged(self, collection: str, name: str) -> None:
+        try:
+            current = await self._engine.call("GET", inspect_path(collection, name))
+            if collection == "volumes":
+                problem = self._volume_problem(name, current)
+            else:
+                problem = self._image_problem(name, current)
+        except NotFound:
+            problem = ""  # let the engine report it, in docker's own words
+        except BackendError as error:
+            problem = f"could not be checked again ({str(error).rstrip('.')})"
+        if problem:
+            hint = "Run the command again to see the current plan."
+            raise ApiError(f"{name} {problem}; it was not removed.", status=_PRECONDITION_FAILED, hint=hint)
+
+    def _volume_problem(self, name: str, current: Json) -> str:
         planned = planned_identity(self._planned, "volumes", name)
         if not planned:
             # A cluster volume may be named by its ID, which needs no check.
             return "" if nested(current, "ClusterVolume", "ID") == name else "was created after the plan was made"
-        same = inspected_identity("volumes", current) == planned
+        is_same = inspected_identity("volumes", current) == planned
         # Docker 20.10 reports the last change to a volume's top directory as the volume's creation time.
-        return "" if same else "was recreated or written to after the plan was made"
+        return "" if is_same else "was recreated or written to after the plan was made"
 
-    def _image(self, name: str, current: Json) -> str:
+    def _image_problem(self, name: str, current: Json) -> str:
         self._images = self._images or ImageStore(self._planned)
         image_id = self._images.resolve(name)[0]
         if nested(current, "Id") != image_id:
             return "refers to a different image than planned"
         # The set of tags decides whether the image itself is deleted.
-        planned, tags = (
-            {tag for tag in names if "@" not in tag} - self._untagged
-            for names in (self._images.names[image_id], nested(current, "RepoTags") or ())
-        )
-        return "" if tags == planned else "has different tags than planned"
+        planned_tags = self._remaining_tags(self._images.names[image_id])
+        current_tags = self._remaining_tags(nested(current, "RepoTags") or ())
+        return "" if current_tags == planned_tags else "has different tags than planned"
+
+    def _remaining_tags(self, names: Iterable[str]) -> set[str]:
+        return {name for name in names if "@" not in name} - self._untagged

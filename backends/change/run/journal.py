@@ -194,9 +194,14 @@ def new_entry(request: Request, context: str, now: float, snapshot: Snapshot | N
 
 def cluster_ids(snapshot: Snapshot) -> tuple[str, str]:
     """Returns (swarm ID, engine ID); each is empty if unknown."""
-    info = snapshot.engine
-    swarm = info.swarm.cluster_id if info is not None else ""
-    return swarm or (snapshot.swarm.id if snapshot.swarm is not None else ""), info.id if info is not None else ""
+    swarm_id = ""
+    engine_id = ""
+    if snapshot.engine is not None:
+        swarm_id = snapshot.engine.swarm.cluster_id
+        engine_id = snapshot.engine.id
+    if not swarm_id and snapshot.swarm is not None:
+        swarm_id = snapshot.swarm.id
+    return swarm_id, engine_id
 
 
 class JournalWriteError(OSError):
@@ -218,7 +223,8 @@ class Journal:
         ``on_unwritable`` is called if a change cannot be logged. It returns whether to send the change to the engine
         anyway. Without this callback, the change is not sent.
         """
-        self.path, self._on_unwritable = path, on_unwritable
+        self.path = path
+        self._on_unwritable = on_unwritable
         self._entries: list[JournalEntry] = []
 
     def append(self, entry: JournalEntry) -> None:
@@ -232,7 +238,8 @@ class Journal:
         optional = ("user", "nodes", "watcher", "record", "restarts")
         fields = {name: value for name, value in asdict(entry).items() if value or name not in optional}
         fields["what"] = entry.what  # for earlier releases that share the file
-        self._write(json.dumps({"format": FORMAT, **fields}, ensure_ascii=True, separators=(",", ":")).encode() + b"\n")
+        line = json.dumps({"format": FORMAT, **fields}, ensure_ascii=True, separators=(",", ":"))
+        self._write(line.encode() + b"\n")
 
     def require_writable(self) -> None:
         """Raises ``JournalWriteError`` if the log file cannot be opened for writing, or if the disk is full."""
@@ -287,7 +294,8 @@ class Journal:
             try:
                 self.require_writable()
             except OSError as error:
-                if not (agreed := await self._on_unwritable(error)):
+                agreed = await self._on_unwritable(error)
+                if not agreed:
                     raise
         view = Journal(self.path, decided)
         view._entries = self._entries
@@ -307,9 +315,12 @@ class Journal:
     def _rotated_files(self) -> list[tuple[int, Path]]:
         """Returns the rotated log files, newest first. Each is a pair such as (2, path of ``journal-2.jsonl``)."""
         assert self.path is not None
-        paths = self.path.parent.glob(f"{self.path.stem}-*{self.path.suffix}")
-        numbers = ((path.stem.removeprefix(f"{self.path.stem}-"), path) for path in paths)
-        return sorted(((int(text), path) for text, path in numbers if text.isdecimal()), reverse=True)
+        files = []
+        for path in self.path.parent.glob(f"{self.path.stem}-*{self.path.suffix}"):
+            number = path.stem.removeprefix(f"{self.path.stem}-")
+            if number.isdecimal():
+                files.append((int(number), path))
+        return sorted(files, reverse=True)
 
     def tail(self, count: int = 500) -> tuple[JournalEntry, ...]:
         """Returns the last ``count`` entries of the journal, oldest first.
@@ -326,8 +337,10 @@ class Journal:
     def _read(self) -> list[JournalEntry | None]:
         if self.path is None:
             return list(self._entries)
-        remaining, lines = _TAIL, list[bytes]()
-        for path in (self.path, *(path for _, path in self._rotated_files())):
+        remaining = _TAIL
+        lines: list[bytes] = []
+        rotated = [path for _, path in self._rotated_files()]
+        for path in (self.path, *rotated):
             file_lines = _last_lines(path, remaining)
             lines = file_lines + lines
             remaining -= sum(map(len, file_lines))
@@ -349,22 +362,25 @@ def _write_lock(lock: Path) -> Iterator[bool]:
         yield False
         return
     try:
-        end = time.monotonic() + _LOCK_TIMEOUT
-        locked = None
-        while locked is None:
-            try:
-                fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                locked = True
-            except BlockingIOError:
-                if time.monotonic() > end:
-                    locked = False
-                else:
-                    time.sleep(0.01)
-            except OSError:  # a network file system without locks
-                locked = False
-        yield locked
+        yield _acquire(descriptor)
     finally:
         os.close(descriptor)
+
+
+def _acquire(descriptor: int) -> bool:
+    """Returns whether the file was locked in time."""
+    deadline = time.monotonic() + _LOCK_TIMEOUT
+    while True:
+        try:
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            if time.monotonic() > deadline:
+                return False
+            time.sleep(0.01)
+        except OSError:  # a network file system without locks
+            return False
+        else:
+            return True
 
 
 def _add(path: Path, data: bytes) -> None:
@@ -406,7 +422,8 @@ def _migrated(stored: Any) -> Any:
     if not isinstance(stored, dict) or "kind" in stored:
         return stored
     prefixes = {"Relay service: ": EntryKind.RELAY, "Swarm link: ": EntryKind.RELAY, "Shell on ": EntryKind.SHELL}
-    line, what = (str(stored.get(key, "")) for key in ("line", "what"))
+    line = str(stored.get("line", ""))
+    what = str(stored.get("what", ""))
     kind = next((kind for prefix, kind in prefixes.items() if line.startswith(prefix)), EntryKind.COMMAND)
     noun, _, name = what.partition(" ")
     return {**stored, "kind": kind.value, "noun": noun, "name": name}

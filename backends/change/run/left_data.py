@@ -30,44 +30,74 @@ async def new_network_mounts(plan: Plan, snapshot: Snapshot, cluster: Cluster) -
     if plan.compiled is None or not (at_risk or plan.request.pin_data):
         return {}
     planned = written_services(plan.compiled).values()
-    services = [*planned, *(s for s in snapshot.services.values() if s.name in at_risk)]
-    stores = (pair for service in services for pair in stores_of(service, snapshot))
-    if paths := {m.device or data.name for m, data in stores if data.sharing == "unknown" and not m.read_only}:
+    services = [*planned, *(service for service in snapshot.services.values() if service.name in at_risk)]
+    paths = {
+        mount.device or data.name
+        for service in services
+        for mount, data in stores_of(service, snapshot)
+        if data.sharing == "unknown" and not mount.read_only
+    }
+    if paths:
         await cluster.read_storage(snapshot.nodes, paths=paths, connects=False)
-    found = cluster.snapshot.network_mounts
-    return found if found != snapshot.network_mounts else {}
+    network_mounts = cluster.snapshot.network_mounts
+    return network_mounts if network_mounts != snapshot.network_mounts else {}
 
 
 async def with_left_data(
     result: ChangeResult, prepared: Prepared, goals: Sequence[Goal], cluster: Cluster
 ) -> ChangeResult:
     """Fails a change that left data behind. A suspicion, or a problem that is older than the change, is a caveat."""
-    if result.status not in (ChangeStatus.DONE, ChangeStatus.FAILING) or not (goals or result.outcome.waited):
+    was_watched = goals or result.outcome.waited
+    if result.status not in (ChangeStatus.DONE, ChangeStatus.FAILING) or not was_watched:
         return result
-    names = {goal.name for goal in goals if isinstance(goal, Watch)} | {t.name for t in prepared.compiled.targets}
-    services, before = [one for one in with_data(cluster.snapshot) if one.name in names], prepared.snapshot
-    moved = {one.id for one in services if _places(one, cluster.snapshot) - _places(one, before)}
-    if moved or any(data_problem(one, cluster.snapshot) for one in services):
+    names = {goal.name for goal in goals if isinstance(goal, Watch)}
+    names |= {target.name for target in prepared.compiled.targets}
+    services = [service for service in with_data(cluster.snapshot) if service.name in names]
+    before = prepared.snapshot
+    moved = {service.id for service in services if _places(service, cluster.snapshot) - _places(service, before)}
+    if moved or _problems(services, cluster.snapshot):
         await cluster.read_storage(cluster.snapshot.nodes)
     snapshot = _with_history(cluster.snapshot, before, moved)
-    problems = [problem for one in services if (problem := data_problem(one, snapshot))]
-    lost = [problem for problem in problems if problem.service.id in moved and _is_loss(problem)]
+    problems = _problems(services, snapshot)
+    losses = [problem for problem in problems if problem.service.id in moved and _is_loss(problem)]
     if result.ok:
-        result = result.with_caveats(*(f"{p.service.name}: {p.sentence(snapshot)}" for p in problems if p not in lost))
-    if not lost:
-        return result
-    text = "; ".join(f"{problem.service.name} {problem.sentence(snapshot)}" for problem in lost)
-    why = command_line("dnet-tui why", *[lost[0].service.name] * (len(lost) == 1))
-    hint = f"For the fix, or to keep the new copy, run {why} (w in the UI)."
-    if len(lost) == 1 and (commands := return_commands(lost[0], snapshot)):
-        hint += f" To return, without what was written since: `{'; '.join(commands)}`."
-    message = f"{text}. The change itself was applied." if result.ok else f"{result.message.rstrip('.')}. {text}."
+        doubts = [problem for problem in problems if problem not in losses]
+        result = result.with_caveats(*(f"{doubt.service.name}: {doubt.sentence(snapshot)}" for doubt in doubts))
+    return _failed(result, losses, snapshot) if losses else result
+
+
+def _problems(services: Sequence[Service], snapshot: Snapshot) -> list[DataProblem]:
+    problems = (data_problem(service, snapshot) for service in services)
+    return [problem for problem in problems if problem]
+
+
+def _failed(result: ChangeResult, losses: Sequence[DataProblem], snapshot: Snapshot) -> ChangeResult:
+    text = "; ".join(f"{loss.service.name} {loss.sentence(snapshot)}" for loss in losses)
+    if result.ok:
+        message = f"{text}. The change itself was applied."
+    else:
+        message = f"{result.message.rstrip('.')}. {text}."
+    hint = _recovery_hint(losses, snapshot)
     return replace(result, status=ChangeStatus.FAILING, message=message, hint=hint, only_left_data=result.ok)
+
+
+def _recovery_hint(losses: Sequence[DataProblem], snapshot: Snapshot) -> str:
+    if len(losses) == 1:
+        why = command_line("dnet-tui why", losses[0].service.name)
+        commands = return_commands(losses[0], snapshot)
+    else:
+        why = command_line("dnet-tui why")
+        commands = []
+    hint = f"For the fix, or to keep the new copy, run {why} (w in the UI)."
+    if commands:
+        hint += f" To return, without what was written since: `{'; '.join(commands)}`."
+    return hint
 
 
 def _places(service: Service, snapshot: Snapshot) -> set[tuple[int, str]]:
     tasks = reversed(relations(snapshot).tasks_of(service.id))
-    return {*{task.slot: task.node_id for task in tasks if task.container_id or task.is_up}.items()}
+    node_by_slot = {task.slot: task.node_id for task in tasks if task.container_id or task.is_up}
+    return set(node_by_slot.items())
 
 
 def _with_history(snapshot: Snapshot, before: Snapshot, ids: set[str]) -> Snapshot:
@@ -86,10 +116,12 @@ def _is_loss(problem: DataProblem) -> bool:
 
     Without history, as after a stop, it is a loss if a volume's only replica has just got a new one.
     """
-    has_own = problem.service.replicas == 1 or any(mount.is_per_slot for mount in problem.service.mounts)
-    return any(
-        stray.witnessed or (has_own and (copy := data.copy_on(stray.use.node_id)) and copy.first >= stray.since)
-        for data in problem.stores
-        for stray in data.strays
-        if (data.sharing == "local" or data.kind == "volume") and stray in problem.strays
-    )
+    has_one_user = problem.service.replicas == 1 or any(mount.is_per_slot for mount in problem.service.mounts)
+    local_stores = [data for data in problem.stores if data.sharing == "local" or data.kind == "volume"]
+    for data in local_stores:
+        for stray in data.strays:
+            copy = data.copy_on(stray.use.node_id)
+            has_new_copy = has_one_user and copy is not None and copy.first >= stray.since
+            if stray in problem.strays and (stray.witnessed or has_new_copy):
+                return True
+    return False

@@ -7,6 +7,7 @@ up after the relay service of an earlier session.
 from __future__ import annotations
 
 import os
+from collections.abc import Iterable
 from dataclasses import replace
 from uuid import uuid4
 
@@ -28,7 +29,8 @@ class LinkJournal:
     """Records the start and removal of the relay service in the journal."""
 
     def __init__(self, journal: Journal, context: str) -> None:
-        self._journal, self._context = journal, context
+        self._journal = journal
+        self._context = context
         self._start: JournalEntry | None = None
         self._pending: dict[str, JournalEntry] = {}
         """The "start" log entries, by ID, for which dnet-tui has not yet connected to every requested node."""
@@ -39,41 +41,52 @@ class LinkJournal:
 
         Raises ``OSError`` if the log cannot be written.
         """
-        if record.action == "connection":
-            self._reached.update(record.names)
-            self._settle_starts(has_ended=False)
-            return
-        if record.action == "end":
-            self._settle_starts(has_ended=True)
+        match record.action:
+            case "connection":
+                self._reached.update(record.names)
+                self._settle_starts(has_ended=False)
+            case "start":
+                self._add_start(record, self._new_entry(record, snapshot, now))
+            case "end":
+                self._settle_starts(has_ended=True)
+                self._add_end(record, self._new_entry(record, snapshot, now))
+            case "sweep":
+                self._add_sweep(record, self._new_entry(record, snapshot, now))
+
+    def _new_entry(self, record: RelayRecord, snapshot: Snapshot, now: float) -> JournalEntry:
         swarm, engine = cluster_ids(snapshot)
-        entry = JournalEntry(
-            *(now, self._context, f"Relay service: {record.action}", ChangeStatus.REQUESTED.value, _START),
+        return JournalEntry(
+            time=now,
+            context=self._context,
+            line=f"Relay service: {record.action}",
+            outcome=ChangeStatus.REQUESTED.value,
+            detail=_START,
             id=uuid4().hex[:12],
             kind=EntryKind.RELAY,
             swarm=swarm,
             engine=engine,
             user=user_name(os.getuid()),
         )
-        names = record.names
-        if record.action == "start" and self._start is not None and now - self._start.time < _SAME_START:
-            entry, names = self._start, (*self._start.nodes, *names)
-        names = tuple(sorted(set(names)))
-        if record.action == "sweep":
-            entry = replace(entry, noun="leftovers", name=plural(len(names), "object"))
-            removed = f"Removed objects left behind by an earlier dnet-tui session: {', '.join(names)}."
-        else:
-            entry = replace(entry, noun="node" if len(names) == 1 else "nodes", name=listing(names), nodes=names)
-            removed = "The relay service was stopped and removed."
-        if record.action == "start":
-            self._pending[entry.id] = entry
-            self._reached.difference_update(record.names)
-        else:
-            entry = entry.ended(
-                ChangeStatus.UNKNOWN if record.problem else ChangeStatus.DONE, record.problem or removed
-            )
-        if record.action != "sweep":
-            self._start = entry if record.action == "start" else None
+
+    def _add_start(self, record: RelayRecord, entry: JournalEntry) -> None:
+        if self._start is not None and entry.time - self._start.time < _SAME_START:
+            entry = self._start
+        entry = _with_nodes(entry, (*entry.nodes, *record.names))
+        self._start = entry
+        self._pending[entry.id] = entry
+        self._reached.difference_update(record.names)
         self._journal.append(entry)
+
+    def _add_end(self, record: RelayRecord, entry: JournalEntry) -> None:
+        self._start = None
+        entry = _with_nodes(entry, record.names)
+        self._journal.append(_ended(entry, record, "The relay service was stopped and removed."))
+
+    def _add_sweep(self, record: RelayRecord, entry: JournalEntry) -> None:
+        names = sorted(set(record.names))
+        entry = replace(entry, noun="leftovers", name=plural(len(names), "object"))
+        removed = f"Removed objects left behind by an earlier dnet-tui session: {', '.join(names)}."
+        self._journal.append(_ended(entry, record, removed))
 
     def _settle_starts(self, *, has_ended: bool) -> None:
         """Records the result of each pending request to start the relay service.
@@ -91,5 +104,20 @@ class LinkJournal:
                     f"The relay service was stopped before dnet-tui could connect to {listing(missing)}. "
                     "Relay tasks may have run there."
                 )
-                start = replace(start, partial=len(missing) < len(start.nodes)).ended(ChangeStatus.FAILING, detail)
-            self._journal.append(start if missing else start.ended(ChangeStatus.DONE, _REACHED))
+                is_partial = len(missing) < len(start.nodes)
+                result = replace(start, partial=is_partial).ended(ChangeStatus.FAILING, detail)
+            else:
+                result = start.ended(ChangeStatus.DONE, _REACHED)
+            self._journal.append(result)
+
+
+def _with_nodes(entry: JournalEntry, names: Iterable[str]) -> JournalEntry:
+    nodes = tuple(sorted(set(names)))
+    noun = "node" if len(nodes) == 1 else "nodes"
+    return replace(entry, noun=noun, name=listing(nodes), nodes=nodes)
+
+
+def _ended(entry: JournalEntry, record: RelayRecord, success: str) -> JournalEntry:
+    if record.problem:
+        return entry.ended(ChangeStatus.UNKNOWN, record.problem)
+    return entry.ended(ChangeStatus.DONE, success)

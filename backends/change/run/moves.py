@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 
 from backends.change.service.convergence import Convergence, ConvergenceState, Watch
@@ -37,20 +38,18 @@ def move_watches(compiled: Compiled, before: Snapshot, current: Snapshot) -> tup
         return ()  # a manager that demotes itself can no longer list tasks
     # A task that only may be replaced, as when a stuck update resumes, could be awaited forever.
     effects = (effect for step in compiled.writes if step.parsed.collection == "nodes" for effect in step.effects)
-    ids = {effect.id for effect in effects if effect.certain}
+    replaced_ids = {effect.id for effect in effects if effect.certain}
     tasks = {task.id: task for id in drained_nodes(compiled) for task in relations(current).tasks_on(id)}
-    tasks |= {id: before.tasks[id] for id in ids & before.tasks.keys()}
-    return tuple(
-        MoveWatch(
-            id,
-            name=service.name,
-            leaving=leaving,
-            was_healthy=services_health(before, before.taken)[id].state == "healthy",
-        )
-        for id, service in before.services.items()
-        if service.mode is Mode.REPLICATED and not service.is_one_off
-        if (leaving := tuple(task for task in tasks.values() if task.service_id == id and task.is_up))
-    )
+    tasks |= {id: before.tasks[id] for id in replaced_ids & before.tasks.keys()}
+    watches = []
+    for id, service in before.services.items():
+        if service.mode is not Mode.REPLICATED or service.is_one_off:
+            continue
+        leaving = tuple(task for task in tasks.values() if task.service_id == id and task.is_up)
+        if leaving:
+            was_healthy = services_health(before, before.taken)[id].state == "healthy"
+            watches.append(MoveWatch(id, name=service.name, leaving=leaving, was_healthy=was_healthy))
+    return tuple(watches)
 
 
 def evaluate_move(watch: MoveWatch, snapshot: Snapshot, steady: float) -> Convergence:
@@ -58,26 +57,46 @@ def evaluate_move(watch: MoveWatch, snapshot: Snapshot, steady: float) -> Conver
     service = snapshot.services.get(watch.service_id)
     if service is None:
         return Convergence(ConvergenceState.CONVERGED, f"{watch.name} no longer exists.")
-    tasks, health = listed_tasks(service, snapshot), services_health(snapshot, snapshot.taken)[service.id]
-    if tasks is None or any((task := snapshot.tasks.get(old.id)) and task.is_up for old in watch.leaving):
+    tasks = listed_tasks(service, snapshot)
+    health = services_health(snapshot, snapshot.taken)[service.id]
+    if tasks is None or not _have_left(watch, snapshot):
         return Convergence(ConvergenceState.WORKING, f"Waiting for {watch.name} to move.")
-    counts = health.running, health.desired
+    counts = (health.running, health.desired)
     message = f"{watch.name}: {count_of(*counts, 'running')}."
-    left_at = {old.slot: old.created or 0.0 for old in watch.leaving}
-    new = [task for task in tasks if task.slot in left_at and (task.created or 0.0) > left_at[task.slot]]
+    successors = _successors(watch, tasks)
+    ended = [task for task in successors if task.is_over]
     is_tolerated = not watch.was_healthy or service.restart.condition == "none"
-    ended, node = [task for task in new if task.is_over], snapshot.nodes.get(watch.leaving[0].node_id)
-    is_retry = node and node.updated and any((task.created or 0.0) > node.updated + _RETRY for task in ended)
-    keeps_ending = health.state == "failing" and (len(ended) >= _MAX_ENDED or is_retry)
+    keeps_ending = health.state == "failing" and (len(ended) >= _MAX_ENDED or _has_retry(watch, ended, snapshot))
     if keeps_ending or health.state == "stuck":
         state = ConvergenceState.CONVERGED if is_tolerated else ConvergenceState.FAILED
         return Convergence(state, f"{watch.name} is {health.state}: {health.reason}.", *counts)
-    starting = [task for task in new if task.is_active and not task.is_up and not task.is_unschedulable]
+    starting = [task for task in successors if task.is_active and not task.is_up and not task.is_unschedulable]
     if service.restart.delay >= SCHEDULE_DELAY and health.severity != "chg":
         starting = [task for task in starting if not task.is_delayed]
     # A rejected task stays desired until Swarm creates the next one.
-    if starting or (not is_tolerated and any(task.failed and task.is_desired for task in ended)):
+    awaits_retry = not is_tolerated and any(task.failed and task.is_desired for task in ended)
+    if starting or awaits_retry:
         return Convergence(ConvergenceState.WORKING, message, *counts, wait=_STEADY)
     if 0 < health.running == health.desired and steady < _STEADY:
         return Convergence(ConvergenceState.WORKING, message, *counts, wait=_STEADY - steady)
     return Convergence(ConvergenceState.CONVERGED, message, *counts)
+
+
+def _have_left(watch: MoveWatch, snapshot: Snapshot) -> bool:
+    remaining = [snapshot.tasks[old.id] for old in watch.leaving if old.id in snapshot.tasks]
+    return not any(task.is_up for task in remaining)
+
+
+def _successors(watch: MoveWatch, tasks: Iterable[Task]) -> list[Task]:
+    """Returns the newer tasks in the slots of the leaving ones."""
+    created_by_slot = {old.slot: old.created or 0.0 for old in watch.leaving}
+    in_slots = [task for task in tasks if task.slot in created_by_slot]
+    return [task for task in in_slots if (task.created or 0.0) > created_by_slot[task.slot]]
+
+
+def _has_retry(watch: MoveWatch, tasks: Iterable[Task], snapshot: Snapshot) -> bool:
+    """Whether one of ``tasks`` was created too late to be the first attempt."""
+    node = snapshot.nodes.get(watch.leaving[0].node_id)
+    if node is None or not node.updated:
+        return False
+    return any((task.created or 0.0) > node.updated + _RETRY for task in tasks)

@@ -28,7 +28,7 @@ from backends.change.service.one_off import copy_name, copy_request, describe, s
 from backends.change.service.requests import ServiceCreate, ServiceRemove
 from backends.change.steps import inspect, segment
 from backends.engine.exec import ContainerGone, NoShell
-from backends.model import Service, Task
+from backends.model import Service, Snapshot, Task
 from backends.model.api import ExecRequest, ExecSession
 from backends.model.spec import as_object
 from backends.state.fresh_tasks import fetch_tasks
@@ -38,8 +38,10 @@ from backends.util.redaction import redacted_text, secrets_of
 
 #: Seconds between polls of the task's state. Docker has no events for tasks.
 _POLL = 0.15
-#: Timeouts in seconds: for the swarm to assign the task to its node, and for the node to pull the image and start it.
-_ASSIGN_TIMEOUT, _START_TIMEOUT = 30.0, 900.0
+#: Timeout in seconds for the swarm to assign the task to its node.
+_ASSIGN_TIMEOUT = 30.0
+#: Timeout in seconds for the node to pull the image and start the task.
+_START_TIMEOUT = 900.0
 #: Timeout in seconds for each clean-up step: waiting for an interrupted create request, and removing the service.
 CLEAN_UP_TIMEOUT = 10.0
 _NO_SLEEP = '"sleep": executable file not found'
@@ -72,8 +74,11 @@ class OneOff:
     """
 
     def __init__(self, changer: Changer, prepared: Prepared, original: Service, node_id: str) -> None:
-        self._changer, self._original = changer, original
-        self.prepared, self.node_id, self.name = prepared, node_id, f"copy of {original.name}"
+        self._changer = changer
+        self._original = original
+        self.prepared = prepared
+        self.node_id = node_id
+        self.name = f"copy of {original.name}"
         self._service = ""
         """Name of the temporary swarm service; empty if it is known not to exist."""
         self._container_id = ""
@@ -92,13 +97,9 @@ class OneOff:
             task = await self._launch(self.prepared, on_progress)
             if _NO_SLEEP in task.error:
                 task = await self._launch_as_main_process(request, on_progress)
-            ran = self._is_main_process and (task.state == "complete" or "non-zero exit" in task.error)
-            if task.state != "running" and not ran:
-                reason = secrets_of(self._original).message(task.error or f"its task is {task.state}").removesuffix(".")
-                message = f"The {self.name} did not start on {self._node}: {reason}."
-                if self._is_main_process and "exec: " in reason:
-                    raise ApiError(message, status=400)  # like a failed exec, it has the exit code 126 or 127
-                raise BackendError(message, hint=_hint(task))
+            has_run = self._is_main_process and (task.state == "complete" or "non-zero exit" in task.error)
+            if task.state != "running" and not has_run:
+                raise self._start_error(task)
             self._container_id = task.container_id
         except BaseException:
             await self.clean_up()
@@ -107,6 +108,14 @@ class OneOff:
     @property
     def _node(self) -> str:
         return self.prepared.snapshot.node_name(self.node_id)
+
+    def _start_error(self, task: Task) -> BackendError:
+        cause = task.error or f"its task is {task.state}"
+        reason = secrets_of(self._original).message(cause).removesuffix(".")
+        message = f"The {self.name} did not start on {self._node}: {reason}."
+        if self._is_main_process and "exec: " in reason:
+            return ApiError(message, status=400)  # like a failed exec, it has the exit code 126 or 127
+        return BackendError(message, hint=_hint(task))
 
     async def _launch_as_main_process(self, request: ExecRequest, on_progress: ProgressCallback) -> Task:
         lacks = f"The image of {self._original.name} has no `sleep` command to keep the copy running"
@@ -120,11 +129,16 @@ class OneOff:
         assert isinstance(sleeping, ServiceCreate)
         self._is_main_process = True
         direct = with_main_process(sleeping, _new_name(self._original), request)
-        return await self._launch(_journaled_as(await _prepare(self._changer, direct), self.prepared.plan), on_progress)
+        prepared = await _prepare(self._changer, direct)
+        return await self._launch(_journaled_as(prepared, self.prepared.plan), on_progress)
 
     async def _launch(self, prepared: Prepared, on_progress: ProgressCallback) -> Task:
         """Creates the temporary service. Returns its task once it is running, has ended or cannot be scheduled."""
         on_progress(f"creating the {self.name}")
+        await self._create(prepared)
+        return await self._wait_for_task(on_progress)
+
+    async def _create(self, prepared: Prepared) -> None:
         try:
             changer = replace(self._changer, journal=await self._changer.journal.without_prompts())
             self._service = prepared.plan.request.subjects[0]
@@ -137,20 +151,26 @@ class OneOff:
             if outcome.state is OutcomeState.REFUSED:
                 self._service = ""
             raise BackendError(outcome.message, hint=outcome.hint)
-        clock, waited, shown = self._changer.clock, 0.0, ""
+
+    async def _wait_for_task(self, on_progress: ProgressCallback) -> Task:
+        waited = 0.0
+        shown = ""
         while True:
             task = await self._task()
             state = task.state if task is not None else "new"
             if task is not None and (state == "running" or task.is_over or (state == "pending" and task.error)):
                 return task
-            if waited > (_START_TIMEOUT if state in ("preparing", "ready", "starting") else _ASSIGN_TIMEOUT):
+            timeout = _START_TIMEOUT if state in ("preparing", "ready", "starting") else _ASSIGN_TIMEOUT
+            if waited > timeout:
                 hint = "One of its networks may have no free address." if state == "new" else ""
                 raise TimedOut(f"The {self.name} did not start on {self._node}: its task is still {state}.", hint=hint)
-            text = f"{'preparing the image of' if state == 'preparing' else 'starting'} the {self.name} on {self._node}"
+            doing = "preparing the image of" if state == "preparing" else "starting"
+            text = f"{doing} the {self.name} on {self._node}"
             if text != shown:
-                on_progress(shown := text)
+                shown = text
+                on_progress(text)
             pause = _POLL if waited < 5 else 1.0
-            await clock.sleep(pause)
+            await self._changer.clock.sleep(pause)
             waited += pause
 
     async def _task(self) -> Task | None:
@@ -163,7 +183,7 @@ class OneOff:
             )
         except NotFound as error:
             raise gone from error
-        return min(tasks.values(), key=lambda t: t.created or 0.0, default=None)
+        return min(tasks.values(), key=lambda task: task.created or 0.0, default=None)
 
     async def open(self, request: ExecRequest) -> ExecSession:
         """Starts a shell or command in the temporary service's container. Raises ``BackendError``."""
@@ -194,7 +214,9 @@ class OneOff:
             await self._changer.clock.sleep(_POLL)
         if task is None or task.state not in ("complete", "failed"):
             raise ContainerGone(f"The {self.name} was stopped while the command was running.")
-        return task.exit_code or int(task.failed)
+        if task.exit_code:
+            return task.exit_code
+        return 1 if task.failed else 0
 
     async def remove(self, limit: float = 1.8) -> None:
         """Removes the temporary service, unless it has already been removed. Raises ``BackendError``.
@@ -202,7 +224,8 @@ class OneOff:
         ``limit`` is the timeout in seconds. The default is short enough to fit in the time that dnet-tui allows for
         quitting.
         """
-        name, changer = self._service, self._changer
+        name = self._service
+        changer = self._changer
         if not name:
             return
         path = f"/services/{segment(name)}"
@@ -239,14 +262,18 @@ class _MainProcess:
     """
 
     def __init__(self, copy: OneOff, request: ExecRequest, output: AsyncGenerator[tuple[str, bytes]]) -> None:
-        self._copy, self._output, self._tty, self.command = copy, output, request.tty, request.command
+        self._copy = copy
+        self._output = output
+        self._tty = request.tty
+        self.command = request.command
 
     async def read_stream(self) -> tuple[str, bytes]:
         stream, data = await anext(self._output, ("stdout", b""))
         return ("stdout", data.replace(b"\n", b"\r\n")) if self._tty else (stream, data)
 
     async def read(self) -> bytes:
-        return (await self.read_stream())[1]
+        _, data = await self.read_stream()
+        return data
 
     async def write(self, data: bytes) -> None:
         """Discards keyboard input, since the command has no stdin. Ctrl-C removes the service that runs the command."""
@@ -275,28 +302,40 @@ async def plan_one_off(changer: Changer, service_id: str, request: ExecRequest, 
     changer.require_writable()
     known = changer.cluster.snapshot.services.get(service_id)
     snapshot = await changer.fetch_snapshot(ServiceRemove(names=(service_id,)))  # with the service's tasks
-    service, inspected = snapshot.services.get(service_id), await inspect(changer.engine, "services", service_id)
+    service = snapshot.services.get(service_id)
+    inspected = await inspect(changer.engine, "services", service_id)
     if service is None or inspected is None:
         raise NotFound(removed_message(known.name if known is not None else "The service"), status=404)
     spec = as_object(inspected.get("Spec"))
     node, has_data = await choose_node(changer.cluster, snapshot, service, node_id)
-    try:
-        # The engine does not reveal the credentials that it stores with a service, so the user's own are sent.
-        has_login = await asyncio.to_thread(changer.environment.credentials, service.image) not in ("", ANONYMOUS)
-    except BadCommand:
-        has_login = False  # the node usually has the image
-    names = network_names(snapshot)
-    for id in {network.target for network in service.networks} - names.keys():
-        # The networks ``host`` and ``bridge`` have separate swarm IDs, which ``GET /networks`` does not show.
-        names[id] = str((await inspect(changer.engine, "networks", id) or {}).get("Name", id))
+    has_login = await _has_login(changer, service.image)
+    names = await _network_names(changer, service, snapshot)
     create = copy_request(service, spec, names, _new_name(service), node, registry_auth=has_login)
     prepared = await _prepare(changer, create)
     summary = describe(service, spec, snapshot, names, node, request.command, has_data=has_data)
     # The notes concern mounts of a service that runs on several nodes, so they do not apply to the copy.
     findings = tuple(finding for finding in prepared.plan.findings if finding.severity is not DiagnosticLevel.NOTE)
-    hazards = [e for e in prepared.plan.effects if e.action in (Action.ABANDON, Action.OVERLAP)]
+    hazards = [effect for effect in prepared.plan.effects if effect.action in (Action.ABANDON, Action.OVERLAP)]
     plan = CopyPlan.of(prepared.plan, with_warnings(summary, hazards), findings=findings, original=service)
     return OneOff(changer, _journaled_as(replace(prepared, plan=plan), plan), service, node.id)
+
+
+async def _has_login(changer: Changer, image: str) -> bool:
+    """The engine does not reveal the credentials that it stores with a service, so the user's own are sent."""
+    try:
+        credentials = await asyncio.to_thread(changer.environment.credentials, image)
+    except BadCommand:
+        return False  # the node usually has the image
+    return credentials not in ("", ANONYMOUS)
+
+
+async def _network_names(changer: Changer, service: Service, snapshot: Snapshot) -> dict[str, str]:
+    names = network_names(snapshot)
+    for id in {network.target for network in service.networks} - names.keys():
+        # The networks ``host`` and ``bridge`` have separate swarm IDs, which ``GET /networks`` does not show.
+        inspected = await inspect(changer.engine, "networks", id) or {}
+        names[id] = str(inspected.get("Name", id))
+    return names
 
 
 async def _prepare(changer: Changer, request: ServiceCreate) -> Prepared:
@@ -314,7 +353,8 @@ def _journaled_as(prepared: Prepared, plan: Plan) -> Prepared:
 
     The entry gets the plan's summary lines and warnings, with secrets redacted.
     """
-    lines, warnings = (tuple(map(redacted_text, texts)) for texts in (plan.lines, plan.all_warnings))
+    lines = tuple(map(redacted_text, plan.lines))
+    warnings = tuple(map(redacted_text, plan.all_warnings))
     return replace(prepared, entry=replace(prepared.entry, told=lines, warnings=warnings))
 
 
@@ -334,7 +374,8 @@ async def _uninterrupted[T](work: Coroutine[Any, Any, T]) -> T:
     If the caller is cancelled, the cancellation is delayed until ``work`` finishes, or for about ``CLEAN_UP_TIMEOUT``
     seconds at most.
     """
-    task, loop = asyncio.ensure_future(work), asyncio.get_running_loop()
+    task = asyncio.ensure_future(work)
+    loop = asyncio.get_running_loop()
     try:
         await asyncio.wait({task})
     except asyncio.CancelledError:

@@ -18,13 +18,10 @@ class OverwriteCheck:
     """Detects when a later update overwrites a setting that the user just changed on a service or node."""
 
     def __init__(self, compiled: Compiled, outcome: Outcome, engine: Lookup, snapshot: Callable[[], Snapshot]) -> None:
-        created = [
-            SpecChange("service", str(as_object(response).get("ID")), as_object(step.body).get("Name", ""), 0, {}, body)
-            for step, response in zip(outcome.done, outcome.responses, strict=False)
-            if step.path == "/services/create" and (body := step.body)
-        ]
-        self._targets = [t for t in (*_written(compiled), *created) if t.kind != "swarm" and t.before != t.after]
-        self._engine, self._snapshot = engine, snapshot
+        targets = _written(compiled) + _created(outcome)
+        self._targets = [target for target in targets if target.kind != "swarm" and target.before != target.after]
+        self._engine = engine
+        self._snapshot = snapshot
         self._versions = {target.id: target.version for target in self._targets}
 
     async def message(self, *, final: bool) -> str:
@@ -52,12 +49,30 @@ _TIMEOUT = 5.0
 
 
 def _written(compiled: Compiled) -> list[SpecChange]:
-    return [replace(t, after=t.result_of(write)) for write in compiled.writes if (t := compiled.target_of(write))]
+    written = []
+    for write in compiled.writes:
+        if target := compiled.target_of(write):
+            written.append(replace(target, after=target.result_of(write)))
+    return written
+
+
+def _created(outcome: Outcome) -> list[SpecChange]:
+    created = []
+    for step, response in zip(outcome.done, outcome.responses, strict=False):
+        if step.path == "/services/create" and step.body:
+            id = str(as_object(response).get("ID"))
+            name = as_object(step.body).get("Name", "")
+            created.append(SpecChange("service", id, name, version=0, before={}, after=step.body))
+    return created
 
 
 def written_fields(compiled: Compiled) -> frozenset[tuple[str, ...]]:
     """Returns each setting that a command changes, as the object's ID followed by the path in its spec."""
-    return frozenset((t.id, *c.path) for t in _written(compiled) for c in changes(*map(as_object, (t.before, t.after))))
+    return frozenset(
+        (target.id, *change.path)
+        for target in _written(compiled)
+        for change in changes(as_object(target.before), as_object(target.after))
+    )
 
 
 def overwritten(target: SpecChange, inspected: dict[str, object]) -> list[str]:
@@ -70,7 +85,8 @@ def overwritten(target: SpecChange, inspected: dict[str, object]) -> list[str]:
         return []  # ours was the last write, or Swarm itself rolled it back
     current = fields(as_object(inspected.get("Spec")))
     written = changes(as_object(target.before), as_object(target.after))
-    return list(dict.fromkeys(change.label() for change in written if _is_lost(change, current.get(change.path))))
+    lost = [change.label() for change in written if _is_lost(change, current.get(change.path))]
+    return list(dict.fromkeys(lost))
 
 
 def _is_lost(change: ServiceFieldChange, current: object) -> bool:

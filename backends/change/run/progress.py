@@ -27,14 +27,19 @@ class Layers:
 
     def updated(self, event: Json) -> Layers:
         """Returns a copy that includes one more progress event from the pull's response stream."""
-        layer, status = str(nested(event, "id") or ""), str(nested(event, "status") or "")
+        layer = str(nested(event, "id") or "")
+        status = str(nested(event, "status") or "")
         if not layer or status.startswith("Pulling from"):
             return self
-        loaded, total = dict(self.loaded), nested(event, "progressDetail", "total")
-        if status == "Downloading" and isinstance(total, int) and total > 0:
-            loaded[layer] = int(nested(event, "progressDetail", "current") or 0), total
-        elif layer in loaded and status != "Downloading":
-            loaded[layer] = loaded[layer][1], loaded[layer][1]
+        loaded = dict(self.loaded)
+        if status == "Downloading":
+            total = nested(event, "progressDetail", "total")
+            if isinstance(total, int) and total > 0:
+                current = int(nested(event, "progressDetail", "current") or 0)
+                loaded[layer] = (current, total)
+        elif layer in loaded:
+            _, total = loaded[layer]
+            loaded[layer] = (total, total)
         return replace(self, loaded=loaded, complete={**self.complete, layer: status in _COMPLETE})
 
     @property
@@ -43,7 +48,8 @@ class Layers:
         if not self.complete:
             return ""
         layers = f"{sum(self.complete.values())} of {len(self.complete)} layers"
-        current, total = (sum(pair[n] for pair in self.loaded.values()) for n in (0, 1))
+        current = sum(layer_current for layer_current, _ in self.loaded.values())
+        total = sum(layer_total for _, layer_total in self.loaded.values())
         return f"{size(current)} of {size(total)}, {layers}" if total else layers
 
 
@@ -52,13 +58,18 @@ async def pull(engine: Engine, step: ApiCall, on_progress: Callable[[str], None]
 
     The engine aborts the pull if the connection closes. Raises ``BackendError``.
     """
-    layers, last_text, name = Layers(), "", ""
+    layers = Layers()
+    last_text = ""
+    name = ""
     async with engine.progress(step.path, step.headers) as batches:
         async for lines in batches:
             for line in lines:
                 layers = layers.updated(line)
                 # The stream ends with a line such as ``Status: Downloaded newer image for nginx:1.28``.
-                name = str(nested(line, "status") or "").partition(" image for ")[2] or name
+                status = str(nested(line, "status") or "")
+                _, _, named_image = status.partition(" image for ")
+                if named_image:
+                    name = named_image
             if layers.message != last_text:
                 last_text = layers.message
                 on_progress(last_text)
@@ -78,11 +89,22 @@ class TransferProgress(str):
     left: float | None
 
     def __new__(cls, label: str, done: int, total: int, seconds: float) -> Self:
-        total, rate = total and max(total, done), done / seconds if seconds else 0.0
+        if total:
+            total = max(total, done)
+        rate = done / seconds if seconds else 0.0
         left = (total - done) / rate if rate and total else None
-        text = size(done) + f" of {size(total)}" * bool(total) + f", {size(rate)}/s" * bool(rate)
-        text += f", {duration(max(1, round(left)))} left" if left else ""
-        self = super().__new__(cls, f"{label}: {text}")
-        self.figures = text
-        self.label, self.done, self.total, self.rate, self.left = label, done, total, rate, left
+        figures = size(done)
+        if total:
+            figures += f" of {size(total)}"
+        if rate:
+            figures += f", {size(rate)}/s"
+        if left:
+            figures += f", {duration(max(1, round(left)))} left"
+        self = super().__new__(cls, f"{label}: {figures}")
+        self.label = label
+        self.figures = figures
+        self.done = done
+        self.total = total
+        self.rate = rate
+        self.left = left
         return self

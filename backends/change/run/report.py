@@ -24,8 +24,11 @@ _MAX_CAUSES = 3
 
 
 def causes_text(causes: Mapping[str, KnownCause]) -> str:
-    text = " ".join([f"{name}: {known.sentence}." for name, known in causes.items()][:_MAX_CAUSES])
-    return f"{text} {plural(more, 'more service')} failed." if (more := len(causes) - _MAX_CAUSES) > 0 else text
+    sentences = [f"{name}: {cause.sentence}." for name, cause in causes.items()]
+    shown = sentences[:_MAX_CAUSES]
+    if len(sentences) > _MAX_CAUSES:
+        shown.append(f"{plural(len(sentences) - _MAX_CAUSES, 'more service')} failed.")
+    return " ".join(shown)
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +64,8 @@ class ChangeResult:
     @property
     def lines(self) -> list[str]:
         """``text`` with every cause on a line of its own."""
-        if not self.causes or (summary := causes_text(self.causes)) not in self.text:
+        summary = causes_text(self.causes)
+        if not self.causes or summary not in self.text:
             return [self.text]
         before, _, after = self.text.partition(summary)
         causes = (f"  {name}: {known.sentence}" for name, known in self.causes.items())
@@ -82,63 +86,100 @@ _BAD = (
 )
 
 
+#: The failures after which the service no longer has the spec that the change gave it.
+_REPLACED = (ConvergenceState.ROLLED_BACK, ConvergenceState.GONE, ConvergenceState.OVERWRITTEN)
+
+
 def build_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Convergence] = ()) -> ChangeResult:
     """Builds the final result of a docker command, with the message for the user.
 
     ``outcome`` is the result of sending the API requests. ``statuses`` tells whether each changed service or node then
     reached its desired state.
     """
-    name = listing(compiled.request.subjects) or verb_of(compiled.request).words[0]
     if outcome.state is not OutcomeState.DONE:
-        # If the engine reported no error, the remaining requests were skipped because a dependency failed.
-        failed = outcome.state is OutcomeState.REFUSED and outcome.waited and outcome.error is None
-        status = ChangeStatus.FAILING if failed else ChangeStatus(outcome.state.value)
-        message = outcome.message if name in outcome.message else f"{name}: {outcome.message}"
-        return ChangeResult(
-            status, message, outcome, outcome.waited, _with_rollback_hint(outcome.hint, compiled, outcome)
-        )
-    bad = next((status for status in statuses if status.progress in _BAD), None)
+        return _unapplied_result(compiled, outcome)
     seconds = outcome.waited + max((status.duration for status in statuses), default=0.0)
-    if bad is not None:
-        is_replaced = bad.progress in (
-            ConvergenceState.ROLLED_BACK,
-            ConvergenceState.GONE,
-            ConvergenceState.OVERWRITTEN,
-        )
-        no_rollback = is_replaced or not any(map(_restarts, compiled.targets))
-        has_data = compiled.request.pin_data or any(effect.wants_pin for effect in compiled.effects)
-        needs_plan = has_data or any(map(_remounts, compiled.targets))
-        undo = f"To undo it, run {WITH_PLAN * needs_plan}docker service rollback."
-        hint = bad.hint or ("" if no_rollback or outcome.revision else undo)
-        is_move = target_noun(compiled.request) == "node" and outcome.failed_services
-        message = f"{name} {done_text(compiled)}, but {bad.message}" if is_move else bad.message
-        hint, overwritten = _with_rollback_hint(hint, compiled, outcome), bad.progress is ConvergenceState.OVERWRITTEN
-        return ChangeResult(ChangeStatus.FAILING, message, outcome, seconds, hint, overwritten=overwritten)
-    lost = next((status for status in statuses if status.progress is ConvergenceState.LOST), None)
-    if lost is not None:
-        message = f"{name} {done_text(compiled)}. {lost.message}"
-        return ChangeResult(
-            ChangeStatus.UNKNOWN, message, outcome, seconds, "It continues in the background; check again later."
-        )
-    revision = f" (revision {compiled.stack.number})" if compiled.stack and outcome.revision else ""
-    if target_noun(compiled.request) in ("service", "stack") and compiled.request.options.flag("detach"):
-        message = f"{name} {done_text(compiled)}{revision}; not watched (--detach)"
+    failures = [status for status in statuses if status.progress in _BAD]
+    if failures:
+        return _failed_result(compiled, outcome, failures[0], seconds)
+    lost = [status for status in statuses if status.progress is ConvergenceState.LOST]
+    if lost:
+        message = f"{_headline(compiled)}. {lost[0].message}"
+        hint = "It continues in the background; check again later."
+        return ChangeResult(ChangeStatus.UNKNOWN, message, outcome, seconds, hint)
+    request = compiled.request
+    if target_noun(request) in ("service", "stack") and request.options.flag("detach"):
+        message = f"{_headline(compiled)}{_revision_note(compiled, outcome)}; not watched (--detach)"
         return ChangeResult(ChangeStatus.ACCEPTED, message, outcome, seconds)
-    if (is_watched(compiled.request) and not statuses) or any(not status.progress.ended for status in statuses):
-        return ChangeResult(
-            ChangeStatus.ACCEPTED, f"{name} {done_text(compiled)}; it continues in the background", outcome, seconds
-        )
-    took = f" in {_seconds(seconds)}" if statuses and (compiled.writes or not compiled.unchanged) else ""
-    completed = sum(status.completed for status in statuses)
-    took += f"; {plural(completed, 'task')} completed" if completed else ""
-    took += revision
+    was_not_watched = is_watched(request) and not statuses
+    if was_not_watched or any(not status.progress.ended for status in statuses):
+        message = f"{_headline(compiled)}; it continues in the background"
+        return ChangeResult(ChangeStatus.ACCEPTED, message, outcome, seconds)
     if missing := [effect.name for effect in compiled.effects if effect.missing]:
-        rest = listing([subject_name for subject_name in compiled.request.subjects if subject_name not in missing])
-        message = f"{rest} {done_text(compiled)}; " if rest else ""
-        return ChangeResult(ChangeStatus.DONE, f"{message}{listing(missing)} did not exist", outcome, seconds)
-    # A stop leaves global services with no eligible node on purpose.
-    notes = [] if isinstance(compiled.request, StackStop) else [status.note for status in statuses]
-    return ChangeResult(ChangeStatus.DONE, f"{name} {done_text(compiled)}{took}", outcome, seconds).with_caveats(*notes)
+        return ChangeResult(ChangeStatus.DONE, _missing_message(compiled, missing), outcome, seconds)
+    return _done_result(compiled, outcome, statuses, seconds)
+
+
+def _unapplied_result(compiled: Compiled, outcome: Outcome) -> ChangeResult:
+    """The result of a command whose requests did not all succeed."""
+    # If the engine reported no error, the remaining requests were skipped because a dependency failed.
+    dependency_failed = outcome.state is OutcomeState.REFUSED and outcome.waited and outcome.error is None
+    status = ChangeStatus.FAILING if dependency_failed else ChangeStatus(outcome.state.value)
+    name = _subject(compiled.request)
+    message = outcome.message if name in outcome.message else f"{name}: {outcome.message}"
+    hint = _with_rollback_hint(outcome.hint, compiled, outcome)
+    return ChangeResult(status, message, outcome, outcome.waited, hint)
+
+
+def _failed_result(compiled: Compiled, outcome: Outcome, failure: Convergence, seconds: float) -> ChangeResult:
+    is_move = target_noun(compiled.request) == "node" and outcome.failed_services
+    message = f"{_headline(compiled)}, but {failure.message}" if is_move else failure.message
+    can_roll_back = failure.progress not in _REPLACED and any(map(_restarts, compiled.targets))
+    hint = failure.hint
+    if not hint and can_roll_back and not outcome.revision:
+        hint = _service_rollback_hint(compiled)
+    hint = _with_rollback_hint(hint, compiled, outcome)
+    overwritten = failure.progress is ConvergenceState.OVERWRITTEN
+    return ChangeResult(ChangeStatus.FAILING, message, outcome, seconds, hint, overwritten=overwritten)
+
+
+def _done_result(compiled: Compiled, outcome: Outcome, statuses: Sequence[Convergence], seconds: float) -> ChangeResult:
+    message = _headline(compiled)
+    if statuses and (compiled.writes or not compiled.unchanged):
+        message += f" in {_seconds(seconds)}"
+    if completed := sum(status.completed for status in statuses):
+        message += f"; {plural(completed, 'task')} completed"
+    message += _revision_note(compiled, outcome)
+    result = ChangeResult(ChangeStatus.DONE, message, outcome, seconds)
+    if isinstance(compiled.request, StackStop):
+        return result  # a stop leaves global services with no eligible node on purpose
+    return result.with_caveats(*(status.note for status in statuses))
+
+
+def _subject(request: Request) -> str:
+    return listing(request.subjects) or verb_of(request).words[0]
+
+
+def _headline(compiled: Compiled) -> str:
+    return f"{_subject(compiled.request)} {done_text(compiled)}"
+
+
+def _revision_note(compiled: Compiled, outcome: Outcome) -> str:
+    return f" (revision {compiled.stack.number})" if compiled.stack and outcome.revision else ""
+
+
+def _missing_message(compiled: Compiled, missing: Sequence[str]) -> str:
+    message = f"{listing(missing)} did not exist"
+    if others := listing([name for name in compiled.request.subjects if name not in missing]):
+        return f"{others} {done_text(compiled)}; {message}"
+    return message
+
+
+def _service_rollback_hint(compiled: Compiled) -> str:
+    has_data = compiled.request.pin_data or any(effect.wants_pin for effect in compiled.effects)
+    needs_plan = has_data or any(map(_remounts, compiled.targets))
+    prefix = WITH_PLAN if needs_plan else ""
+    return f"To undo it, run {prefix}docker service rollback."
 
 
 def is_inconclusive(compiled: Compiled) -> bool:
@@ -165,17 +206,20 @@ def _with_rollback_hint(hint: str, compiled: Compiled, outcome: Outcome) -> str:
     if compiled.stack is None or not compiled.stack.last_good or not outcome.revision:
         return hint
     command = command_line("dnet-tui rollback", compiled.stack.name, str(compiled.stack.last_good))
-    return f"{hint.rstrip('.')}{'. ' if hint else ''}To roll back, run {command}."
+    advice = f"To roll back, run {command}."
+    return f"{hint.rstrip('.')}. {advice}" if hint else advice
+
+
+def _differs(target: SpecChange, *path: str) -> bool:
+    return bool(nested(target.before, *path) != nested(target.after, *path))
 
 
 def _restarts(target: SpecChange) -> bool:
-    before, after = (nested(spec, "TaskTemplate") for spec in (target.before, target.after))
-    return bool(before != after)
+    return _differs(target, "TaskTemplate")
 
 
 def _remounts(target: SpecChange) -> bool:
-    before, after = (nested(spec, "TaskTemplate", "ContainerSpec", "Mounts") for spec in (target.before, target.after))
-    return bool(before != after)
+    return _differs(target, "TaskTemplate", "ContainerSpec", "Mounts")
 
 
 def target_noun(request: Request) -> str:

@@ -52,7 +52,9 @@ def inconclusive_reason(step: ApiCall, error: BackendError) -> str:
         return ""
     if _LEADERLESS.search(error.original):
         return "The managers lost their leader before committing the change."
-    return "The managers did not commit the change in time." if _GIVEN_UP.search(error.original) else ""
+    if _GIVEN_UP.search(error.original):
+        return "The managers did not commit the change in time."
+    return ""
 
 
 async def poll_for_effect(
@@ -62,12 +64,16 @@ async def poll_for_effect(
 
     Polls the engine for up to about 30 seconds. If the call updates an object, ``target`` holds the old and new spec.
     """
-    probe, result = verb_of(request).check_applied, WriteResult.UNSURE
+    own_probe = verb_of(request).check_applied
+    result = WriteResult.UNSURE
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(_TIMEOUT):
             for pause in _POLL_DELAYS:
                 try:
-                    result = await (_probe(step, target, engine) if probe is None else probe(step, engine))
+                    if own_probe is None:
+                        result = await _probe(step, target, engine)
+                    else:
+                        result = await own_probe(step, engine)
                     if result is WriteResult.DONE:
                         break
                 except BackendError:
@@ -107,9 +113,11 @@ async def recover_response(step: ApiCall, engine: Lookup) -> Json:
 
 async def _probe(step: ApiCall, target: SpecChange | None, engine: Lookup) -> WriteResult:
     """Checks whether an API request was applied, by inspecting the object that it creates, updates or removes."""
-    collection, action = step.parsed.collection, step.parsed.action
+    collection = step.parsed.collection
+    action = step.parsed.action
     if action == "remove":
-        return WriteResult.DONE if await inspect(engine, collection, step.parsed.name) is None else WriteResult.NOT_YET
+        is_gone = await inspect(engine, collection, step.parsed.name) is None
+        return WriteResult.DONE if is_gone else WriteResult.NOT_YET
     if target is not None:
         return await _replaced(target, target.result_of(step), engine)
     body = as_object(step.body)
@@ -120,7 +128,7 @@ async def _probe(step: ApiCall, target: SpecChange | None, engine: Lookup) -> Wr
         return await _service(name, body, engine)
     if collection in ("secrets", "configs"):
         listed = await engine.call("GET", f"/{collection}{query(filters=filters(name=[name]))}")
-        exists = any(nested(entry, "Spec", "Name") == name for entry in (listed if isinstance(listed, list) else ()))
+        exists = isinstance(listed, list) and any(nested(entry, "Spec", "Name") == name for entry in listed)
     else:
         exists = await inspect(engine, collection, name) is not None
     return WriteResult.DONE if exists else WriteResult.NOT_YET
@@ -138,7 +146,9 @@ async def _service(name: str, body: dict[str, Any], engine: Lookup) -> WriteResu
 async def _replaced(target: SpecChange, desired: Json, engine: Lookup) -> WriteResult:
     inspected = as_object(await engine.call("GET", target.path))
     spec = inspected.get("Spec")
+    has_old_version = nested(inspected, "Version", "Index") == target.version
     # A rollout, or a node going down, also bumps the version.
-    if nested(inspected, "Version", "Index") == target.version or spec == target.before != desired:
+    has_old_spec = spec == target.before and spec != desired
+    if has_old_version or has_old_spec:
         return WriteResult.NOT_YET
     return WriteResult.DONE if spec == desired else WriteResult.UNSURE

@@ -36,7 +36,8 @@ def checked_result(
     replaced = {goal.service_id for goal in goals if type(goal) is Watch and goal.replaces} - ended
     if old := _maybe_running(replaced, prepared.snapshot, snapshot):
         result = result.with_caveats(f"old tasks of {old}")
-    if not (doubt := _maybe_running(ended, prepared.snapshot, snapshot)):
+    doubt = _maybe_running(ended, prepared.snapshot, snapshot)
+    if not doubt:
         return result
     if isinstance(prepared.plan.request, StackStop) and result.status is ChangeStatus.DONE:
         message = f"{prepared.plan.request.name} may not have stopped: {doubt}."
@@ -85,11 +86,16 @@ def _maybe_running(ended: set[str], before: Snapshot, snapshot: Snapshot) -> str
 
 async def with_causes(result: ChangeResult, cluster: Cluster) -> ChangeResult:
     """Ends the message of a failed change with the sentences of ``why``."""
-    known = await cluster.explain(ids) if (ids := result.outcome.failed_services) else {}
-    services = cluster.snapshot.services
-    if not (causes := {services[id].name: one for id, one in known.items() if id in services}):
+    failed_ids = result.outcome.failed_services
+    if not failed_ids:
         return result
-    command = command_line("dnet-tui why", *(causes if len(causes) == 1 else ()))
+    causes_by_id = await cluster.explain(failed_ids)
+    services = cluster.snapshot.services
+    causes = {services[id].name: cause for id, cause in causes_by_id.items() if id in services}
+    if not causes:
+        return result
+    named_services = list(causes) if len(causes) == 1 else []
+    command = command_line("dnet-tui why", *named_services)
     message = f"{result.message.rstrip('.')}. {causes_text(causes)}"
     hint = f"For a fix, run {command} (w in the UI). {result.hint}".strip()
     return replace(result, message=message, hint=hint, causes=causes)

@@ -72,22 +72,30 @@ def watches(outcome: Outcome, compiled: Compiled, before: Snapshot) -> tuple[Goa
     ]
     # An update is retried with a newer version if its object's version changed since the plan.
     versions = {step.parsed.name: int(step.parsed.params.get("version", 0)) for step in outcome.done}
+    rolling_back = any("rollback=previous" in step.path for step in compiled.writes)
     for planned in compiled.own_targets:
         target = replace(planned, version=versions.get(planned.id, planned.version))
         if target.kind == "node":
             goals.append(_node(target))
-        if target.kind != "service":
-            continue
-        rolling = any("rollback=previous" in step.path for step in compiled.writes)
-        replaces = (
-            rolling or strongest_effect(changes(as_object(target.before), as_object(target.after))) is Effect.RESTARTS
-        )
-        service = before.services.get(target.id)
-        started = service.update.started if service is not None and service.update is not None else None
-        tasks = frozenset(task.id for task in relations(before).tasks_of(target.id))
-        goals.append(Watch(target.id, replaces, tasks, started or 0.0, rolling, target.version, target.name))
+        elif target.kind == "service":
+            goals.append(_updated(target, before, rolling_back=rolling_back))
     goals += [_unchanged(before.services[id], before) for id in compiled.unchanged if id in before.services]
     return tuple(goals)
+
+
+def _updated(target: SpecChange, before: Snapshot, *, rolling_back: bool) -> Watch:
+    effect = strongest_effect(changes(as_object(target.before), as_object(target.after)))
+    service = before.services.get(target.id)
+    started = service.update.started if service is not None and service.update is not None else None
+    return Watch(
+        target.id,
+        replaces=rolling_back or effect is Effect.RESTARTS,
+        old_tasks=frozenset(task.id for task in relations(before).tasks_of(target.id)),
+        started_before=started or 0.0,
+        rolling_back=rolling_back,
+        version=target.version,
+        name=target.name,
+    )
 
 
 def _unchanged(service: Service, before: Snapshot) -> Watch:
@@ -95,15 +103,17 @@ def _unchanged(service: Service, before: Snapshot) -> Watch:
 
     Even an unchanged service must be waited for, because an earlier update may still be rolling out.
     """
-    state, started = (service.update.state, service.update.started) if service.update is not None else ("", None)
-    finished = state in ("completed", "rollback_completed")
+    state = service.update.state if service.update is not None else ""
+    started_before = 0.0
+    if service.update is not None and state in ("completed", "rollback_completed"):
+        started_before = service.update.started or 0.0
     # If the rollout is paused, report the earlier task failures that paused it. Otherwise only new failures count.
     tasks = () if state.endswith("paused") else relations(before).tasks_of(service.id)
     return Watch(
         service.id,
         replaces=False,
         old_tasks=frozenset(task.id for task in tasks),
-        started_before=(started or 0.0) if finished else 0.0,
+        started_before=started_before,
         rolling_back=state.startswith("rollback"),
         version=service.version - 1,  # the cached state may be older than the version that the plan read
         name=service.name,
@@ -112,7 +122,8 @@ def _unchanged(service: Service, before: Snapshot) -> Watch:
 
 
 def _node(target: SpecChange) -> NodeWatch:
-    was, now = as_object(target.before), as_object(target.after)
+    was = as_object(target.before)
+    now = as_object(target.after)
     role = str(now.get("Role", "")) if now.get("Role") != was.get("Role") else ""
     drained = now.get("Availability") == "drain" and was.get("Availability") != "drain"
     # An unchanged spec gets no new version.
@@ -155,7 +166,8 @@ class _Freshness:
         Otherwise returns an empty string. Call this method with every new snapshot, because it compares each with the
         earlier ones.
         """
-        key, goal = self._key, self._goal
+        key = self._key
+        goal = self._goal
         current = snapshot.services.get(key.id) or snapshot.nodes.get(key.id)
         listed = snapshot.listed.get(key.kind, 0.0)
         if current is None:
@@ -172,8 +184,8 @@ class _Freshness:
                 return "Waiting for the list of nodes."
         elif not goal.drained or snapshot.nodes[key.id].state != "ready":
             return ""
-        # For a node's ID, this is when all tasks were read.
-        return f"Waiting for the tasks of {current.name}." if 0 < tasks_read(key.id, snapshot) < self._read else ""
+        tasks_read_at = tasks_read(key.id, snapshot)  # for a node's ID, this is when all tasks were read
+        return f"Waiting for the tasks of {current.name}." if 0 < tasks_read_at < self._read else ""
 
 
 class ChangeWatcher:
@@ -181,7 +193,9 @@ class ChangeWatcher:
 
     def __init__(self, target: Goal, clock: Clock, *, wait_forever: bool = False) -> None:
         """``wait_forever`` turns off the timeouts for a lost connection and for tasks stuck in ``pending``."""
-        self.target, self._clock, self._wait_forever = target, clock, wait_forever
+        self.target = target
+        self._clock = clock
+        self._wait_forever = wait_forever
         self._started = clock.monotonic()
         self._since: dict[str, float] = {}
         """Maps the name of each timed condition, such as ``disconnected``, to the time at which it became true."""
@@ -209,36 +223,49 @@ class ChangeWatcher:
         now = self._clock.monotonic()
         status = self._evaluate(snapshot, now)
         if status.progress.ended:
-            full = self._since.get("full", now) if status.progress is ConvergenceState.CONVERGED else now
+            ended_at = self._since.get("full", now) if status.progress is ConvergenceState.CONVERGED else now
             if isinstance(self.target, Watch) and not self.target.written:
                 status = replace(status, hint=_retry_hint(self.target, status.progress, snapshot))
-            self._ended = status = replace(status, duration=full - self._started, wait=None)
+            status = replace(status, duration=ended_at - self._started, wait=None)
+            self._ended = status
         return status
 
     def _evaluate(self, snapshot: Snapshot, now: float) -> Convergence:
         if isinstance(self.target, NodeWatch):
-            return self._if_connected(self._if_fresh(evaluate_node(self.target, snapshot), snapshot), snapshot, now)
-        tasks = relations(snapshot).tasks_of(self.target.service_id)
+            status = evaluate_node(self.target, snapshot)
+        else:
+            status = self._evaluate_service(self.target, snapshot, now)
+        status = self._if_fresh(status, snapshot)
+        return self._if_connected(status, snapshot, now)
+
+    def _evaluate_service(self, watch: Watch, snapshot: Snapshot, now: float) -> Convergence:
+        self._track_tasks(watch, snapshot)
+        self._track_rollouts(watch, snapshot, now)
+        steady = now - self._since.get("full", now)
+        seen = now - self._since["seen"] if "seen" in self._since else None
+        if isinstance(watch, MoveWatch):
+            status = evaluate_move(watch, snapshot, steady)
+        else:
+            status = evaluate_convergence(watch, snapshot, elapsed=now - self._started, steady=steady, seen=seen)
+        if len(self._rollouts) > 1 and status.progress is ConvergenceState.CONVERGED:
+            status = replace(status, note=status.note or "that time includes a later update")
+        self._duration("full", status.desired > 0 and status.running == status.desired, now)
+        status = self._with_reason(status, now)
+        return self._without_node(status, tasks_read(watch.service_id, snapshot), now)
+
+    def _track_tasks(self, watch: Watch, snapshot: Snapshot) -> None:
+        tasks = relations(snapshot).tasks_of(watch.service_id)
         live = frozenset(task.id for task in tasks if task.is_up)
         if self._live - live:  # a task may end and be replaced between two snapshots
             self._since.pop("full", None)
         self._live = live
-        steady = now - self._since.get("full", now)
-        service = snapshot.services.get(self.target.service_id)
-        if service is not None and service.version > self.target.version:
+
+    def _track_rollouts(self, watch: Watch, snapshot: Snapshot, now: float) -> None:
+        service = snapshot.services.get(watch.service_id)
+        if service is not None and service.version > watch.version:
             self._since.setdefault("seen", now)
-            if service.update and service.update.started and service.update.started != self.target.started_before:
+            if service.update and service.update.started and service.update.started != watch.started_before:
                 self._rollouts.add(service.update.started)
-        seen = now - self._since["seen"] if "seen" in self._since else None
-        if isinstance(self.target, MoveWatch):
-            status = evaluate_move(self.target, snapshot, steady)
-        else:
-            status = evaluate_convergence(self.target, snapshot, elapsed=now - self._started, steady=steady, seen=seen)
-        if len(self._rollouts) > 1 and status.progress is ConvergenceState.CONVERGED:
-            status = replace(status, note=status.note or "that time includes a later update")
-        self._duration("full", status.desired > 0 and status.running == status.desired, now)
-        status = self._without_node(self._with_reason(status, now), tasks_read(self.target.service_id, snapshot), now)
-        return self._if_connected(self._if_fresh(status, snapshot), snapshot, now)
 
     def _if_fresh(self, status: Convergence, snapshot: Snapshot) -> Convergence:
         """Keeps a docker command from being reported as succeeded or failed on the basis of outdated data.
@@ -313,7 +340,8 @@ class ChangeWatcher:
 
 def _retry_hint(target: Watch, progress: ConvergenceState, snapshot: Snapshot) -> str:
     """Returns a hint on how to retry or roll back a failing service. Repeating the command would skip it again."""
-    name, service = target.name, snapshot.services.get(target.service_id)
+    name = target.name
+    service = snapshot.services.get(target.service_id)
     retry = (
         "The service needed no change, so it was not updated. "
         f"To retry, run {advised_update(name, service, snapshot, '--force')}"
@@ -341,7 +369,8 @@ async def watch_all(
     The caller must call ``cluster.watch(interest_for(targets))``, so that the necessary data keeps being fetched.
     """
     clock = clock or SystemClock()
-    updated, until = asyncio.Event(), until or asyncio.Event()
+    until = until or asyncio.Event()
+    updated = asyncio.Event()
     unsubscribe = cluster.subscribe(lambda _: updated.set())
     last: object = None
     watchers = [ChangeWatcher(target, clock, wait_forever=wait_forever) for target in targets]
@@ -350,17 +379,24 @@ async def watch_all(
             updated.clear()
             statuses = tuple(watcher.evaluate(cluster.snapshot) for watcher in watchers)
             # A later update can overwrite a blocked change without altering its status.
-            services = (cluster.snapshot.services.get(t.service_id) for t in targets if isinstance(t, Watch))
-            if (current := (statuses, [service and service.version for service in services])) != last:
+            current = (statuses, _service_versions(targets, cluster.snapshot))
+            if current != last:
                 yield statuses
                 last = current
             left = None if limit is None else limit - watchers[0].elapsed
-            if all(status.progress.ended for status in statuses) or (left is not None and left <= 0) or until.is_set():
+            is_time_up = left is not None and left <= 0
+            working = [status for status in statuses if not status.progress.ended]
+            if not working or is_time_up or until.is_set():
                 return
-            waits = [status.wait for status in statuses if not status.progress.ended]
-            await _pause((updated, until), clock, min((w for w in waits if w is not None), default=None), left)
+            next_check = min((status.wait for status in working if status.wait is not None), default=None)
+            await _pause((updated, until), clock, next_check, left)
     finally:
         unsubscribe()
+
+
+def _service_versions(targets: Sequence[Goal], snapshot: Snapshot) -> list[int | None]:
+    services = [snapshot.services.get(target.service_id) for target in targets if isinstance(target, Watch)]
+    return [service.version if service else None for service in services]
 
 
 def progress_text(targets: Sequence[Goal], statuses: Sequence[Convergence]) -> str:
@@ -371,18 +407,27 @@ def progress_text(targets: Sequence[Goal], statuses: Sequence[Convergence]) -> s
     """
     pairs = list(zip(targets, statuses, strict=True))
     working = [(target, status) for target, status in pairs if not status.progress.ended]
-    nodes = [(target, status) for target, status in working if isinstance(target, NodeWatch)]
-    statuses = [status for target, status in pairs if isinstance(target, Watch)]
-    unknown = any(status.is_disconnected for _, status in working)
-    if len(statuses) < 2 or not working or unknown or nodes:
-        return " ".join(dict.fromkeys(status.message for _, status in nodes or working))
+    working_nodes = [(target, status) for target, status in working if isinstance(target, NodeWatch)]
+    service_statuses = [status for target, status in pairs if isinstance(target, Watch)]
+    is_disconnected = any(status.is_disconnected for _, status in working)
+    if len(service_statuses) < 2 or not working or is_disconnected or working_nodes:
+        messages = [status.message for _, status in working_nodes or working]
+        return " ".join(dict.fromkeys(messages))
+    return _services_progress(service_statuses, working)
+
+
+def _services_progress(statuses: Sequence[Convergence], working: Sequence[tuple[Goal, Convergence]]) -> str:
+    """``statuses`` are those of all services, and ``working`` has the ones that are still awaited."""
     incomplete = [(target.name, status) for target, status in working if not 0 < status.desired <= status.running]
     if 0 < len(incomplete) <= _MAX_NAMED and all(status.desired for _, status in incomplete):
         text = ", ".join(f"{name} {status.running} of {status.desired}" for name, status in incomplete)
     else:
-        run = len(working) - len(incomplete) + sum(status.progress is ConvergenceState.CONVERGED for status in statuses)
-        text = f"{run} of {len(statuses)} services {'running' if any(each.desired for each in statuses) else 'done'}"
-    return next((f"{text}; {name}: {status.failures[0]}" for name, status in incomplete if status.failures), text)
+        converged = [status for status in statuses if status.progress is ConvergenceState.CONVERGED]
+        complete_count = len(converged) + len(working) - len(incomplete)
+        state = "running" if any(status.desired for status in statuses) else "done"
+        text = f"{complete_count} of {len(statuses)} services {state}"
+    failures = [f"{name}: {status.failures[0]}" for name, status in incomplete if status.failures]
+    return f"{text}; {failures[0]}" if failures else text
 
 
 def interest_for(targets: Sequence[Goal]) -> Interest:
@@ -391,11 +436,15 @@ def interest_for(targets: Sequence[Goal]) -> Interest:
     For example, waiting for a node to drain needs the lists of nodes and tasks. Pass the result to ``cluster.watch``.
     """
     services = frozenset(target.service_id for target in targets if isinstance(target, Watch))
-    nodes = any(isinstance(target, NodeWatch) for target in targets)
-    drained = any(isinstance(target, NodeWatch) and target.drained for target in targets)
-    kinds = {Kind.SERVICE} if services else set()
-    kinds |= {Kind.NODE} if nodes or services else set()
-    return Interest(frozenset(kinds | ({Kind.TASK} if drained else set())), services)
+    node_watches = [target for target in targets if isinstance(target, NodeWatch)]
+    kinds = set()
+    if services:
+        kinds |= {Kind.SERVICE, Kind.NODE}
+    if node_watches:
+        kinds.add(Kind.NODE)
+    if any(watch.drained for watch in node_watches):
+        kinds.add(Kind.TASK)
+    return Interest(frozenset(kinds), services)
 
 
 async def _pause(events: Sequence[asyncio.Event], clock: Clock, wait: float | None, left: float | None) -> None:
@@ -403,9 +452,10 @@ async def _pause(events: Sequence[asyncio.Event], clock: Clock, wait: float | No
 
     ``wait`` and ``left`` are both timeouts in seconds, and the shorter one applies. A timeout of ``None`` is ignored.
     """
-    times = [seconds for seconds in (wait, left) if seconds is not None]
+    timeouts = [seconds for seconds in (wait, left) if seconds is not None]
     tasks: list[asyncio.Future[Any]] = [asyncio.ensure_future(event.wait()) for event in events]
-    tasks += [asyncio.ensure_future(clock.sleep(max(0.05, min(times))))] if times else []
+    if timeouts:
+        tasks.append(asyncio.ensure_future(clock.sleep(max(0.05, min(timeouts)))))
     try:
         await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
     finally:
@@ -444,7 +494,7 @@ def _drain_progress(watch: NodeWatch, node: Node, snapshot: Snapshot) -> Converg
         return Convergence(ConvergenceState.CONVERGED, f"{node.name} is {node.availability}.")
     if Kind.TASK not in snapshot.listed:
         return Convergence(ConvergenceState.WORKING, f"Waiting for the tasks of {node.name}.")
-    tasks = [t for t in relations(snapshot).tasks_on(node.id) if not t.is_over]
+    tasks = [task for task in relations(snapshot).tasks_on(node.id) if not task.is_over]
     if tasks:
         return Convergence(ConvergenceState.WORKING, f"{plural(len(tasks), 'task')} left on {node.name}.")
     return Convergence(ConvergenceState.CONVERGED, f"{node.name} has no tasks left.")

@@ -19,14 +19,17 @@ from backends.state.data.stores import mount_labels
 async def check_anonymous(stops: Iterable[ApiCall], snapshot: Snapshot, cluster: Cluster) -> None:
     """Raises ``BadCommand`` if ``stops`` would delete one that is neither empty nor disposable."""
     for lost in lost_volumes(effect for step in stops for effect in step.effects):
-        service, node = find_service(snapshot, lost.owner.partition(".")[0]), find_node(snapshot, lost.node)
+        service = find_service(snapshot, lost.owner.partition(".")[0])
+        node = find_node(snapshot, lost.node)
         if service is None or node is None or not lost.name:
             continue  # it could not be inspected, and the plan warns about it
-        mount = next((each for each in service.mounts if each.target == lost.path), MountSpec(target=lost.path))
+        mounts = (mount for mount in service.mounts if mount.target == lost.path)
+        mount = next(mounts, MountSpec(target=lost.path))
         if DISPOSABLE_LABEL in mount_labels(service, mount, lost.name):
             continue
-        engine = (await reach(cluster, [node.id]))[node.id]
-        if (await NodeData(engine, lost.name, node.name).measure()).entries:
+        engines = await reach(cluster, [node.id])
+        measurement = await NodeData(engines[node.id], lost.name, node.name).measure()
+        if measurement.entries:
             message = f"Stopping {service.name} would delete the files in the anonymous volume at {mounted_at(lost)}"
             hint = f"save them with dnet-tui cp if you need them, then label the service {DISPOSABLE_LABEL}={lost.path}"
             raise refuse(message, "", hint)

@@ -21,18 +21,29 @@ async def node_time(engine: Engine) -> str:
 
 async def writers_since(engine: Engine, since: str, places: Sequence[Place]) -> list[str]:
     """Returns their names. The engine keeps only its latest events, and no bind mount of a removed container."""
-    wanted = query(since=since, until=await node_time(engine))
-    response: Any = await engine.call("GET", f"/events{wanted}")
-    events = response if isinstance(response, list) else [response] if response else []
     volumes = {place.name for place in places if place.kind == "volume"}
-    started, mounted = {}, set()
-    for event in events:
-        id, attributes = nested(event, "Actor", "ID"), nested(event, "Actor", "Attributes") or {}
+    started_names = {}
+    volume_writer_ids = set()
+    for event in await _events_since(engine, since):
+        actor_id = nested(event, "Actor", "ID")
+        attributes = nested(event, "Actor", "Attributes") or {}
         if event["Type"] == "container" and event["Action"] == "start" and HELPER not in attributes:
-            started[id] = attributes.get("name", id)
-        elif event["Action"] == "mount" and id in volumes and attributes.get("read/write") == "true":
-            mounted.add(attributes.get("container"))
-    return sorted([name for id, name in started.items() if id in mounted or await _writes(engine, id, places)])
+            started_names[actor_id] = attributes.get("name", actor_id)
+        elif event["Action"] == "mount" and actor_id in volumes and attributes.get("read/write") == "true":
+            volume_writer_ids.add(attributes.get("container"))
+    writers = []
+    for container_id, name in started_names.items():
+        if container_id in volume_writer_ids or await _writes(engine, container_id, places):
+            writers.append(name)
+    return sorted(writers)
+
+
+async def _events_since(engine: Engine, since: str) -> list[Any]:
+    period = query(since=since, until=await node_time(engine))
+    response = await engine.call("GET", f"/events{period}")
+    if isinstance(response, list):
+        return response
+    return [response] if response else []
 
 
 async def _writes(engine: Engine, container_id: str, places: Sequence[Place]) -> bool:

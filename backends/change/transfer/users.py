@@ -46,8 +46,10 @@ class Place:
         """Whether a mount uses this data. A mount of a parent directory other than ``/`` counts if it can write."""
         if kind != "bind" or self.kind != "bind":
             return (kind, name) == (self.kind, self.name)
-        ours, theirs = PurePosixPath(self.name), PurePosixPath(name)
-        return theirs.is_relative_to(ours) or (writable and theirs in ours.parents[:-1])
+        ours = PurePosixPath(self.name)
+        theirs = PurePosixPath(name)
+        is_parent = theirs in ours.parents[:-1]
+        return theirs.is_relative_to(ours) or (writable and is_parent)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -84,7 +86,8 @@ class DataUsers:
     @property
     def names(self) -> list[str]:
         """Those that are stopped and started again."""
-        return [*(user.name for user in self.services if user.replicas != 0), *(user.name for user in self.containers)]
+        services = [user.name for user in self.services if user.replicas != 0]
+        return services + [user.name for user in self.containers]
 
     @property
     def locks(self) -> tuple[str, ...]:
@@ -93,34 +96,48 @@ class DataUsers:
 
     def stages(self, depends_on: DependsOn) -> Iterator[DataUsers]:
         """Yields the users in groups, each of which must be healthy before the next one starts."""
-        left, containers = self.services, self.containers
-        while left or containers:
-            waits = {(user.name, HEALTHY) for user in left}
-            ready = tuple(user for user in left if waits.isdisjoint(depends_on.get(user.name, {}).items())) or left
+        waiting = self.services
+        containers = self.containers
+        while waiting or containers:
+            unmet = {(user.name, HEALTHY) for user in waiting}
+            ready = tuple(user for user in waiting if unmet.isdisjoint(depends_on.get(user.name, {}).items()))
+            if not ready:  # they depend on each other
+                ready = waiting
             yield replace(self, services=ready, containers=containers)
-            left, containers = tuple(user for user in left if user not in ready), ()
+            waiting = tuple(user for user in waiting if user not in ready)
+            containers = ()
 
 
 async def read_depends_on(users: DataUsers, inspector: Inspector) -> dict[str, dict[str, str]]:
-    stacks = [await read_revisions(inspector.engine, name) for name in {user.stack for user in users.services} - {""}]
-    return dict(item for revisions in stacks if revisions for item in revisions[-1].data.depends_on.items())
+    depends_on: dict[str, dict[str, str]] = {}
+    for stack in {user.stack for user in users.services} - {""}:
+        if revisions := await read_revisions(inspector.engine, stack):
+            depends_on.update(revisions[-1].data.depends_on)
+    return depends_on
 
 
 async def active_containers(engine: Engine, node_id: str, users: DataUsers) -> list[Container]:
     """Returns the node's containers that use one of the places now, without dnet-tui's helpers."""
     places = [place for place in users.places if place.node == node_id]
     return [
-        each
-        for each in await engine.list(Kind.CONTAINER)
-        if isinstance(each, Container) and each.state in ("running", "paused", "restarting")
-        if not each.name.startswith("dnet-tui-") or each.service_id
-        if any(
-            place.overlaps(mount.type, mount.name or mount.source, writable=not mount.read_only)
-            for mount in each.mounts
-            if not (mount.read_only and users.writers_only)
-            for place in places
-        )
+        container
+        for container in await engine.list(Kind.CONTAINER)
+        if isinstance(container, Container) and container.state in ("running", "paused", "restarting")
+        if not _is_helper(container) and _uses(container, places, writers_only=users.writers_only)
     ]
+
+
+def _is_helper(container: Container) -> bool:
+    return container.name.startswith("dnet-tui-") and not container.service_id
+
+
+def _uses(container: Container, places: Sequence[Place], *, writers_only: bool) -> bool:
+    mounts = [mount for mount in container.mounts if not (writers_only and mount.read_only)]
+    return any(
+        place.overlaps(mount.type, mount.name or mount.source, writable=not mount.read_only)
+        for mount in mounts
+        for place in places
+    )
 
 
 async def find_users(
@@ -139,41 +156,53 @@ async def find_users(
     Raises ``BadCommand`` if one cannot be stopped or, with ``returns``, could not start again where it is.
     """
     users = DataUsers(places=tuple(sorted(set(places))), writers_only=writers_only)
-    by_id, containers = {service.id: service for service in services if not service.is_job}, []
+    services_by_id = {service.id: service for service in services if not service.is_job}
+    containers = []
     engines = await reach(cluster, (place.node for place in users.places))
     for node_id, engine in engines.items():
         for container in await active_containers(engine, node_id, users):
-            if not container.service_id:
-                containers.append(await _container_user(engine, node_id, container))
-            elif (owner := inspector.snapshot.services.get(container.service_id)) and not owner.is_job:
-                by_id[owner.id] = owner
+            if container.service_id:
+                owner = _stoppable_owner(container, inspector.snapshot)
+                services_by_id[owner.id] = owner
             else:
-                raise refuse(f"{container.name} is using the data", "", "wait until it has ended")
-    if by_id:
-        inspector.snapshot = await with_fresh_tasks(cluster.engine, inspector.snapshot, by_id)
-    listed = [
-        _service_user(service, nested(await inspector.service(service.id), "Spec"), inspector.snapshot, [*engines])
-        for service in sorted(by_id.values(), key=lambda service: service.name)
-        if not has_finished(service, inspector.snapshot)
-    ]
-    for user in listed if returns else ():
-        if problem := return_problem(user, inspector.snapshot):
+                containers.append(await _container_user(engine, node_id, container))
+    if services_by_id:
+        inspector.snapshot = await with_fresh_tasks(cluster.engine, inspector.snapshot, services_by_id)
+    service_users = []
+    for service in sorted(services_by_id.values(), key=lambda service: service.name):
+        if not has_finished(service, inspector.snapshot):
+            spec = nested(await inspector.service(service.id), "Spec")
+            service_users.append(_service_user(service, spec, inspector.snapshot, data_nodes=list(engines)))
+    if returns:
+        _check_can_return(service_users, inspector.snapshot)
+    return replace(users, services=tuple(service_users), containers=tuple(containers))
+
+
+def _stoppable_owner(container: Container, snapshot: Snapshot) -> Service:
+    owner = snapshot.services.get(container.service_id)
+    if owner is None or owner.is_job:
+        raise refuse(f"{container.name} is using the data", "", "wait until it has ended")
+    return owner
+
+
+def _check_can_return(users: Iterable[ServiceUser], snapshot: Snapshot) -> None:
+    for user in users:
+        if problem := return_problem(user, snapshot):
             raise refuse(problem, "", "make the node active first")
-    return replace(users, services=tuple(listed), containers=tuple(containers))
 
 
 async def _container_user(engine: Engine, node_id: str, container: Container) -> ContainerUser:
     details = await inspect(engine, "containers", container.id)
     if nested(details, "HostConfig", "AutoRemove"):
         raise refuse(f"{container.name} uses the data, and a stop would remove it (--rm)", "", "stop it yourself first")
-    return ContainerUser(
-        container.id, container.name, node_id, max(DEFAULT_GRACE, nested(details, "Config", "StopTimeout") or 0)
-    )
+    stop_timeout = nested(details, "Config", "StopTimeout") or 0
+    return ContainerUser(container.id, container.name, node_id, grace=max(DEFAULT_GRACE, stop_timeout))
 
 
 def placed(tasks: Iterable[Task]) -> list[Task]:
     """Returns the current tasks that have a node, in the order of their slots."""
-    return sorted((t for t in tasks if t.node_id and t.is_desired and not t.is_over), key=lambda task: task.slot)
+    current = (task for task in tasks if task.node_id and task.is_desired and not task.is_over)
+    return sorted(current, key=lambda task: task.slot)
 
 
 def _service_user(service: Service, spec: Spec | None, snapshot: Snapshot, data_nodes: Sequence[str]) -> ServiceUser:
@@ -182,11 +211,11 @@ def _service_user(service: Service, spec: Spec | None, snapshot: Snapshot, data_
     refuse_if_held(service)
     tasks = placed(relations(snapshot).tasks_of(service.id))
     count = 0 if is_stopped(spec) else replicas(spec)
-    homes = (tuple(task.node_id for task in tasks) or tuple(data_nodes)) if count else ()
-    if count and any(mount.is_per_slot for mount in service.mounts):
-        is_numbered = [task.slot for task in tasks] == [*range(1, len(tasks) + 1)]
-        is_spread = len(tasks) == count and not nested(spec, "TaskTemplate", "Placement", "Preferences")
-        if not (is_numbered and (len(set(homes)) == 1 or (is_spread and is_reproducible(homes)))):
+    homes: tuple[str, ...] = ()
+    if count:
+        homes = tuple(task.node_id for task in tasks) or tuple(data_nodes)
+        has_slot_volumes = any(mount.is_per_slot for mount in service.mounts)
+        if has_slot_volumes and not _slots_can_return(spec, count, tasks, homes):
             message = f"After a stop, Swarm may not return each replica of {service.name} to the volume of its slot"
             raise refuse(message, "", "use one service per replica")
     return ServiceUser(
@@ -199,6 +228,14 @@ def _service_user(service: Service, spec: Spec | None, snapshot: Snapshot, data_
         grace=service.stop_grace or DEFAULT_GRACE,
         digest=digest(spec),
     )
+
+
+def _slots_can_return(spec: Spec, count: int, tasks: Sequence[Task], homes: Sequence[str]) -> bool:
+    """Whether each slot would be on its present node again after a stop."""
+    is_numbered = [task.slot for task in tasks] == list(range(1, len(tasks) + 1))
+    is_on_one_node = len(set(homes)) == 1
+    is_spread = len(tasks) == count and not nested(spec, "TaskTemplate", "Placement", "Preferences")
+    return is_numbered and (is_on_one_node or (is_spread and is_reproducible(homes)))
 
 
 def is_reproducible(homes: Sequence[str]) -> bool:
@@ -214,7 +251,8 @@ def is_reproducible(homes: Sequence[str]) -> bool:
 def return_problem(user: ServiceUser, snapshot: Snapshot) -> str:
     """Says why a stopped task could not start again on its node; empty if it could."""
     for task in placed(relations(snapshot).tasks_of(user.id)):
-        if (node := snapshot.nodes.get(task.node_id)) and node.availability != "active":
+        node = snapshot.nodes.get(task.node_id)
+        if node is not None and node.availability != "active":
             return f"{user.name} could not start again on {node.name}, whose availability is {node.availability}"
     return ""
 
@@ -235,14 +273,16 @@ def write_effects(writes: Iterable[tuple[Place, bool, bool]], snapshot: Snapshot
 
 def restart_effects(users: DataUsers) -> tuple[PredictedEffect, ...]:
     """The effects of finishing or undoing a procedure, which depend on how far it got."""
-    named = [*(("service", s.name) for s in users.services), *(("container", c.name) for c in users.containers)]
+    named = [("service", user.name) for user in users.services]
+    named += [("container", user.name) for user in users.containers]
     return tuple(PredictedEffect(Action.RESTART, kind, name, certain=False) for kind, name in named)
 
 
 def guarded_nodes(users: DataUsers, snapshot: Snapshot) -> tuple[str, ...]:
     """Returns the IDs of the nodes on which the users, or their data, may need a guard."""
     tasks = (task for user in users.services for task in relations(snapshot).tasks_of(user.id))
-    return tuple({*volumes_in_use(tasks, snapshot), *(place.node for place in users.places if place.kind == "volume")})
+    volume_nodes = [place.node for place in users.places if place.kind == "volume"]
+    return tuple({*volumes_in_use(tasks, snapshot), *volume_nodes})
 
 
 def downtime_facts(users: DataUsers, snapshot: Snapshot, moving: Collection[str] = ()) -> Iterator[tuple[str, str]]:
@@ -254,13 +294,17 @@ def downtime_facts(users: DataUsers, snapshot: Snapshot, moving: Collection[str]
     homes = {user.id: user.homes for user in stopping if user.name not in moving}
     staying = (service for service in snapshot.services.values() if service.id in homes)
     nodes = snapshot.nodes.values()
-    held_names = (each.name for each in staying if needs_constraint(each.constraints, homes[each.id], nodes))
-    yield from constraint_facts(sorted(held_names))
+    constrained = [service for service in staying if needs_constraint(service.constraints, homes[service.id], nodes)]
+    yield from constraint_facts(sorted(service.name for service in constrained))
 
 
 async def downtime_warnings(users: DataUsers, inspector: Inspector) -> list[str]:
-    homes = [((await inspector.service(user.id))["Spec"], user.homes) for user in users.services if user.replicas]
-    return [*deploy_warnings(homes, inspector.snapshot)]
+    specs_with_homes = []
+    for user in users.services:
+        if user.replicas:
+            current = await inspector.service(user.id)
+            specs_with_homes.append((current["Spec"], user.homes))
+    return list(deploy_warnings(specs_with_homes, inspector.snapshot))
 
 
 async def planned_steps(
@@ -270,32 +314,48 @@ async def planned_steps(
 
     Of the updates that start a service, only the last is listed.
     """
-    snapshot, recorder, starts = inspector.snapshot, Recorder(inspector.engine), []
+    snapshot = inspector.snapshot
+    recorder = Recorder(inspector.engine)
+    starts = []
     for user in users.services:
         current = await inspector.service(user.id)
-        spec, effects = current["Spec"], []
-        after = final(released(spec)) if final else released(spec)
+        spec = current["Spec"]
+        final_spec = final(released(spec)) if final else released(spec)
+        effects = []
         if user.replicas != 0:
-            hold = held(spec, request.short_name(), user.homes, snapshot.nodes.values())
-            recorder.update("service", current, stopped(hold), user.name)
-            count = user.replicas or len(placed(relations(snapshot).tasks_of(user.id)))
-            effects.append(PredictedEffect(Action.START, "task", owner=user.name, count=count))
-            effects += await volumes.of_new_tasks(snapshot.services[user.id], inspector)
-        if final and (fields := changed_fields(spec, after)):
+            held_spec = held(spec, request.short_name(), user.homes, snapshot.nodes.values())
+            recorder.update("service", current, stopped(held_spec), user.name)
+            effects += await _start_effects(user, snapshot, inspector)
+        if final and (fields := changed_fields(spec, final_spec)):
             effects.append(PredictedEffect(Action.CHANGE, "service", user.name, user.id, fields=fields))
-        if effects and current.get("PreviousSpec") not in (None, spec):
-            lost = PredictedEffect(Action.REMOVE, "previous spec", user.name, user.id, recoverable=True)
-            effects.append(
-                replace(lost, note=f"docker service rollback can no longer undo the last update of {user.name}")
-            )
         if effects:
-            starts.append(ApiCall("POST", f"/services/{segment(user.id)}/update", after, effects=tuple(effects)))
-    stops = [
-        replace(step, effects=tuple(effect for effect in step.effects if effect.kind != "service"))  # those are undone
-        for step in (await predicted(recorder.compiled(request), inspector)).steps
-    ]
-    for each in users.containers:
-        for steps, action in ((stops, Action.STOP), (starts, Action.START)):
-            effect = PredictedEffect(action, "container", each.name, each.id, snapshot.node_name(each.node))
-            steps.append(ApiCall("POST", f"/containers/{segment(each.id)}/{action}", effects=(effect,)))
+            if current.get("PreviousSpec") not in (None, spec):
+                effects.append(_lost_rollback(user))
+            starts.append(ApiCall("POST", f"/services/{segment(user.id)}/update", final_spec, effects=tuple(effects)))
+    stopping = await predicted(recorder.compiled(request), inspector)
+    stops = [_without_service_effects(step) for step in stopping.steps]
+    for container in users.containers:
+        stops.append(_container_step(container, Action.STOP, snapshot))
+        starts.append(_container_step(container, Action.START, snapshot))
     return stops, starts
+
+
+async def _start_effects(user: ServiceUser, snapshot: Snapshot, inspector: Inspector) -> list[PredictedEffect]:
+    count = user.replicas or len(placed(relations(snapshot).tasks_of(user.id)))
+    start = PredictedEffect(Action.START, "task", owner=user.name, count=count)
+    return [start, *await volumes.of_new_tasks(snapshot.services[user.id], inspector)]
+
+
+def _lost_rollback(user: ServiceUser) -> PredictedEffect:
+    note = f"docker service rollback can no longer undo the last update of {user.name}"
+    return PredictedEffect(Action.REMOVE, "previous spec", user.name, user.id, recoverable=True, note=note)
+
+
+def _without_service_effects(stop: ApiCall) -> ApiCall:
+    """What a stop changes in a service's spec is undone."""
+    return replace(stop, effects=tuple(effect for effect in stop.effects if effect.kind != "service"))
+
+
+def _container_step(container: ContainerUser, action: Action, snapshot: Snapshot) -> ApiCall:
+    effect = PredictedEffect(action, "container", container.name, container.id, snapshot.node_name(container.node))
+    return ApiCall("POST", f"/containers/{segment(container.id)}/{action}", effects=(effect,))

@@ -45,7 +45,8 @@ def check_output(path: str, needed: int = 0) -> None:
         raise refuse(f"{folder} is not a directory that you can write to", "FILE", "create it, or choose another")
     if os.path.exists(path) and not _is_replaceable(path):
         raise refuse(f"{path} exists, and is not a backup that you can read", "FILE", "name another file")
-    if (disk := shutil.disk_usage(folder)).total and disk.free < needed:
+    disk = shutil.disk_usage(folder)
+    if disk.total and disk.free < needed:
         message = f"{folder} has {size(disk.free)} free, and the backup needs {size(needed)}"
         raise refuse(message, "FILE", "free some space, or choose another directory")
 
@@ -81,9 +82,12 @@ def _publish(file: BinaryIO, path: str) -> None:
     if os.path.exists(path) and not _is_replaceable(path):
         raise FileExistsError("another file has taken that name")
     os.replace(file.name, path)
-    with contextlib.suppress(OSError), contextlib.ExitStack() as stack:  # not every directory can be synced
-        stack.callback(os.close, folder := os.open(os.path.dirname(path), os.O_RDONLY))
-        os.fsync(folder)
+    with contextlib.suppress(OSError):  # not every directory can be synced
+        folder = os.open(os.path.dirname(path), os.O_RDONLY)
+        try:
+            os.fsync(folder)
+        finally:
+            os.close(folder)
 
 
 @contextlib.asynccontextmanager
@@ -92,7 +96,8 @@ async def writing(path: str, id: str) -> AsyncIterator[ArchiveWriter]:
     name = "standard output" if path == PIPE else path
     try:
         with await blocking(partial(_create, path, id), f"Cannot write to {name}") as file:
-            yield (writer := ArchiveWriter(file, name))
+            writer = ArchiveWriter(file, name)
+            yield writer
             await writer.end()
             if path != PIPE:
                 await blocking(partial(_publish, file, path), f"Cannot write to {name}")

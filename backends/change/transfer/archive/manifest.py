@@ -45,8 +45,10 @@ class BackupPart(Struct, frozen=True, kw_only=True):
     """The bind sources that lie inside this one, and so have no place of their own in the archive."""
 
     def __post_init__(self) -> None:
-        is_path = self.name == posixpath.normpath(f"/{self.name.lstrip('/')}")
-        is_valid = is_path if self.kind == "bind" else re.match(r"\w", self.name)
+        if self.kind == "bind":
+            is_valid = self.name == posixpath.normpath(f"/{self.name.lstrip('/')}")
+        else:
+            is_valid = re.match(r"\w", self.name) is not None
         if not is_valid or not store_name(MountSpec(type=self.kind, source=self.name)):
             raise ValueError(f"{self.name} is neither a volume nor a path for data")
 
@@ -100,10 +102,17 @@ class Manifest(Struct, frozen=True, kw_only=True):
 
     @property
     def contents(self) -> str:
-        data = f"{size(sum(part.size for part in self.parts))} of data" if self.parts else "no data"
-        return data + f" and {plural(len(self.services), 'service')}" * bool(self.services)
+        total_bytes = sum(part.size for part in self.parts)
+        text = f"{size(total_bytes)} of data" if self.parts else "no data"
+        if self.services:
+            text += f" and {plural(len(self.services), 'service')}"
+        return text
 
     @property
     def cautions(self) -> tuple[str, ...]:
-        live = ("A live backup: its writers are not stopped, so a database in it may be corrupt.",) * self.live
-        return live + (f"Not in the backup: {listing(self.omitted, 12)}.",) * bool(self.omitted)
+        cautions = []
+        if self.live:
+            cautions.append("A live backup: its writers are not stopped, so a database in it may be corrupt.")
+        if self.omitted:
+            cautions.append(f"Not in the backup: {listing(self.omitted, 12)}.")
+        return tuple(cautions)

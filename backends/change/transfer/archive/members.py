@@ -10,8 +10,23 @@ BLOCK = 512
 #: The directory of the members that separate the volumes in a backup.
 CHECKSUMS = "checksums/"
 _ENDS = (bytes(BLOCK), CHECKSUMS.encode())
-_FILE, _HARD_LINK, _DIRECTORY, _EXTENDED = b"015x"
 _MAX_EXTENDED = 8 << 20
+
+# The fields of a POSIX tar header.
+_NAME = slice(0, 100)
+_SIZE = slice(124, 136)
+_CHECKSUM = slice(148, 156)
+_TYPE = 156
+_LINK_NAME = slice(157, 257)
+_MAGIC = slice(257, 263)
+_PREFIX = slice(345, 500)
+
+# The values of its type field.
+_FILE = ord("0")
+_HARD_LINK = ord("1")
+_DIRECTORY = ord("5")
+_EXTENDED = ord("x")
+_SUPPORTED_TYPES = b"0123456"
 
 
 class BadMember(ValueError):
@@ -32,11 +47,16 @@ def padded(size: int) -> int:
 
 def member_size(header: bytes) -> int:
     """Raises ``ValueError`` unless the block is an intact POSIX tar header."""
-    total = sum(header.translate(None, b"\0")) - sum(header[148:156]) + 8 * ord(" ")  # most bytes are zero
-    size = int(header[124:136].strip(b"\0 "), 8)
-    if total != int(header[148:156].strip(b"\0 "), 8) or header[257:263] != b"ustar\0" or size < 0:
+    byte_sum = sum(header.translate(None, b"\0"))  # most bytes are zero
+    checksum = byte_sum - sum(header[_CHECKSUM]) + 8 * ord(" ")  # its own field counts as spaces
+    size = _octal(header[_SIZE])
+    if checksum != _octal(header[_CHECKSUM]) or header[_MAGIC] != b"ustar\0" or size < 0:
         raise ValueError("invalid header")
     return size
+
+
+def _octal(field: bytes) -> int:
+    return int(field.strip(b"\0 "), 8)
 
 
 def _text(field: bytes) -> bytes:
@@ -47,8 +67,10 @@ class MemberScanner:
     """Accepts only a depth-first walk of ``prefix``, so that no member can be written through a symbolic link."""
 
     def __init__(self, prefix: str) -> None:
-        self.count, self.ended = 0, False
-        self._bytes = self._entries = 0
+        self.count = 0
+        self.ended = False
+        self._bytes = 0
+        self._entries = 0
         self._root = prefix.encode().split(b"/")
         self._directory = self._root[:-1]
         self._extended: dict[bytes, bytes] = {}
@@ -60,47 +82,63 @@ class MemberScanner:
 
     def skip_content(self) -> int:
         """Returns how many bytes of the current file are yet to come. They must then not be passed to ``scan``."""
-        left, self._content_left = self._content_left, 0
+        left = self._content_left
+        self._content_left = 0
         return left
 
     def scan(self, data: bytes) -> int:
         """Returns how many leading bytes were accepted. Pass the rest again, with more. Raises ``ValueError``."""
-        at = self._content_left
-        while at + BLOCK <= len(data):
-            header = data[at : at + BLOCK]
+        offset = self._content_left
+        while offset + BLOCK <= len(data):
+            content_start = offset + BLOCK
+            header = data[offset:content_start]
             if header.startswith(_ENDS):
                 self.ended = True
                 break
             size = member_size(header)
-            if header[156] != _EXTENDED:
+            if header[_TYPE] == _EXTENDED:
+                if size > _MAX_EXTENDED:
+                    raise ValueError("oversized header")
+                if content_start + size > len(data):
+                    break
+                self._extended = pax_records(data[content_start : content_start + size])
+            else:
                 size = int(self._extended.get(b"size", size))
                 self._check(header, size)
-                self._bytes += size
-                if self.count or header[156] != _DIRECTORY:
-                    self._entries += 1
-                self._extended, self.count = {}, self.count + 1
-            elif size > _MAX_EXTENDED:
-                raise ValueError("oversized header")
-            elif at + BLOCK + size > len(data):
-                break
-            else:
-                self._extended = pax_records(data[at + BLOCK : at + BLOCK + size])
-            at += BLOCK + padded(size)
-        self._content_left = max(0, at - len(data))
-        return min(at, len(data))
+                self._add_member(header, size)
+            offset = content_start + padded(size)
+        self._content_left = max(0, offset - len(data))
+        return min(offset, len(data))
+
+    def _add_member(self, header: bytes, size: int) -> None:
+        is_root_directory = self.count == 0 and header[_TYPE] == _DIRECTORY
+        if not is_root_directory:
+            self._entries += 1
+        self._bytes += size
+        self.count += 1
+        self._extended = {}
+
+    def _name(self, header: bytes) -> bytes:
+        pieces = (_text(header[_PREFIX]), _text(header[_NAME]))
+        header_name = b"/".join(piece for piece in pieces if piece)
+        name = self._extended.get(b"path", header_name)
+        return self._extended.get(b"GNU.sparse.name", name)
 
     def _check(self, header: bytes, size: int) -> None:
-        kind, extended = header[156], self._extended
-        name = b"/".join(filter(None, (_text(header[345:500]), _text(header[:100]))))
-        name = extended.get(b"GNU.sparse.name", extended.get(b"path", name))
+        kind = header[_TYPE]
+        name = self._name(header)
         path = self._inside(name)
-        if kind not in b"0123456" or size < 0 or (size and (kind != _FILE or name.endswith(b"/"))):
+        may_have_content = kind == _FILE and not name.endswith(b"/")
+        if kind not in _SUPPORTED_TYPES or size < 0 or (size and not may_have_content):
             raise BadMember(f"{name.decode(errors='replace')} has an unsupported type")
-        if path[:-1] != self._directory[: len(path) - 1] or (path == self._root and kind not in (_FILE, _DIRECTORY)):
+        parent = path[:-1]
+        is_parent_open = parent == self._directory[: len(parent)]
+        is_special_root = path == self._root and kind not in (_FILE, _DIRECTORY)
+        if not is_parent_open or is_special_root:
             raise BadMember(f"{name.decode(errors='replace')} could lead outside its volume through a link")
         if kind == _HARD_LINK:
-            self._inside(extended.get(b"linkpath", _text(header[157:257])))
-        self._directory = path if kind == _DIRECTORY else path[:-1]
+            self._inside(self._extended.get(b"linkpath", _text(header[_LINK_NAME])))
+        self._directory = path if kind == _DIRECTORY else parent
 
     def _inside(self, name: bytes) -> list[bytes]:
         path = name.removesuffix(b"/").split(b"/")

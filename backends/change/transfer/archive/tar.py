@@ -30,7 +30,8 @@ from backends.util.errors import BackendError
 MANIFEST = "dnet-tui-backup.json"
 MAGIC = f"{MANIFEST}\0".encode()
 _END = bytes(2 * BLOCK)
-_CHUNK, _MAX_MANIFEST = 1 << 20, 64 << 20
+_CHUNK = 1 << 20
+_MAX_MANIFEST = 64 << 20
 #: Bytes to read at a time where only the headers matter.
 _HEADERS = 1 << 16
 _COMPRESSORS = {b"\x1f\x8b": "gzip", b"\x28\xb5": "zstd", b"\xfd7": "xz", b"BZ": "bzip2"}
@@ -57,23 +58,30 @@ async def blocking[T](work: Callable[[], T], failure: str) -> T:
 
 def _member(name: str, content: bytes) -> bytes:
     info = tarfile.TarInfo(name)
-    info.size, info.mode, info.mtime = len(content), 0o600, 1  # GNU tar warns about a time of 0
+    info.size = len(content)
+    info.mode = 0o600
+    info.mtime = 1  # GNU tar warns about a time of 0
     return info.tobuf(tarfile.USTAR_FORMAT) + content.ljust(padded(len(content)), b"\0")
 
 
 async def _batches(path: str, scanner: MemberScanner, chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
     """Yields a tar stream in large pieces, without its end."""
-    rest, batch, size = b"", [], 0
+    rest = b""
+    batch = []
+    batch_size = 0
     async for chunk in chunks:
+        rest += chunk
         try:
-            count = scanner.scan(rest := rest + chunk)
+            count = scanner.scan(rest)
         except ValueError as error:
             raise BackendError(f"{path} cannot be backed up: {error}.") from error
         batch.append(rest[:count])
-        rest, size = rest[count:], size + count
-        if size >= _CHUNK:
+        batch_size += count
+        rest = rest[count:]
+        if batch_size >= _CHUNK:
             yield b"".join(batch)
-            batch, size = [], 0
+            batch = []
+            batch_size = 0
     if not scanner.ended or not scanner.count or any(rest):
         raise BackendError(f"The node sent only part of {path}.")
     yield b"".join(batch)
@@ -81,8 +89,11 @@ async def _batches(path: str, scanner: MemberScanner, chunks: AsyncIterator[byte
 
 class _Archive:
     def __init__(self, file: BinaryIO, name: str) -> None:
-        self.file, self.name, self.offset = file, name, 0
-        self._hash, self._buffer = hashlib.sha256(), b""
+        self.file = file
+        self.name = name
+        self.offset = 0
+        self._hash = hashlib.sha256()
+        self._buffer = b""
 
     def _count(self, data: bytes) -> bytes:
         self._hash.update(data)
@@ -127,7 +138,8 @@ class ArchiveWriter(_Archive):
         def write() -> None:
             left = memoryview(self._count(data))
             while left:
-                left = left[self.file.write(left) :]
+                written = self.file.write(left)
+                left = left[written:]
 
         await blocking(write, f"Cannot write to {self.name}")
 
@@ -145,7 +157,8 @@ class ArchiveReader(_Archive):
         if not MAGIC.startswith(self._buffer[: len(MAGIC)]):
             raise BadArchive(f"{self.name} is not a dnet-tui backup: it does not start with {MANIFEST}.")
         try:
-            if (size := member_size(await self._take(BLOCK))) > _MAX_MANIFEST:
+            size = member_size(await self._take(BLOCK))
+            if size > _MAX_MANIFEST:
                 raise ValueError("too large")
             content = (await self._take(padded(size)))[:size]
             await self._verify("the manifest")
@@ -177,7 +190,8 @@ class ArchiveReader(_Archive):
         """Adds up each part from its headers, in place of ``part``. Needs a file. Stops at the first damaged part."""
 
         def read_all() -> dict[str, Contents]:
-            contents, offset = {}, self.offset
+            contents = {}
+            offset = self.offset
             with contextlib.suppress(ValueError):
                 for path in paths:
                     contents[path], end = self._survey_part(path, offset)
@@ -188,9 +202,11 @@ class ArchiveReader(_Archive):
 
     def _survey_part(self, path: str, offset: int) -> tuple[Contents, int]:
         """Also returns the offset of the part's end. Raises ``ValueError``."""
-        scanner, rest = MemberScanner(path), b""
+        scanner = MemberScanner(path)
+        rest = b""
         while not scanner.ended:
-            if not (data := os.pread(self.file.fileno(), _HEADERS, offset + len(rest))):
+            data = os.pread(self.file.fileno(), _HEADERS, offset + len(rest))
+            if not data:
                 raise ValueError("cut off")
             rest += data
             count = scanner.scan(rest)
@@ -227,5 +243,6 @@ class ArchiveReader(_Archive):
 
     async def _take(self, count: int) -> bytes:
         await self._require(count)
-        data, self._buffer = self._buffer[:count], self._buffer[count:]
+        data = self._buffer[:count]
+        self._buffer = self._buffer[count:]
         return self._count(data)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from msgspec import structs
@@ -49,22 +49,22 @@ from backends.util.wording import duration, listing, plural, size
 
 
 async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: CommandEnvironment) -> Compiled:
-    check_output(file := resolved(request.file, env))
+    file = resolved(request.file, env)
+    check_output(file)
     kind, members = await selection.subject_of(request, inspector, cluster)
     manifest = Manifest(kind=kind, name=request.name, user=operator(), live=request.options.flag("live"))
     earlier = await read_earlier(file, manifest)  # may take long, so the specs and tasks are read afterwards
-    if ids := {service.name: service.id for service in members}:
-        manifest = await with_objects(manifest, ids, inspector.engine)
-    services = [checked_service(spec, ids[name]).service for name, spec in manifest.services.items()]
-    await selection.read_tasks(inspector, cluster)
-    finished = tuple(service.name for service in members if has_finished(service, inspector.snapshot))
-    manifest = structs.replace(manifest, finished=finished)
+    manifest, services = await _with_services(manifest, members, inspector, cluster)
     source = request.options.text("from")
     # With an earlier backup, _check_plan decides about a displaced service.
     manifest = await _with_parts(manifest, services, source, inspector, cluster, allows_strays=earlier is not None)
+
     selection.check_outside(file, manifest.parts, inspector.snapshot)
-    warnings = await _check_plan(request, earlier, manifest, inspector, cluster) if earlier else []
-    check_output(file, sum(part.measurement.stream_bytes for part in manifest.parts))
+    warnings = []
+    if earlier is not None:
+        warnings += await _check_plan(request, earlier, manifest, inspector, cluster)
+    check_output(file, needed=sum(part.measurement.stream_bytes for part in manifest.parts))
+
     users = DataUsers(places=tuple(Place(part.node, part.kind, part.name) for part in manifest.parts))
     if not manifest.live:
         users = await selection.users_of(users.places, inspector, cluster, writers_only=True)
@@ -83,6 +83,19 @@ async def draft(request: Backup, inspector: Inspector, cluster: Cluster, env: Co
     steps = (*stops, helper_step(), *starts)
     request = replace(request, file=file, manifest=manifest, earlier=earlier)
     return Compiled(request, steps, tuple(warnings), procedure=state)
+
+
+async def _with_services(
+    manifest: Manifest, members: Sequence[Service], inspector: Inspector, cluster: Cluster
+) -> tuple[Manifest, list[Service]]:
+    """Also returns the services as the manifest has them. Fetches the tasks into ``inspector``."""
+    ids = {service.name: service.id for service in members}
+    if ids:
+        manifest = await with_objects(manifest, ids, inspector.engine)
+    services = [checked_service(spec, ids[name]).service for name, spec in manifest.services.items()]
+    await selection.read_tasks(inspector, cluster)
+    finished = tuple(service.name for service in members if has_finished(service, inspector.snapshot))
+    return structs.replace(manifest, finished=finished), services
 
 
 async def _check_plan(
@@ -105,35 +118,53 @@ async def _with_parts(
     *,
     allows_strays: bool,
 ) -> Manifest:
-    snapshot, parts = inspector.snapshot, list[BackupPart]()
+    snapshot = inspector.snapshot
     chosen = node_named(snapshot, source, "from") if source else None
-    stores = selection.saved_stores(services, snapshot)
-    stores = stores if services else {manifest.name: [*store(snapshot, manifest.name).services]}
-    omitted = [*selection.omissions(services, stores, snapshot)]
+    if services:
+        stores = selection.saved_stores(services, snapshot)
+    else:
+        stores = {manifest.name: list(store(snapshot, manifest.name).services)}
+    omitted = list(selection.omissions(services, stores, snapshot))
+    parts: list[BackupPart] = []
     for name, users in stores.items():
         nodes = await selection.source_nodes(name, users, chosen, inspector, cluster, allows_strays=allows_strays)
-        omitted += [] if nodes else [f"{name} (does not exist)"]
-        data = store(inspector.snapshot, name)
-        others = (copy.node_id for copy in data.copies if copy.in_use and data.at_risk and copy.node_id not in nodes)
-        omitted += [f"{name} on {snapshot.node_name(id)} (another copy in use)" for id in others]
+        if not nodes:
+            omitted.append(f"{name} (does not exist)")
+        for node in _other_copies_in_use(name, nodes, inspector.snapshot):
+            omitted.append(f"{name} on {snapshot.node_name(node)} (another copy in use)")
         for node in nodes:
-            _add(parts, await _part(name, node, users, inspector.snapshot, cluster, is_only=len(nodes) == 1))
-    if (source or not services) and not any(chosen in (None, part.node) for part in parts):
+            part = await _part(name, node, users, inspector.snapshot, cluster, is_only=len(nodes) == 1)
+            _add(parts, part)
+    needs_data = bool(source) or not services
+    has_data = any(chosen is None or part.node == chosen for part in parts)
+    if needs_data and not has_data:
         raise refuse(f"{manifest.name} has no data on {source or 'any node'}", "", "dnet-tui volumes lists the copies")
-    saved = {part.node: SavedNode(snapshot.node_name(part.node)) for part in parts}
-    saved |= {id: SavedNode(node.hostname, node.role) for id, node in snapshot.nodes.items()}
-    return structs.replace(manifest, parts=tuple(parts), nodes=saved, omitted=tuple(dict.fromkeys(omitted)))
+    saved_nodes = {part.node: SavedNode(snapshot.node_name(part.node)) for part in parts}
+    saved_nodes |= {id: SavedNode(node.hostname, node.role) for id, node in snapshot.nodes.items()}
+    return structs.replace(manifest, parts=tuple(parts), nodes=saved_nodes, omitted=tuple(dict.fromkeys(omitted)))
+
+
+def _other_copies_in_use(name: str, saved_nodes: Sequence[str], snapshot: Snapshot) -> list[str]:
+    """Returns the IDs of their nodes."""
+    data = store(snapshot, name)
+    return [copy.node_id for copy in data.copies if copy.in_use and data.at_risk and copy.node_id not in saved_nodes]
 
 
 async def _part(
     name: str, node: str, users: Sequence[Service], snapshot: Snapshot, cluster: Cluster, *, is_only: bool
 ) -> BackupPart:
-    data, known = NodeData(await cluster.engine_at(node), name, snapshot.node_name(node)), store(snapshot, name)
-    if not (measurement := await data.measure()).exists:
+    data = NodeData(await cluster.engine_at(node), name, snapshot.node_name(node))
+    known = store(snapshot, name)
+    measurement = await data.measure()
+    if not measurement.exists:
         raise refuse(f"{name} was last used on {data.node}, but is gone", "from", "choose a copy with --from NODE")
-    definition, label = await data.definition(), name.lstrip("/") + ("" if is_only else f"@{data.node}")
+    definition = await data.definition()
+    label = name.lstrip("/")
+    if not is_only:
+        label += f"@{data.node}"
+    safe_label = re.sub(r"^\W|[^\w.@-]", "_", label, flags=re.ASCII)[:240]
     return BackupPart(
-        path=f"{known.kind}s/" + re.sub(r"^\W|[^\w.@-]", "_", label, flags=re.ASCII)[:240],
+        path=f"{known.kind}s/{safe_label}",
         kind="bind" if known.kind == "bind" else "volume",
         name=name,
         node=node,
@@ -152,7 +183,7 @@ async def _part(
 def _add(parts: list[BackupPart], new: BackupPart) -> None:
     """Adds a part under an unused path, unless it lies inside an earlier one."""
     for index, part in enumerate(parts):
-        if (part.kind, part.node) == ("bind", new.node) and new.name.startswith(f"{part.name}/"):
+        if part.kind == "bind" and part.node == new.node and new.name.startswith(f"{part.name}/"):
             users = tuple(sorted({*part.users, *new.users}))
             parts[index] = structs.replace(part, users=users, inner=(*part.inner, new))
             return
@@ -162,21 +193,28 @@ def _add(parts: list[BackupPart], new: BackupPart) -> None:
 
 
 def plan(request: Backup, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
-    title, manifest = f"Back up {request.name}", request.manifest
-    if compiled is None or manifest is None:
+    title = f"Back up {request.name}"
+    manifest = request.manifest
+    state = compiled.state(BackupState) if compiled else None
+    if state is None or manifest is None:
         return PlanSummary(title, ())
     main = [f"Writes the {manifest.kind} {manifest.name} to {_name(request.file)}: {manifest.contents}."]
-    if names := compiled.procedure.users.names:
+    if names := state.users.names:
         seconds = sum(estimate_seconds(part.measurement, verified=False) for part in manifest.parts)
         main.append(f"Stops {listing(names, 8)} for about {duration(seconds)}, plus the time to stop and start.")
-    facts = [(str(p.kind), f"{p.name} on {snapshot.node_name(p.node)}, {size(p.size)}") for p in manifest.parts]
-    facts += downtime_facts(compiled.procedure.users, snapshot)
+    facts = tuple(_facts(manifest, state.users, snapshot))
+    return PlanSummary(title, tuple(main), action="Back up", cautions=manifest.cautions, facts=facts)
+
+
+def _facts(manifest: Manifest, users: DataUsers, snapshot: Snapshot) -> Iterator[tuple[str, str]]:
+    for part in manifest.parts:
+        yield part.kind, f"{part.name} on {snapshot.node_name(part.node)}, {size(part.size)}"
+    yield from downtime_facts(users, snapshot)
     if manifest.services:
         counts = f"{plural(len(manifest.networks), 'network')}, {plural(len(manifest.configs), 'config')}"
-        facts.append(("includes", f"{counts} and all environment variables, unencrypted"))
+        yield "includes", f"{counts} and all environment variables, unencrypted"
     if manifest.secrets:
-        facts.append(("secrets", f"{listing([*manifest.secrets], 8)}: not included; a restore needs their values"))
-    return PlanSummary(title, tuple(main), action="Back up", cautions=manifest.cautions, facts=tuple(facts))
+        yield "secrets", f"{listing(list(manifest.secrets), 8)}: not included; a restore needs their values"
 
 
 def _name(file: str) -> str:

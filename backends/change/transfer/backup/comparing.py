@@ -31,8 +31,10 @@ def objections_to_plan(earlier: EarlierBackup, new: Manifest, snapshot: Snapshot
         # The new part is only measured so far, which counts temporary files, and compressed files as smaller.
         archived = earlier.contents_of(old)
         before = Contents(min(old.size, archived.size), min(old.entries, archived.entries))
-        if objection := _shrinkage(old.name, before, part.contents) or _other_copy(earlier, old, part, snapshot):
-            objections.append(objection)
+        if shrinkage := _shrinkage(old.name, before, part.contents):
+            objections.append(shrinkage)
+        elif doubt := _other_copy(earlier, old, part, snapshot):
+            objections.append(doubt)
     return objections
 
 
@@ -58,9 +60,10 @@ def objections_to_copy(
 def refusal(earlier: EarlierBackup, objections: Sequence[str], new: Manifest, snapshot: Snapshot) -> BadCommand:
     when = time.strftime("%Y-%m-%d %H:%M", time.localtime(earlier.created))
     message = f"{earlier.path} is kept, because a new backup would be worse than that of {when}: {_joined(objections)}"
-    hint = "if that is intended, add --replace; if not, dnet-tui restore can bring the data back"
-    if any(any(_displacements(part, snapshot)) for part in _all_parts(new)):
+    if any(_is_displaced(part, snapshot) for part in _all_parts(new)):
         hint = "choose a copy with dnet-tui why SERVICE; --replace accepts the new one for this backup only"
+    else:
+        hint = "if that is intended, add --replace; if not, dnet-tui restore can bring the data back"
     return BadCommand(FlagError(message, "replace", suggestion=hint, is_refusal=True))
 
 
@@ -81,19 +84,26 @@ def _displacements(part: BackupPart, snapshot: Snapshot) -> Iterator[str]:
             yield displacement(stray, part.name, snapshot)
 
 
+def _is_displaced(part: BackupPart, snapshot: Snapshot) -> bool:
+    return any(_displacements(part, snapshot))
+
+
 def _pairs(earlier: EarlierBackup, new: Manifest, snapshot: Snapshot) -> Iterator[tuple[BackupPart, BackupPart | None]]:
     """Yields each earlier part that has data worth keeping, with the new part that stands for it.
 
     That is the same store, or a host path above it. A copy on another node counts unless it was backed up too.
     """
-    olds, parts = _all_parts(earlier.manifest), _all_parts(new)
-    for old in olds:
-        if earlier.contents_of(old) == (0, 0) or store(snapshot, old.name).disposable:
+    old_parts = _all_parts(earlier.manifest)
+    new_parts = _all_parts(new)
+    for old in old_parts:
+        was_empty = earlier.contents_of(old) == Contents(size=0, entries=0)
+        if was_empty or store(snapshot, old.name).disposable:
             continue
-        taken = {(other.name, other.node) for other in olds if other.node != old.node}
-        covering = (part for part in parts if f"{old.name}/".startswith(f"{part.name}/"))
-        free = [part for part in covering if (part.name, part.node) not in taken]
-        yield old, max(free, key=lambda part: (part.node == old.node, part.name == old.name), default=None)
+        saved_elsewhere = {(other.name, other.node) for other in old_parts if other.node != old.node}
+        covering = [part for part in new_parts if f"{old.name}/".startswith(f"{part.name}/")]
+        candidates = [part for part in covering if (part.name, part.node) not in saved_elsewhere]
+        successor = max(candidates, key=lambda part: (part.node == old.node, part.name == old.name), default=None)
+        yield old, successor
 
 
 def _lack(earlier: EarlierBackup, old: BackupPart, new: Manifest) -> str:
@@ -114,12 +124,12 @@ def _other_copy(earlier: EarlierBackup, old: BackupPart, part: BackupPart, snaps
     """Says why ``part`` may not descend from ``old``. A database that has set itself up anew is not small."""
     if marked_at(snapshot.nodes.get(part.node), part.name) >= earlier.created:
         return ""  # a move, a restore or the user has declared this copy current
-    if any(_displacements(part, snapshot)):
+    if _is_displaced(part, snapshot):
         return ""  # which is an objection already
     data = store(snapshot, part.name)
     if part.node != old.node and not (old.shared or data.sharing == "shared"):
-        there, here = earlier.manifest.nodes[old.node].hostname, snapshot.node_name(part.node)
-        return f"it holds {old.name} from {there}, but this is the copy on {here}"
+        old_node = earlier.manifest.nodes[old.node].hostname
+        return f"it holds {old.name} from {old_node}, but this is the copy on {snapshot.node_name(part.node)}"
     if part.size < old.size and _creation_time(data, part, snapshot) > earlier.created + 1:
         return f"{old.name} has since been created anew, and is smaller"
     return ""
@@ -127,14 +137,15 @@ def _other_copy(earlier: EarlierBackup, old: BackupPart, part: BackupPart, snaps
 
 def _creation_time(data: DataStore, part: BackupPart, snapshot: Snapshot) -> float:
     """Returns 0 if it is unknown, or if the volume only points to its files."""
-    copy, node = data.copy_on(part.node), snapshot.nodes.get(part.node)
+    copy = data.copy_on(part.node)
+    node = snapshot.nodes.get(part.node)
     if copy is None or copy.volume is None or node is None or part.is_external or not reports_creation(node):
         return 0.0
     return copy.volume.created or 0.0
 
 
 def _all_parts(manifest: Manifest) -> list[BackupPart]:
-    return [each for part in manifest.parts for each in (part, *part.inner)]
+    return [part for outer in manifest.parts for part in (outer, *outer.inner)]
 
 
 def _is_far_smaller(new: int, old: int) -> bool:

@@ -42,7 +42,7 @@ from backends.change.transfer.users import (
     planned_steps,
     write_effects,
 )
-from backends.model import Snapshot
+from backends.model import Service, Snapshot
 from backends.model.api import Engine, Json
 from backends.model.spec import Spec, as_object, nested, replicas
 from backends.nodes.cluster_api import Cluster
@@ -56,26 +56,29 @@ from backends.util.wording import listing, size
 
 
 async def draft(request: Restore, inspector: Inspector, cluster: Cluster, env: CommandEnvironment) -> Compiled:
-    with reading(file := resolved(request.file, env)) as archive:
+    file = resolved(request.file, env)
+    with reading(file) as archive:
         manifest = await archive.begin()
     request = replace(request, file=file, manifest=manifest, pipe=archive if file == PIPE else None)
     if manifest.services and not inspector.snapshot.is_manager:
         raise refuse(f"Restoring a {manifest.kind} needs a swarm manager", "", "use one, or run docker swarm init")
     await read_tasks(inspector, cluster)
     placing = Placing(manifest, inspector.snapshot, request.options.values("node"))
-    skipped = _one_shots(manifest, inspector.snapshot)
-    specs = {name: placing.adapted(spec) for name, spec in manifest.services.items() if name not in skipped}
-    specs |= {name: stopped(specs[name]) for name in _left_stopped(manifest, inspector.snapshot)}
+    specs = _specs_to_restore(manifest, placing, inspector.snapshot)
+
     engines = await reach(cluster, (part.node for part in placing.parts))
     await read_nodes(inspector, cluster, engines)
     check_outside(file, placing.parts, inspector.snapshot)
     compiled = await _swarm_writes(request, manifest, specs, placing, inspector, env)
     targets = await _targets(request, placing.parts, engines, inspector.snapshot)
-    snapshot, updated = inspector.snapshot, {each.name: as_object(each.after) for each in compiled.targets}
+
+    snapshot = inspector.snapshot
+    updated = {target.name: as_object(target.after) for target in compiled.targets}
     owners = {name for part in placing.parts for name in part.users if name in specs} | updated.keys()
     existing = {service.name: service for service in snapshot.services.values()}
-    places = (Place(part.node, part.kind, part.name) for part in placing.parts)
-    users = await users_of(places, inspector, cluster, *(existing[name] for name in owners & existing.keys()))
+    existing_owners = [existing[name] for name in owners & existing.keys()]
+    places = [Place(part.node, part.kind, part.name) for part in placing.parts]
+    users = await users_of(places, inspector, cluster, *existing_owners)
     stops, starts = await planned_steps(request, users, inspector, lambda spec: updated.get(spec["Name"], spec))
     state = RestoreState(
         phase="copying the backup to the nodes",
@@ -93,14 +96,33 @@ async def draft(request: Restore, inspector: Inspector, cluster: Cluster, env: C
         ),
         depends_on=manifest.depends_on,
     )
-    marks = [mark_step(snapshot.nodes[node], names) for node, names in marked_names(targets, snapshot).items()]
-    effects = [*write_effects(((each.place, each.existed, each.replaces) for each in targets), snapshot)]
-    for name, spec in updated.items():
-        effects += unmounted(existing[name], checked_service(spec, existing[name].id).service, snapshot)
-    swap = helper_step(*effects)
-    steps = (*await _creations(compiled, inspector), *stops, swap, *marks, *starts)
+
+    data_steps = _data_steps(targets, updated, existing, snapshot)
+    creations = await _creations(compiled, inspector)
     warnings = (*compiled.warnings, *await downtime_warnings(users, inspector))
-    return replace(compiled, steps=steps, warnings=warnings, procedure=state)
+    return replace(compiled, steps=(*creations, *stops, *data_steps, *starts), warnings=warnings, procedure=state)
+
+
+def _specs_to_restore(manifest: Manifest, placing: Placing, snapshot: Snapshot) -> dict[str, Spec]:
+    skipped = _one_shots(manifest, snapshot)
+    specs = {name: placing.adapted(spec) for name, spec in manifest.services.items() if name not in skipped}
+    for name in _left_stopped(manifest, snapshot):
+        specs[name] = stopped(specs[name])
+    return specs
+
+
+def _data_steps(
+    targets: Sequence[RestoreTarget], updated: Mapping[str, Spec], existing: Mapping[str, Service], snapshot: Snapshot
+) -> list[ApiCall]:
+    """Returns the steps that put the data in place and mark it as current."""
+    marks = [mark_step(snapshot.nodes[node], names) for node, names in marked_names(targets, snapshot).items()]
+    writes = [(target.place, target.existed, target.replaces) for target in targets]
+    effects = list(write_effects(writes, snapshot))
+    for name, spec in updated.items():
+        before = existing[name]
+        after = checked_service(spec, before.id).service
+        effects += unmounted(before, after, snapshot)
+    return [helper_step(*effects), *marks]
 
 
 def _one_shots(manifest: Manifest, snapshot: Snapshot) -> list[str]:
@@ -112,7 +134,8 @@ def _one_shots(manifest: Manifest, snapshot: Snapshot) -> list[str]:
 def _left_stopped(manifest: Manifest, snapshot: Snapshot) -> list[str]:
     """Returns the names of the other services that had finished when they were backed up, unless they run now."""
     running = {service.name for service in snapshot.services.values() if nodes_of(service, snapshot)}
-    return sorted({*manifest.finished} & manifest.services.keys() - running - {*_one_shots(manifest, snapshot)})
+    finished = set(manifest.finished) & manifest.services.keys()
+    return sorted(finished - running - set(_one_shots(manifest, snapshot)))
 
 
 async def _swarm_writes(
@@ -124,7 +147,8 @@ async def _swarm_writes(
     env: CommandEnvironment,
 ) -> Compiled:
     """Returns the writes with the final specs. Raises one ``BadCommand`` for all that the user must do first."""
-    recorder, errors = Recorder(inspector.engine), [*placing.unmet(specs)]
+    recorder = Recorder(inspector.engine)
+    errors = list(placing.unmet(specs))
     if not request.options.flag("allow-paths"):
         errors += _unknown_paths(placing.parts, inspector.snapshot)
     if specs:
@@ -140,9 +164,9 @@ async def _swarm_writes(
         compiled, problems = await check_images(compiled, inspector, looks_up=True)
         compiled = warned(compiled, problems)
         errors += [
-            FlagError(f"{name}: {each.message}", "skip-checks", suggestion=each.suggestion)
-            for name, each in problems
-            if each.severity is DiagnosticLevel.ERROR
+            FlagError(f"{name}: {problem.message}", "skip-checks", suggestion=problem.suggestion)
+            for name, problem in problems
+            if problem.severity is DiagnosticLevel.ERROR
         ]
     if errors:
         raise BadCommand(*errors)
@@ -151,85 +175,125 @@ async def _swarm_writes(
 
 async def _creations(compiled: Compiled, inspector: Inspector) -> list[ApiCall]:
     """Returns the writes that create objects. The prediction does not know that the new services get their data."""
-    steps = tuple(step for step in compiled.writes if step.parsed.action == "create")
-    steps = (await predicted(Compiled(compiled.request, steps), inspector)).steps
-    return [replace(step, effects=tuple(e for e in step.effects if not e.wants_pin)) for step in steps]
+    creations = tuple(step for step in compiled.writes if step.parsed.action == "create")
+    prediction = await predicted(Compiled(compiled.request, creations), inspector)
+    steps = []
+    for step in prediction.steps:
+        effects = tuple(effect for effect in step.effects if not effect.wants_pin)
+        steps.append(replace(step, effects=effects))
+    return steps
 
 
 def _unknown_paths(parts: Sequence[BackupPart], snapshot: Snapshot) -> Iterator[FlagError]:
     """Yields an error for each place outside Docker's own volumes that only the backup names."""
     for part in parts:
-        data, node = store(snapshot, part.name), snapshot.node_name(part.node)
-        copy = data.copy_on(part.node)
-        mounts = (mount for s in data.services for mount, other in stores_of(s, snapshot) if other.name == part.name)
-        if part.kind == "bind" and all(mount.read_only for mount in mounts):
+        node = snapshot.node_name(part.node)
+        if part.kind == "bind" and not _is_mounted_for_writing(part.name, snapshot):
             message = f"The backup would replace the host path {part.name} on {node}"
-        elif part.kind == "volume" and part.is_external and not (copy and copy.volume):
+        elif part.kind == "volume" and part.is_external and not _volume_exists(part, snapshot):
             message = f"The backup would replace whatever {part.name} mounts on {node}{_storage(part)}"
         else:
             continue
         yield FlagError(message, "allow-paths", suggestion="if that is right, add --allow-paths")
 
 
+def _is_mounted_for_writing(name: str, snapshot: Snapshot) -> bool:
+    return any(
+        data.name == name and not mount.read_only
+        for service in store(snapshot, name).services
+        for mount, data in stores_of(service, snapshot)
+    )
+
+
+def _volume_exists(part: BackupPart, snapshot: Snapshot) -> bool:
+    copy = store(snapshot, part.name).copy_on(part.node)
+    return copy is not None and copy.volume is not None
+
+
 def _storage(part: BackupPart) -> str:
     options = redacted({"Options": part.options})["Options"]
-    return f" ({', '.join([f'driver {part.driver}', *map('='.join, options.items())])})" * part.is_external
+    settings = [f"driver {part.driver}", *(f"{key}={value}" for key, value in options.items())]
+    return f" ({', '.join(settings)})" if part.is_external else ""
 
 
 async def _targets(
     request: Restore, parts: Sequence[BackupPart], engines: Mapping[str, Engine], snapshot: Snapshot
 ) -> tuple[RestoreTarget, ...]:
-    targets, taken, checks = [], Counter[tuple[str, str]](), not request.options.flag("skip-checks")
+    targets = []
+    bytes_taken = Counter[tuple[str, str]]()
     for part in parts:
         data = NodeData(engines[part.node], part.name, snapshot.node_name(part.node), part.definition)
-        measurement, copy = await data.measure(), store(snapshot, part.name).copy_on(part.node)
-        disk = part.node, measurement.file_system
-        free = max(0, measurement.free - taken[disk]) if checks and measurement.free is not None else None
-        taken[disk] += part.measurement.needed
+        measurement = await data.measure()
+        disk = (part.node, measurement.file_system)
+        free = None
+        if measurement.free is not None and not request.options.flag("skip-checks"):
+            free = max(0, measurement.free - bytes_taken[disk])
+        bytes_taken[disk] += part.measurement.needed
         if problem := obstacle(part.measurement, replace(measurement, free=free)):
             raise refuse(f"{part.name} cannot be restored on {data.node}: {problem}", "node", "see --node OLD=NEW")
-        replaces = bool(measurement.entries or (copy and copy.in_use) or measurement.free is None)
+        copy = store(snapshot, part.name).copy_on(part.node)
+        is_in_use = copy is not None and copy.in_use
+        replaces = measurement.entries > 0 or is_in_use or measurement.free is None
         place = Place(part.node, part.kind, part.name)
         targets.append(RestoreTarget(part.path, place, measurement.exists, replaces, part.shared))
     return tuple(targets)
 
 
 def plan(request: Restore, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
-    title, manifest = f"Restore {request.subjects[0]}", request.manifest
-    if compiled is None or manifest is None:
+    title = f"Restore {request.subjects[0]}"
+    manifest = request.manifest
+    state = compiled.state(RestoreState) if compiled else None
+    if compiled is None or state is None or manifest is None:
         return PlanSummary(title, ())
-    state: RestoreState = compiled.procedure
-    main = [f"Restores the {manifest.kind} {manifest.name} as of {manifest.created}: {manifest.contents}."]
-    stops = f"stops {listing(state.users.names, 8)}" if state.users.names else "puts it in place"
-    main.append(f"It first copies and verifies the data, and only then {stops}.")
-    places = [f"{t.place.name} on {snapshot.node_name(t.place.node)}" for t in state.targets if t.replaces]
-    losses = (f"Deletes the present data in {listing(places, 8)}.",) if places else ()
-    created = [as_object(step.body) for step in compiled.writes if step.path == "/services/create"]
-    services = [ServiceChange(spec["Name"], DeployAction.CREATED, pin_of(spec) or "as saved") for spec in created]
-    for each in compiled.targets:
-        values = changed_values(changes(as_object(each.before), as_object(each.after)), network_names(snapshot))
-        services.append(ServiceChange(each.name, DeployAction.CHANGED, "restarts", values=values))
+    next_step = f"stops {listing(state.users.names, 8)}" if state.users.names else "puts it in place"
+    main = (
+        f"Restores the {manifest.kind} {manifest.name} as of {manifest.created}: {manifest.contents}.",
+        f"It first copies and verifies the data, and only then {next_step}.",
+    )
     return PlanSummary(
         title,
-        tuple(main),
+        main,
         action="Restore",
         cautions=(*manifest.cautions, *_cautions(manifest, state, snapshot), *_undone_rotations(compiled)),
-        losses=losses,
-        facts=tuple(_facts(manifest, compiled, snapshot)),
-        services=tuple(services),
+        losses=_losses(state, snapshot),
+        facts=tuple(_facts(manifest, compiled, state, snapshot)),
+        services=tuple(_service_changes(compiled, snapshot)),
     )
 
 
-def _facts(manifest: Manifest, compiled: Compiled, snapshot: Snapshot) -> Iterator[tuple[str, str]]:
-    nodes = {target.path: snapshot.node_name(target.place.node) for target in compiled.procedure.targets}
+def _losses(state: RestoreState, snapshot: Snapshot) -> tuple[str, ...]:
+    replaced = [target.place for target in state.targets if target.replaces]
+    names = [f"{place.name} on {snapshot.node_name(place.node)}" for place in replaced]
+    return (f"Deletes the present data in {listing(names, 8)}.",) if names else ()
+
+
+def _service_changes(compiled: Compiled, snapshot: Snapshot) -> Iterator[ServiceChange]:
+    for step in compiled.writes:
+        if step.path == "/services/create":
+            spec = as_object(step.body)
+            yield ServiceChange(spec["Name"], DeployAction.CREATED, pin_of(spec) or "as saved")
+    for target in compiled.targets:
+        changed = changes(as_object(target.before), as_object(target.after))
+        values = changed_values(changed, network_names(snapshot))
+        yield ServiceChange(target.name, DeployAction.CHANGED, "restarts", values=values)
+
+
+def _facts(
+    manifest: Manifest, compiled: Compiled, state: RestoreState, snapshot: Snapshot
+) -> Iterator[tuple[str, str]]:
+    destinations = {target.path: snapshot.node_name(target.place.node) for target in state.targets}
     for part in manifest.parts:
-        route = " → ".join(dict.fromkeys((manifest.nodes[part.node].hostname, nodes.get(part.path, "left out"))))
+        origin = manifest.nodes[part.node].hostname
+        destination = destinations.get(part.path, "left out")
+        route = origin if origin == destination else f"{origin} → {destination}"
         yield part.kind, f"{part.name}{_storage(part)}, {size(part.size)}, {route}"
-    steps = (step for step in compiled.writes if step.parsed.collection in ("networks", "configs"))
-    if created := [f"{step.parsed.collection[:-1]} {nested(step.body, 'Name')}" for step in steps]:
+    steps = [step for step in compiled.writes if step.parsed.collection in ("networks", "configs")]
+    if steps:
+        created = [f"{step.parsed.collection.removesuffix('s')} {nested(step.body, 'Name')}" for step in steps]
         yield "creates", listing(created, 8)
-    yield from downtime_facts(compiled.procedure.users, snapshot)
-    yield from compiled.stack.facts if compiled.stack else ()
+    yield from downtime_facts(state.users, snapshot)
+    if compiled.stack:
+        yield from compiled.stack.facts
 
 
 def _cautions(manifest: Manifest, state: RestoreState, snapshot: Snapshot) -> Iterator[str]:
@@ -246,7 +310,8 @@ def _cautions(manifest: Manifest, state: RestoreState, snapshot: Snapshot) -> It
             yield f"{user.name} starts on its data, but cannot be pinned, because that is on several nodes."
     handled = {user.name for user in state.users.services}
     for name in sorted({target.place.name for target in state.targets if not target.shared}):
-        servers = [s for s in store(snapshot, name).services if not (s.is_job or has_finished(s, snapshot))]
+        services = store(snapshot, name).services
+        servers = [service for service in services if not (service.is_job or has_finished(service, snapshot))]
         if others := [service.name for service in servers if service.name not in handled]:
             yield f"{listing(others)} may use another node's copy of {name}, which is not replaced."
 
@@ -254,7 +319,7 @@ def _cautions(manifest: Manifest, state: RestoreState, snapshot: Snapshot) -> It
 def _undone_rotations(compiled: Compiled) -> Iterator[str]:
     def secrets(spec: Json) -> dict[str, str]:
         attached = references(as_object(spec))
-        return {reference_key("", noun, each): each["SecretName"] for noun, each in attached if noun == "Secret"}
+        return {reference_key("", noun, entry): entry["SecretName"] for noun, entry in attached if noun == "Secret"}
 
     for target in compiled.targets:
         before = secrets(target.before)
@@ -264,5 +329,6 @@ def _undone_rotations(compiled: Compiled) -> Iterator[str]:
 
 
 def undo(request: Restore, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    replaces = any(target.replaces for target in compiled.procedure.targets)
+    state = compiled.state(RestoreState)
+    replaces = state is not None and any(target.replaces for target in state.targets)
     return Undo.impossible("back up the present data first") if replaces else Undo()

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Literal
 
-from backends.change.cli.flag_error import did_you_mean, refuse
+from backends.change.cli.flag_error import BadCommand, did_you_mean, refuse
 from backends.change.overrides.respecting import refuse_if_held
 from backends.change.predict.inspector import Inspector
 from backends.change.run.reaching import reach
@@ -60,59 +60,106 @@ async def read_sharing(parts: Iterable[BackupPart], inspector: Inspector, cluste
 
 async def subject_of(request: Backup, inspector: Inspector, cluster: Cluster) -> tuple[Subject, list[Service]]:
     """Returns what the name means, and its services. A service or stack outranks a volume that it includes."""
-    name, wanted, services = request.name, request.options.text("type"), inspector.snapshot.services.values()
-    matches: dict[Subject, list[Service]] = {
-        "stack": [each for each in services if each.stack == name != "" and not each.is_one_off],
-        "service": [each for each in services if each.name == name],
-    }
-    matches = {kind: members for kind, members in matches.items() if members and wanted in ("", kind)}
-    volumes, unread = {m.source for each in services for m in each.mounts if m.type == "volume"} - {""}, set[str]()
-    volumes |= {name} if store(inspector.snapshot, name).services else set()  # Volumes also lists host paths
+    name = request.name
+    wanted_type = request.options.text("type")
+    services = inspector.snapshot.services.values()
+    matches = _stack_or_service(name, wanted_type, services)
+    volumes = {mount.source for service in services for mount in service.mounts if mount.type == "volume"} - {""}
+    if store(inspector.snapshot, name).services:  # Volumes also lists host paths
+        volumes.add(name)
+    unread_nodes: set[str] = set()
     if not matches and name not in volumes:
-        ids = [*inspector.snapshot.nodes] or [inspector.snapshot.node_id]
-        errors = await asyncio.gather(*(read_nodes(inspector, cluster, [id]) for id in ids), return_exceptions=True)
-        unread = {id for id, error in zip(ids, errors, strict=True) if error}
+        unread_nodes = await _read_all_nodes(inspector, cluster)
     volumes |= {volume.name for volume in inspector.snapshot.volumes.values()}
-    is_included = any(m.source == name for members in matches.values() for each in members for m in each.mounts)
-    if (name in volumes or (wanted and unread)) and wanted in ("", "volume") and not is_included:
+
+    members = [service for group in matches.values() for service in group]
+    is_included = any(mount.source == name for service in members for mount in service.mounts)
+    may_be_volume = name in volumes or (wanted_type == "volume" and bool(unread_nodes))
+    if may_be_volume and wanted_type in ("", "volume") and not is_included:
         matches["volume"] = []
     if len(matches) > 1:
         raise refuse(f"{name} is a {' and a '.join(matches)}", "type", f"add --type {' or --type '.join(matches)}")
     if not matches:
-        hint = did_you_mean(name, {*volumes, *(text for s in services for text in (s.name, s.stack))} - {"", name})
-        doubt = f" ({listing(sorted(map(inspector.snapshot.node_name, unread)))} cannot be asked)" * bool(unread)
-        raise refuse(f"There is no {wanted or 'stack, service or volume'} {name}{doubt}", "", hint)
-    return next(iter(matches.items()))
+        known_names = volumes | {service.name for service in services} | {service.stack for service in services}
+        raise _unknown_subject(name, wanted_type, known_names, unread_nodes, inspector.snapshot)
+    return matches.popitem()
+
+
+def _stack_or_service(name: str, wanted_type: str, services: Collection[Service]) -> dict[Subject, list[Service]]:
+    stack_services = [service for service in services if service.stack and not service.is_one_off]
+    candidates: dict[Subject, list[Service]] = {
+        "stack": [service for service in stack_services if service.stack == name],
+        "service": [service for service in services if service.name == name],
+    }
+    return {kind: members for kind, members in candidates.items() if members and wanted_type in ("", kind)}
+
+
+async def _read_all_nodes(inspector: Inspector, cluster: Cluster) -> set[str]:
+    """Returns the IDs of the nodes that could not be read."""
+    ids = list(inspector.snapshot.nodes) or [inspector.snapshot.node_id]
+    errors = await asyncio.gather(*(read_nodes(inspector, cluster, [id]) for id in ids), return_exceptions=True)
+    return {id for id, error in zip(ids, errors, strict=True) if error}
+
+
+def _unknown_subject(
+    name: str, wanted_type: str, known_names: set[str], unread_nodes: set[str], snapshot: Snapshot
+) -> BadCommand:
+    message = f"There is no {wanted_type or 'stack, service or volume'} {name}"
+    if unread_nodes:
+        message += f" ({listing(sorted(map(snapshot.node_name, unread_nodes)))} cannot be asked)"
+    return refuse(message, "", did_you_mean(name, known_names - {"", name}))
 
 
 def saved_stores(services: Iterable[Service], snapshot: Snapshot) -> dict[str, list[Service]]:
     """Returns the names of the stores to back up, each with those of ``services`` that mount it."""
-    mounts = [(service, *pair) for service in services for pair in stores_of(service, snapshot)]
-    names = {d.name for _, m, d in mounts if not d.disposable and (m.type == "volume" or not m.read_only)}
-    names -= {data.name for _, mount, data in mounts if mount.type == "cluster"}
-    return {name: [service for service, _, data in mounts if data.name == name] for name in sorted(names)}
+    users: dict[str, list[Service]] = {}
+    worth_saving = set()
+    cluster_volumes = set()
+    for service in services:
+        for mount, data in stores_of(service, snapshot):
+            users.setdefault(data.name, []).append(service)
+            if not data.disposable and (mount.type == "volume" or not mount.read_only):
+                worth_saving.add(data.name)
+            if mount.type == "cluster":
+                cluster_volumes.add(data.name)
+    return {name: users[name] for name in sorted(worth_saving - cluster_volumes)}
 
 
 def omissions(services: Iterable[Service], saved: Collection[str], snapshot: Snapshot) -> Iterator[str]:
     for service in services:
         stores = dict(stores_of(service, snapshot))
         for mount in service.mounts:
-            if (data := stores.get(mount)) is None:
+            data = stores.get(mount)
+            if data is None:
                 if mount.type == "volume" or "{{" in mount.source:
                     yield f"{mount.target} of {service.name} (no fixed name)"
                 elif mount.type == "bind" and not mount.read_only and not mount.source.endswith(".sock"):
                     yield f"{mount.source} (system path)"
             elif not any(f"{data.name}/".startswith(f"{name}/") for name in saved):
-                yield f"{data.name} ({'disposable' if data.disposable else 'read-only' if mount.read_only else 'CSI'})"
+                if data.disposable:
+                    yield f"{data.name} (disposable)"
+                elif mount.read_only:
+                    yield f"{data.name} (read-only)"
+                else:
+                    yield f"{data.name} (CSI)"
 
 
 def check_outside(file: str, parts: Iterable[BackupPart], snapshot: Snapshot) -> None:
     """Raises ``BadCommand`` if a backup's file lies inside its own data, where a restore would delete it."""
-    for part in (part for part in parts if part.shared or part.node == snapshot.node_id):
-        volume = snapshot.volumes.get(f"{part.node}/{part.name}")
-        root = part.name if part.kind == "bind" else bound_path(part.options) or (volume and volume.mountpoint)
+    local_parts = [part for part in parts if part.shared or part.node == snapshot.node_id]
+    for part in local_parts:
+        root = _host_path(part, snapshot)
         if root and file.startswith(f"{os.path.realpath(root)}/"):
             raise refuse(f"{file} is inside {part.name}, which a restore replaces", "FILE", "keep backups elsewhere")
+
+
+def _host_path(part: BackupPart, snapshot: Snapshot) -> str:
+    """Returns where the part's files are on its node; empty if that is unknown."""
+    if part.kind == "bind":
+        return part.name
+    volume = snapshot.volumes.get(f"{part.node}/{part.name}")
+    mountpoint = volume.mountpoint if volume else ""
+    return bound_path(part.options) or mountpoint
 
 
 async def source_nodes(
@@ -129,37 +176,51 @@ async def source_nodes(
     With ``allows_strays``, a displaced service counts with its new copy.
     """
 
-    async def having(ids: Iterable[str]) -> list[str]:
-        engines, name_of = await reach(cluster, ids), inspector.snapshot.node_name
-        return [id for id, at in engines.items() if (await NodeData(at, name, name_of(id)).measure()).exists]
-
-    if chosen is not None and await having([chosen]):
+    if chosen is not None and await _nodes_having(name, [chosen], inspector, cluster):
         await read_nodes(inspector, cluster, [chosen])
         return [chosen]
+
+    data = store(inspector.snapshot, name)
+    known = copies_to_read(data, users, inspector.snapshot)
+    is_located = users and known and any(copy.in_use for copy in data.copies)
+    searched = [] if is_located else _possible_nodes(users, inspector.snapshot)
+    await read_nodes(inspector, cluster, searched or known)
+
     snapshot = inspector.snapshot
     data = store(snapshot, name)
-    known, searched = copies_to_read(data, users, snapshot), list[str]()
-    if not (users and known and any(copy.in_use for copy in data.copies)):
-        fitting = {node.id for each in users for node in matching_nodes(snapshot.nodes.values(), each.constraints)}
-        searched = sorted(fitting or snapshot.nodes or [snapshot.node_id])
-    await read_nodes(inspector, cluster, searched or known)
-    data = store(snapshot := inspector.snapshot, name)
-    for stray in (each for each in data.strays if each.witnessed and not allows_strays):
-        raise refuse(
-            displacement(stray, name, snapshot), "from", "choose the copy with --from NODE, or see dnet-tui check"
-        )
+    strays = [stray for stray in data.strays if stray.witnessed]
+    if strays and not allows_strays:
+        hint = "choose the copy with --from NODE, or see dnet-tui check"
+        raise refuse(displacement(strays[0], name, snapshot), "from", hint)
     nodes = copies_to_read(data, users, snapshot)
     if not nodes or (searched and any(map(is_spread, users))):
-        nodes = await having(searched)
-        per_node = any(is_spread(each) and name in map(store_name, each.mounts) for each in users)
-        if nodes[1:] and data.sharing != "shared" and not per_node:
-            message = f"{listing([*map(snapshot.node_name, nodes)])} have a copy of {name}, and none is in use"
+        nodes = await _nodes_having(name, searched, inspector, cluster)
+        is_per_node = any(is_spread(user) and name in map(store_name, user.mounts) for user in users)
+        if len(nodes) > 1 and data.sharing != "shared" and not is_per_node:
+            message = f"{listing([snapshot.node_name(id) for id in nodes])} have a copy of {name}, and none is in use"
             raise refuse(message, "from", "choose one with --from NODE")
     return nodes[:1] if data.sharing == "shared" else nodes
 
 
+def _possible_nodes(users: Sequence[Service], snapshot: Snapshot) -> list[str]:
+    """Returns the nodes that the users may run on, or else all nodes."""
+    allowed = {node.id for user in users for node in matching_nodes(snapshot.nodes.values(), user.constraints)}
+    return sorted(allowed or snapshot.nodes or [snapshot.node_id])
+
+
+async def _nodes_having(name: str, node_ids: Iterable[str], inspector: Inspector, cluster: Cluster) -> list[str]:
+    engines = await reach(cluster, node_ids)
+    holders = []
+    for node_id, engine in engines.items():
+        measurement = await NodeData(engine, name, inspector.snapshot.node_name(node_id)).measure()
+        if measurement.exists:
+            holders.append(node_id)
+    return holders
+
+
 def displacement(stray: Stray, name: str, snapshot: Snapshot) -> str:
-    home, here = snapshot.node_name(stray.home), snapshot.node_name(stray.use.node_id)
+    home = snapshot.node_name(stray.home)
+    here = snapshot.node_name(stray.use.node_id)
     return f"{stray.use.name} left {name} behind on {home}, and has another copy on {here}"
 
 
@@ -167,14 +228,20 @@ async def users_of(
     places: Iterable[Place], inspector: Inspector, cluster: Cluster, *also: Service, writers_only: bool = False
 ) -> DataUsers:
     """Like ``find_users``, but includes the other nodes of shared storage, and services that are between two tasks."""
-    snapshot, everywhere, services = inspector.snapshot, set(places), [*also]
-    for place in sorted(everywhere):
+    snapshot = inspector.snapshot
+    all_places = set(places)
+    services = list(also)
+    for place in sorted(all_places):
         data = store(snapshot, place.name)
         for service in data.services:  # a held one has no task, and its data may be half restored
             refuse_if_held(service)
-        for use in (use for use in uses_of(snapshot, place.name) if use.writes or not writers_only):
-            is_coming = (task := snapshot.tasks.get(use.key.id)) is not None and task.is_active
-            if (use.running or use.latest or is_coming) and (use.node_id == place.node or data.sharing == "shared"):
-                services += [each for each in data.services if each.id == use.service_id]
-                everywhere |= {Place(use.node_id, place.kind, place.name)} if use.running else set()
-    return await find_users(inspector, cluster, services, everywhere, writers_only=writers_only)
+        uses = [use for use in uses_of(snapshot, place.name) if use.writes or not writers_only]
+        for use in uses:
+            task = snapshot.tasks.get(use.key.id)
+            is_coming = task is not None and task.is_active
+            is_same_copy = use.node_id == place.node or data.sharing == "shared"
+            if is_same_copy and (use.running or use.latest or is_coming):
+                services += [service for service in data.services if service.id == use.service_id]
+                if use.running:
+                    all_places.add(Place(use.node_id, place.kind, place.name))
+    return await find_users(inspector, cluster, services, all_places, writers_only=writers_only)

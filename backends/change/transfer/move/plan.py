@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from backends.change.cli.environment import CommandEnvironment
-from backends.change.cli.flag_error import did_you_mean, refuse
+from backends.change.cli.flag_error import BadCommand, did_you_mean, refuse
 from backends.change.cli.flags import OptionSet, Source
 from backends.change.names import find_service, node_named
 from backends.change.overrides.override import released
@@ -17,7 +17,7 @@ from backends.change.run.procedure import ProcedureVerb
 from backends.change.run.reaching import reach
 from backends.change.service import pinning
 from backends.change.service.check import checked_service
-from backends.change.steps import Compiled
+from backends.change.steps import ApiCall, Compiled
 from backends.change.transfer.anonymous import check_anonymous
 from backends.change.transfer.marking import mark_step
 from backends.change.transfer.move import run
@@ -26,6 +26,7 @@ from backends.change.transfer.move.scope import nodes_of, scope_of
 from backends.change.transfer.move.state import MovedStore, MoveState, OldPlacement, kind_of
 from backends.change.transfer.requests import Move
 from backends.change.transfer.users import (
+    DataUsers,
     Place,
     downtime_facts,
     find_users,
@@ -42,7 +43,7 @@ from backends.model.spec import Spec
 from backends.model.storage import is_shared
 from backends.nodes.cluster_api import Cluster
 from backends.nodes.volumes.data import NodeData
-from backends.nodes.volumes.measurement import estimate_seconds, obstacle
+from backends.nodes.volumes.measurement import Measurement, estimate_seconds, obstacle
 from backends.state.data.current import copies_to_read
 from backends.state.data.stores import store, stores_of
 from backends.state.fresh_tasks import fetch_tasks
@@ -58,27 +59,25 @@ _COPIES = {"old": "an old copy", "current": "the current copy", "left behind": "
 async def draft(request: Move, inspector: Inspector, cluster: Cluster, env: CommandEnvironment) -> Compiled:
     if not inspector.snapshot.is_manager:
         raise refuse("This node is not a swarm manager", "", "connect to a manager")
-    if (service := find_service(inspector.snapshot, request.name)) is None:
-        hint = did_you_mean(request.name, (each.name for each in inspector.snapshot.services.values()))
-        raise refuse(f"service {request.name} not found", "SERVICE", hint)
+    service = _service_named(request.name, inspector.snapshot)
     node = inspector.snapshot.nodes[node_named(inspector.snapshot, request.destination, "NODE")]
-    chosen = node_named(inspector.snapshot, text, "from") if (text := request.options.text("from")) else ""
+    chosen_name = request.options.text("from")
+    chosen = node_named(inspector.snapshot, chosen_name, "from") if chosen_name else ""
     await _read_history(service, chosen, inspector, cluster)
     services, sources = scope_of(service, inspector.snapshot, chosen)
     pin = pinning.constraint_for(node, inspector.snapshot)
     if not sources:
         command = command_line("docker service update --constraint-add", pin, service.name)
         raise refuse(f"{service.name} has no local data to move", "SERVICE", f"to place it, run {command}")
-    if {*sources.values()}.union(*(nodes_of(each, inspector.snapshot) for each in services)) == {node.id}:
+    if _is_all_on(node, services, sources, inspector.snapshot):
         return Compiled(request, ())
+
     engines = await reach(cluster, (node.id, *sources.values()), service.image)  # the destination needs it anyway
     stores, seconds = await _measured(request, sources, node, engines, inspector.snapshot, cluster)
-    places = [Place(each.source, kind_of(each.name), each.name) for each in stores]
-    replaced = [Place(node.id, kind_of(each.name), each.name) for each in stores if each.existed]
+    places = [_place(moved, moved.source) for moved in stores]
     users = await find_users(inspector, cluster, services, places, returns=False)
-    if others := {*(await find_users(inspector, cluster, (), replaced, returns=False)).names} - {*users.names}:
-        raise refuse(f"The copy on {node.name} is in use by {listing(sorted(others))}", "NODE", "stop that first")
-    specs = {each.id: released((await inspector.service(each.id))["Spec"]) for each in services}
+    await _check_replaced_unused(stores, node, users, inspector, cluster)
+    specs = await _released_specs(services, inspector)
     state = MoveState(
         locks=users.locks,
         nodes=tuple({node.id, *sources.values()}),
@@ -93,17 +92,70 @@ async def draft(request: Move, inspector: Inspector, cluster: Cluster, env: Comm
         pin=pin,
         seconds=seconds + _RESTART,
     )
-    warnings = [*_warnings(state, inspector.snapshot)]
+
+    _check_staying_can_return(state, inspector.snapshot)
+    warnings = list(_warnings(state, inspector.snapshot))
     if not request.options.flag("skip-checks"):
         planned = [checked_service(state.moved(spec), id).service for id, spec in specs.items()]
-        there = Inspector(inspector.snapshot, await cluster.engine_at(node.id))
-        warnings += await check_destination(planned, node, [each.name for each in stores], there)
+        destination_inspector = Inspector(inspector.snapshot, await cluster.engine_at(node.id))
+        warnings += await check_destination(planned, node, [moved.name for moved in stores], destination_inspector)
     stops, starts = await planned_steps(request, users, inspector, state.moved)
     await check_anonymous(stops, inspector.snapshot, cluster)
-    starts = [step for step in starts if step.parsed.collection == "services"]
-    writes = ((Place(node.id, kind_of(s.name), s.name), s.existed, s.replaces) for s in state.copied)
-    copying = helper_step(*write_effects(writes, inspector.snapshot)), mark_step(node, (each.name for each in stores))
-    return Compiled(request, (*stops, *copying, *starts), tuple(warnings), procedure=state)
+    service_starts = [step for step in starts if step.parsed.collection == "services"]
+    steps = (*stops, *_copy_steps(state, node, inspector.snapshot), *service_starts)
+    return Compiled(request, steps, tuple(warnings), procedure=state)
+
+
+def _service_named(name: str, snapshot: Snapshot) -> Service:
+    service = find_service(snapshot, name)
+    if service is None:
+        hint = did_you_mean(name, (known.name for known in snapshot.services.values()))
+        raise refuse(f"service {name} not found", "SERVICE", hint)
+    return service
+
+
+def _is_all_on(node: Node, services: Sequence[Service], sources: Mapping[str, str], snapshot: Snapshot) -> bool:
+    """Whether the data and all tasks are on ``node``."""
+    node_ids = set(sources.values())
+    for service in services:
+        node_ids |= nodes_of(service, snapshot)
+    return node_ids == {node.id}
+
+
+def _place(moved: MovedStore, node_id: str) -> Place:
+    return Place(node_id, kind_of(moved.name), moved.name)
+
+
+async def _check_replaced_unused(
+    stores: Sequence[MovedStore], node: Node, stopping: DataUsers, inspector: Inspector, cluster: Cluster
+) -> None:
+    """Refuses if a copy on the destination is used by something that the move does not stop."""
+    replaced = [_place(moved, node.id) for moved in stores if moved.existed]
+    users = await find_users(inspector, cluster, (), replaced, returns=False)
+    if others := set(users.names) - set(stopping.names):
+        raise refuse(f"The copy on {node.name} is in use by {listing(sorted(others))}", "NODE", "stop that first")
+
+
+def _check_staying_can_return(state: MoveState, snapshot: Snapshot) -> None:
+    for user in state.users.services:
+        problem = return_problem(user, snapshot)
+        if problem and user not in state.movers:
+            raise refuse(problem, "", "make the node active first")
+
+
+async def _released_specs(services: Sequence[Service], inspector: Inspector) -> dict[str, Spec]:
+    specs = {}
+    for service in services:
+        current = await inspector.service(service.id)
+        specs[service.id] = released(current["Spec"])
+    return specs
+
+
+def _copy_steps(state: MoveState, node: Node, snapshot: Snapshot) -> tuple[ApiCall, ApiCall]:
+    writes = [(_place(moved, node.id), moved.existed, moved.replaces) for moved in state.copied]
+    copying = helper_step(*write_effects(writes, snapshot))
+    marking = mark_step(node, (moved.name for moved in state.stores))
+    return copying, marking
 
 
 async def _read_history(service: Service, chosen: str, inspector: Inspector, cluster: Cluster) -> None:
@@ -112,7 +164,8 @@ async def _read_history(service: Service, chosen: str, inspector: Inspector, clu
     tasks = await fetch_tasks(cluster.engine, snapshot)
     inspector.snapshot = replace(snapshot, tasks=tasks, listed={**snapshot.listed, Kind.TASK: cluster.clock()})
     ready = [node.id for node in snapshot.nodes.values() if node.state == "ready"]
-    if not chosen and not any(task.service_id == service.id and task.node_id for task in tasks.values()):
+    has_placed_task = any(task.service_id == service.id and task.node_id for task in tasks.values())
+    if not chosen and not has_placed_task:
         await reach(cluster, ready, service.image)
     elif cluster.nodes is not None and cluster.nodes.relay_service.automatic:
         return  # the relay service starts only where it is needed
@@ -128,31 +181,53 @@ async def _measured(
     cluster: Cluster,
 ) -> tuple[tuple[MovedStore, ...], float]:
     """Returns the stores that are not on shared storage, and the seconds that copying them may take."""
-    stores, seconds, taken = [], 0.0, 0
+    stores = []
+    seconds = 0.0
+    bytes_taken = 0
     relayed = cluster.nodes is not None and not cluster.nodes.relay_service.served.isdisjoint(engines)
     for name, source_id in sources.items():
         source = NodeData(engines[source_id], name, snapshot.node_name(source_id))
         target = NodeData(engines[node.id], name, node.name, await source.definition())
-        here, there = await asyncio.gather(source.measure(), target.measure())
-        if not here.exists:
-            holders = {copy.node_id for copy in store(snapshot, name).copies} - {source_id}
-            known = f"; it is known to be on {listing(sorted(map(snapshot.node_name, holders)))}" if holders else ""
-            message = f"{name} does not exist on {source.node}{known}"
-            raise refuse(message, "from", "name the node that has it: --from NODE")
+        at_source, at_target = await asyncio.gather(source.measure(), target.measure())
+        if not at_source.exists:
+            raise _missing_source(name, source_id, snapshot)
         if source_id == node.id:
             stores.append(MovedStore(name, source_id))
-        elif not (there.entries and all(is_shared("", end.file_system) for end in (here, there))):
-            if there.entries and not request.options.flag("replace"):
-                data = store(snapshot, name)
-                which = _COPIES.get(data.state_of(copy) if (copy := data.copy_on(node.id)) else "", "another copy")
-                message = f"{node.name} already has {which} of {name}, with {size(there.bytes)}"
-                raise refuse(message, "replace", f"--replace deletes it for the copy from {source.node}")
-            free = None if there.free is None or request.options.flag("skip-checks") else max(0, there.free - taken)
-            if problem := obstacle(here, replace(there, free=free)):
+        elif not _is_shared_storage(at_source, at_target):
+            replaces = at_target.entries > 0
+            if replaces and not request.options.flag("replace"):
+                raise _occupied_target(name, source_id, node, at_target, snapshot)
+            free = None
+            if at_target.free is not None and not request.options.flag("skip-checks"):
+                free = max(0, at_target.free - bytes_taken)
+            if problem := obstacle(at_source, replace(at_target, free=free)):
                 raise refuse(f"{node.name} cannot take {name}: {problem}", "NODE", "fix that, or choose another node")
-            stores.append(MovedStore(name, source_id, here.bytes, here.stream_bytes, there.exists, there.entries > 0))
-            seconds, taken = seconds + estimate_seconds(here, relayed=relayed), taken + here.needed
+            stores.append(
+                MovedStore(name, source_id, at_source.bytes, at_source.stream_bytes, at_target.exists, replaces)
+            )
+            seconds += estimate_seconds(at_source, relayed=relayed)
+            bytes_taken += at_source.needed
     return tuple(stores), seconds
+
+
+def _is_shared_storage(at_source: Measurement, at_target: Measurement) -> bool:
+    return at_target.entries > 0 and is_shared("", at_source.file_system) and is_shared("", at_target.file_system)
+
+
+def _missing_source(name: str, source_id: str, snapshot: Snapshot) -> BadCommand:
+    message = f"{name} does not exist on {snapshot.node_name(source_id)}"
+    if holders := {copy.node_id for copy in store(snapshot, name).copies} - {source_id}:
+        message += f"; it is known to be on {listing(sorted(map(snapshot.node_name, holders)))}"
+    return refuse(message, "from", "name the node that has it: --from NODE")
+
+
+def _occupied_target(name: str, source_id: str, node: Node, at_target: Measurement, snapshot: Snapshot) -> BadCommand:
+    data = store(snapshot, name)
+    copy = data.copy_on(node.id)
+    copy_state = data.state_of(copy) if copy else ""
+    which_copy = _COPIES.get(copy_state, "another copy")
+    message = f"{node.name} already has {which_copy} of {name}, with {size(at_target.bytes)}"
+    return refuse(message, "replace", f"--replace deletes it for the copy from {snapshot.node_name(source_id)}")
 
 
 def _old_placement(spec: Spec, node: Node) -> OldPlacement:
@@ -162,25 +237,39 @@ def _old_placement(spec: Spec, node: Node) -> OldPlacement:
 
 def _warnings(state: MoveState, snapshot: Snapshot) -> Iterator[str]:
     movers = [snapshot.services[user.id] for user in state.movers]
-    for each in state.stores:
-        used = {*copies_to_read(store(snapshot, each.name), movers, snapshot)} - {each.source}
-        if where := listing(sorted(map(snapshot.node_name, used))):
-            source = snapshot.node_name(each.source)
-            yield f"{each.name} was last used on {where}. The copy from {source} lacks what was written there."
+    yield from _stale_source_warnings(state, movers, snapshot)
+    yield from _user_warnings(state, snapshot)
+    yield from _one_shot_warnings(state, snapshot)
+    yield from _compose_warnings(state, movers)
+
+
+def _stale_source_warnings(state: MoveState, movers: Sequence[Service], snapshot: Snapshot) -> Iterator[str]:
+    for moved in state.stores:
+        last_used = set(copies_to_read(store(snapshot, moved.name), movers, snapshot)) - {moved.source}
+        if where := listing(sorted(map(snapshot.node_name, last_used))):
+            source = snapshot.node_name(moved.source)
+            yield f"{moved.name} was last used on {where}. The copy from {source} lacks what was written there."
+
+
+def _user_warnings(state: MoveState, snapshot: Snapshot) -> Iterator[str]:
     for user in state.users.services:
-        if problem := return_problem(user, snapshot):
-            if user not in state.movers:
-                raise refuse(problem, "", "make the node active first")
-            yield f"If the move fails, {problem}."
         if user not in state.movers:
             yield f"{user.name} is stopped too, but does not move: it goes on using the old copy."
+        elif problem := return_problem(user, snapshot):
+            yield f"If the move fails, {problem}."
     for container in state.users.containers:
         yield f"The container {container.name} cannot move. It stays stopped, because it would use the old copy."
-    sharing = {service.name: service for each in state.stores for service in store(snapshot, each.name).services}
+
+
+def _one_shot_warnings(state: MoveState, snapshot: Snapshot) -> Iterator[str]:
+    sharing = {service.name: service for moved in state.stores for service in store(snapshot, moved.name).services}
     for name, service in sorted(sharing.items()):
         if service.is_job or has_finished(service, snapshot):
             noun = "job" if service.is_job else "finished service"
             yield f"The {noun} {name} is not pinned, since that would run it. Give it {state.pin} before its next run."
+
+
+def _compose_warnings(state: MoveState, movers: Sequence[Service]) -> Iterator[str]:
     if names := [service.name for service in movers if service.stack]:
         yield (
             f"A docker stack deploy, meanwhile or later, could start {listing(names, 8)} without the current data. "
@@ -193,30 +282,52 @@ def _warnings(state: MoveState, snapshot: Snapshot) -> Iterator[str]:
 
 def summary(request: Move, snapshot: Snapshot, compiled: Compiled | None) -> PlanSummary:
     title = f"Move {request.name} to {request.destination}"
-    if compiled is None or compiled.procedure is None:
-        same = f"{request.name} and its data are already on {request.destination}; nothing changes."
-        return PlanSummary(title, (same,) if compiled else (), action="Move")
-    state: MoveState = compiled.procedure
-    there, total = state.destination_name, size(sum(each.size for each in state.copied))
-    doing = f"Copies and verifies {total}, and pins" if state.copied else "Pins"
-    main = [f"{doing} {listing([*state.placements], 8)} to {there}. The source is kept as an old copy."]
+    state = compiled.state(MoveState) if compiled else None
+    if state is None:
+        unchanged = f"{request.name} and its data are already on {request.destination}; nothing changes."
+        return PlanSummary(title, (unchanged,) if compiled else (), action="Move")
+    destination = state.destination_name
+    total_bytes = sum(moved.size for moved in state.copied)
+    doing = f"Copies and verifies {size(total_bytes)}, and pins" if state.copied else "Pins"
+    main = [f"{doing} {listing(list(state.placements), 8)} to {destination}. The source is kept as an old copy."]
     if names := state.users.names:
         main.append(f"Stops {listing(names, 8)} for about {duration(round(state.seconds))}, plus start-up.")
-    facts = [("copies", f"{s.name}, {size(s.size)}, from {snapshot.node_name(s.source)}") for s in state.copied]
-    mounted = (pair for user in state.movers for pair in stores_of(snapshot.services[user.id], snapshot))
-    for mount, each in mounted:
-        if not any(f"{each.name}/".startswith(f"{moved.name}/") for moved in state.stores):
-            why = "disposable" if each.disposable else "read-only" if mount.read_only else "shared"
-            facts.append(("not copied", f"{each.name} ({why})"))
-    failure = "it can only be finished once the copy is replaced" if state.replaces_own else "returns to the source"
-    facts += downtime_facts(state.users, snapshot, state.placements)
-    facts += [("on error", failure), ("Compose", pinning.compose_line(state.pin))]
-    losses = tuple(f"What {each.name} now holds on {there} is deleted." for each in state.copied if each.replaces)
-    return PlanSummary(title, tuple(main), action="Move", losses=losses, facts=(*dict.fromkeys(facts),))
+    replaced = [moved.name for moved in state.copied if moved.replaces]
+    losses = tuple(f"What {name} now holds on {destination} is deleted." for name in replaced)
+    facts = tuple(dict.fromkeys(_facts(state, snapshot)))
+    return PlanSummary(title, tuple(main), action="Move", losses=losses, facts=facts)
+
+
+def _facts(state: MoveState, snapshot: Snapshot) -> Iterator[tuple[str, str]]:
+    for moved in state.copied:
+        yield "copies", f"{moved.name}, {size(moved.size)}, from {snapshot.node_name(moved.source)}"
+    for text in _not_copied(state, snapshot):
+        yield "not copied", text
+    yield from downtime_facts(state.users, snapshot, state.placements)
+    if state.replaces_own:
+        yield "on error", "it can only be finished once the copy is replaced"
+    else:
+        yield "on error", "returns to the source"
+    yield "Compose", pinning.compose_line(state.pin)
+
+
+def _not_copied(state: MoveState, snapshot: Snapshot) -> Iterator[str]:
+    for user in state.movers:
+        for mount, data in stores_of(snapshot.services[user.id], snapshot):
+            is_moved = any(f"{data.name}/".startswith(f"{moved.name}/") for moved in state.stores)
+            if not is_moved:
+                if data.disposable:
+                    yield f"{data.name} (disposable)"
+                elif mount.read_only:
+                    yield f"{data.name} (read-only)"
+                else:
+                    yield f"{data.name} (shared)"
 
 
 def _undo(request: Move, compiled: Compiled, snapshot: Snapshot) -> Undo:
-    if len(sources := {each.source for each in compiled.procedure.copied}) != 1:
+    state = compiled.state(MoveState)
+    sources = {moved.source for moved in state.copied} if state else set()
+    if len(sources) != 1:
         return Undo()
     options = OptionSet.of(Move.flags, {"replace": ("true",)})
     return Undo(Move(name=request.name, destination=snapshot.node_name(sources.pop()), options=options))

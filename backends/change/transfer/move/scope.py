@@ -19,19 +19,29 @@ def scope_of(service: Service, snapshot: Snapshot, chosen: str) -> tuple[list[Se
 
     ``chosen`` is the node ID from ``--from``. Raises ``BadCommand``.
     """
-    services, sources = [service], dict[str, str]()
-    for member in services:
+    services = [service]
+    sources: dict[str, str] = {}
+    for member in services:  # the list grows meanwhile
         _check_movable(member, snapshot)
         for mount, store in stores_of(member, snapshot):
-            if store.at_risk and store.name not in sources and not (mount.read_only and store.kind == "bind"):
-                is_chosen = chosen and (member is service or store.copy_on(chosen))
-                source = sources[store.name] = chosen if is_chosen else _source(store, member, snapshot)
-                services += [s for s in store.services if s not in services and _follows(s, store, source, snapshot)]
-    # A directory includes those below it.
-    return services, {
+            is_read_only_bind = mount.read_only and store.kind == "bind"
+            if store.at_risk and store.name not in sources and not is_read_only_bind:
+                if chosen and (member is service or store.copy_on(chosen)):
+                    source = chosen
+                else:
+                    source = _source(store, member, snapshot)
+                sources[store.name] = source
+                others = [other for other in store.services if other not in services]
+                services += [other for other in others if _follows(other, store, source, snapshot)]
+    return services, _outermost(sources)
+
+
+def _outermost(sources: dict[str, str]) -> dict[str, str]:
+    """A directory includes those below it on the same node."""
+    return {
         name: node
         for name, node in sources.items()
-        if not any(name.startswith(f"{other}/") and sources[other] == node for other in sources)
+        if not any(name.startswith(f"{outer}/") and outer_node == node for outer, outer_node in sources.items())
     }
 
 
@@ -42,15 +52,15 @@ def nodes_of(service: Service, snapshot: Snapshot) -> set[str]:
 def _check_movable(service: Service, snapshot: Snapshot) -> None:
     refuse_if_held(service)
     if service.is_job or service.mode.is_global:
-        raise refuse(
-            f"{service.name} is a {'job' if service.is_job else 'global service'}, which cannot move", "SERVICE"
-        )
+        noun = "job" if service.is_job else "global service"
+        raise refuse(f"{service.name} is a {noun}, which cannot move", "SERVICE")
     if has_finished(service, snapshot):
         raise refuse(f"{service.name} has finished, and a move would run it again", "SERVICE", "move the data's server")
     if any(".Node." in mount.source for mount in service.mounts):
         raise refuse(f"The name of a mount of {service.name} depends on its node", "SERVICE", "use a fixed name")
     writes = any(store.at_risk and not mount.read_only for mount, store in stores_of(service, snapshot))
-    if writes and len(nodes := nodes_of(service, snapshot)) > 1:
+    nodes = nodes_of(service, snapshot)
+    if writes and len(nodes) > 1:
         where = listing(sorted(map(snapshot.node_name, nodes)))
         raise refuse(f"The replicas of {service.name} have separate data on {where}", "SERVICE", "scale it to 1 first")
 
@@ -59,9 +69,12 @@ def _source(store: DataStore, service: Service, snapshot: Snapshot) -> str:
     candidates = copies_to_move(store, nodes_of(service, snapshot) or _allowed(service, snapshot))
     if len(candidates) == 1:
         return candidates.pop()
-    states = {copy.node_id: store.state_of(copy) for copy in store.copies}
-    copies = listing(sorted(f"{snapshot.node_name(id)} ({states.get(id, 'in use')})" for id in candidates))
-    message = f"{store.name} has copies on {copies}" if candidates else f"It is unknown which node has {store.name}"
+    if candidates:
+        states = {copy.node_id: store.state_of(copy) for copy in store.copies}
+        copies = sorted(f"{snapshot.node_name(id)} ({states.get(id, 'in use')})" for id in candidates)
+        message = f"{store.name} has copies on {listing(copies)}"
+    else:
+        message = f"It is unknown which node has {store.name}"
     raise refuse(message, "from", "name the node with the right data: --from NODE")
 
 
@@ -73,4 +86,9 @@ def _follows(other: Service, store: DataStore, source: str, snapshot: Snapshot) 
     """Whether another user of a store must move too. One that is confined to other nodes has its own copy."""
     if other.is_job or other.mode.is_global or other.is_one_off or has_finished(other, snapshot):
         return False
-    return source in ((store.kind == "bind" and nodes_of(other, snapshot)) or _allowed(other, snapshot))
+    present_nodes = nodes_of(other, snapshot)
+    if store.kind == "bind" and present_nodes:
+        possible_nodes = present_nodes
+    else:
+        possible_nodes = _allowed(other, snapshot)
+    return source in possible_nodes
