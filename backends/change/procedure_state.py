@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
-from typing import Any
+from dataclasses import dataclass, field, replace
+from typing import Any, Self
+
+import msgspec
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -28,3 +30,8 @@ class ProcedureState:
     """IDs of the nodes on which it may place guard containers."""
     resumed: bool = False
     """True if the state was read from a record. This field is not stored."""
+
+    @classmethod
+    def from_record(cls, stored: dict[str, Any]) -> Self:
+        """Raises ``msgspec.ValidationError``."""
+        return replace(msgspec.convert(stored, cls), resumed=True)

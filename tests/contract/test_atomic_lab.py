@@ -17,9 +17,11 @@ from backends.change.network.subnets import read
 from backends.change.outline import outline
 from backends.change.plan_summary import AtomicSequence
 from backends.change.request import Request
-from backends.change.run.atomic import AtomicBatch, prepare_atomic
+from backends.change.run.atomic import prepare_atomic
 from backends.change.run.changer import Changer
+from backends.change.run.executor import Observer
 from backends.change.run.journal import ChangeStatus, Journal
+from backends.change.run.planned import PlannedChange
 from backends.change.run.report import ChangeResult
 from backends.change.run.watch import interest_for
 from backends.cluster.swarm import SwarmCluster
@@ -33,16 +35,16 @@ __all__ = ["cluster"]
 pytestmark = pytest.mark.lab
 
 
-async def _planned(cluster: SwarmCluster, request: Request) -> AtomicBatch:
+async def _planned(cluster: SwarmCluster, request: Request) -> PlannedChange:
     assert isinstance(request, AtomicSequence)
     planned = await prepare_atomic(Changer(cluster, Journal(None), "lab"), request, expected=())
-    assert isinstance(planned, AtomicBatch), planned
+    assert isinstance(planned, PlannedChange), planned
     assert not planned.whole.plan.errors
     return planned
 
 
-async def _execute(cluster: SwarmCluster, planned: AtomicBatch) -> ChangeResult:
-    return await planned.execute(lambda _: None, lambda _, goals: cluster.watch(interest_for(goals)))
+async def _execute(cluster: SwarmCluster, planned: PlannedChange) -> ChangeResult:
+    return await planned.execute(Observer.of(lambda _: None, lambda _, goals: cluster.watch(interest_for(goals))))
 
 
 def _network(lab: Lab, node: str, name: str) -> dict[str, Any]:
@@ -51,7 +53,7 @@ def _network(lab: Lab, node: str, name: str) -> dict[str, Any]:
 
 
 @pytest.fixture
-async def lan(lab: Lab, cluster: SwarmCluster) -> AsyncIterator[AtomicBatch]:
+async def lan(lab: Lab, cluster: SwarmCluster) -> AsyncIterator[PlannedChange]:
     """A planned macvlan over both workers."""
     subnet = read(f"{lab.spec.subnet}0/24")
     parts = [read(f"{lab.spec.subnet}{first}/28") for first in (128, 144)]
@@ -71,7 +73,7 @@ async def lan(lab: Lab, cluster: SwarmCluster) -> AsyncIterator[AtomicBatch]:
                 lab.nodes[node].docker("network", "rm", name)
 
 
-async def test_macvlan_is_created_on_two_nodes(lab: Lab, cluster: SwarmCluster, lan: AtomicBatch) -> None:
+async def test_macvlan_is_created_on_two_nodes(lab: Lab, cluster: SwarmCluster, lan: PlannedChange) -> None:
     assert (await _execute(cluster, lan)).status is ChangeStatus.DONE
     # THEN each worker has its own IP range, and the swarm network uses these configs
     ranges = [_network(lab, node, "lan-conf")["IPAM"]["Config"][0]["IPRange"] for node in ("worker1", "worker2")]
@@ -79,7 +81,7 @@ async def test_macvlan_is_created_on_two_nodes(lab: Lab, cluster: SwarmCluster, 
     assert _network(lab, "manager1", "lan")["ConfigFrom"] == {"Network": "lan-conf"}
 
 
-async def test_completed_steps_are_undone_after_a_failure(lab: Lab, cluster: SwarmCluster, lan: AtomicBatch) -> None:
+async def test_completed_steps_are_undone_after_a_failure(lab: Lab, cluster: SwarmCluster, lan: PlannedChange) -> None:
     # GIVEN a network that another client created after the plan was shown
     lab.nodes["worker2"].docker("network", "create", "--config-only", "lan-conf")
     result = await _execute(cluster, lan)

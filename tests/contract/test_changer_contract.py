@@ -18,11 +18,14 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import FlagError
 from backends.change.line import parse_line
 from backends.change.request import Request
-from backends.change.run.batch import Batch, prepare_all
+from backends.change.run.batch import prepare_all
 from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
+from backends.change.run.executor import Observer
+from backends.change.run.following import follow_lost_response
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome, OutcomeState
+from backends.change.run.planned import PlannedChange
 from backends.change.run.report import ChangeResult
 from backends.change.run.watch import Goal, interest_for
 from backends.cluster.combined import EngineCluster
@@ -183,9 +186,8 @@ async def test_outcome_is_unknown_until_quorum_returns(harness: ChangerHarness) 
     assert "lost their leader" in outcome.message
     # and when quorum returns and commits it, the recheck finds it done without resending
     harness.server.world.quorum = True
-    end = await harness.changer.recheck(
-        prepared, outcome, lambda _: None, on_accepted=lambda _, goals: harness.cluster.watch(interest_for(goals))
-    )
+    observer = Observer.of(lambda _: None, lambda _, goals: harness.cluster.watch(interest_for(goals)))
+    end = await follow_lost_response(harness.changer, prepared, outcome, observer)
     assert end is not None
     assert end.ok
     assert harness.changer.journal.tail()[-1].outcome == ChangeStatus.DONE
@@ -351,7 +353,7 @@ async def test_batch_has_one_plan_and_stops_at_first_failure(harness: ChangerHar
     batch = await prepare_all(
         harness.changer, [request for request in requests if isinstance(request, Request)], expected=()
     )
-    assert isinstance(batch, Batch)
+    assert isinstance(batch, PlannedChange)
     # THEN one plan covers all, and explains what happens after a failure
     assert batch.whole.plan.title == "Update 3 services"
     assert "after a failure the rest are skipped" in batch.whole.plan.message
@@ -361,10 +363,10 @@ async def test_batch_has_one_plan_and_stops_at_first_failure(harness: ChangerHar
     # WHEN they are done
     progress: list[str] = []
     async with asyncio.timeout(60):
-        results = await batch.apply(progress.append)
+        result = await batch.execute(Observer.of(progress.append))
     # THEN the first two have results, and the third was not started
-    assert [end.ok for end in results] == [True, False]
-    summary = batch.summarize(results)
+    assert not result.ok
+    summary = result.message
     assert summary.startswith("shop_api updated")
     assert "webapp1 was removed " in summary
     assert summary.endswith("mysql was not changed.")

@@ -16,6 +16,7 @@ from backends.change.rollouts.rollout import rollout
 from backends.change.run import watch
 from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
+from backends.change.run.following import follow, goals_of
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.cluster.swarm import SwarmCluster
 from backends.model import STACK_LABEL, Kind, Snapshot
@@ -61,10 +62,10 @@ async def _apply(cluster: SwarmCluster, services: Mapping[str, Generated]) -> di
         prepared = await changer.prepare(request, expected=())
         assert isinstance(prepared, Prepared), prepared
         outcome = await changer.submit(prepared)
-        goals = changer.goals(prepared, outcome)
+        goals = goals_of(changer, prepared, outcome)
         ids.update(goal.service_id for goal in goals)
         cluster.watch(Interest(_KINDS, frozenset(ids)))
-        result = await changer.follow(prepared, outcome, goals, lambda _: None)
+        result = await follow(changer, prepared, outcome, goals, lambda _: None)
         if result.status is not (ChangeStatus.DONE if succeeds else ChangeStatus.FAILING):
             wrong[name] = f"{line}: {result.message}"
 

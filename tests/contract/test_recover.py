@@ -18,9 +18,12 @@ from backends.change.data.versions import references, rotation_update
 from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run import shutdown
-from backends.change.run.batch import Batch, prepare_all
+from backends.change.run.batch import prepare_all
+from backends.change.run.executor import Observer
+from backends.change.run.interrupted import Unfinished, find_unfinished
 from backends.change.run.journal import ChangeStatus
-from backends.change.run.recovery import RecoveryPlan, Unfinished, find_unfinished, prepare_recovery
+from backends.change.run.planned import PlannedChange
+from backends.change.run.recovery import prepare_recovery
 from backends.change.run.report import ChangeResult
 from backends.change.run.unfinished import ChangeRecord, abandoned
 from backends.model import EngineInfo, Kind, Snapshot
@@ -112,8 +115,8 @@ async def _rotation(harness: ChangerHarness) -> Callable[[], Awaitable[object]]:
     ]
     create = SecretCreate(name="db_password_v2", file="-", content=CONTENT.encode())
     batch = await prepare_all(harness.changer, [create, *updates], expected=())
-    assert isinstance(batch, Batch), batch
-    return lambda: batch.apply(lambda _: None)
+    assert isinstance(batch, PlannedChange), batch
+    return lambda: batch.execute(Observer.of(lambda _: None))
 
 
 async def _unfinished(harness: ChangerHarness) -> Unfinished:
@@ -122,16 +125,16 @@ async def _unfinished(harness: ChangerHarness) -> Unfinished:
     return change
 
 
-async def _planned(harness: ChangerHarness, *, undo: bool) -> RecoveryPlan:
+async def _planned(harness: ChangerHarness, *, undo: bool) -> PlannedChange:
     request = (await _unfinished(harness)).request(undo=undo)
     assert not isinstance(request, str), request
     planned = await prepare_recovery(harness.changer, request)
-    assert isinstance(planned, RecoveryPlan), planned
+    assert isinstance(planned, PlannedChange), planned
     return planned
 
 
-async def _execute(planned: RecoveryPlan) -> ChangeResult:
-    return await planned.execute(lambda _: None, lambda *_: None)
+async def _execute(planned: PlannedChange) -> ChangeResult:
+    return await planned.execute(Observer.of(lambda _: None, lambda *_: None))
 
 
 def _files(harness: ChangerHarness) -> list[Path]:
@@ -226,8 +229,8 @@ async def test_recreated_object_is_untouched(services: ChangerHarness, monkeypat
 async def test_step_with_a_secret_cannot_be_finished(services: ChangerHarness, monkeypatch: pytest.MonkeyPatch) -> None:
     requests = [_request(f"service update -d --env-add PASSWORD={CONTENT} {name}") for name in NAMES]
     batch = await prepare_all(services.changer, requests, expected=())
-    assert isinstance(batch, Batch)
-    await Interruption(services, monkeypatch, 2, arrives=False).kill(batch.apply(lambda _: None))
+    assert isinstance(batch, PlannedChange)
+    await Interruption(services, monkeypatch, 2, arrives=False).kill(batch.execute(Observer.of(lambda _: None)))
     assert not any(secret in _files(services)[0].read_text() for secret in (CONTENT, PASSWORD))
     change = await _unfinished(services)
     assert "update service two needs a sensitive value" in str(change.request(undo=False))
@@ -277,8 +280,10 @@ async def test_recovery_obeys_the_safeguards(services: ChangerHarness, monkeypat
     production = ConnectedCluster(services.cluster, "prod", production=True)
     finish = given("recover", positionals=("finish",), yes=True)
     # THEN a read-only session neither finishes nor discards it
+    planned = await _planned(services, undo=False)
+    parts = tuple((replace(planner, readonly=True), prepared) for planner, prepared in planned.parts)
     with pytest.raises(ReadOnly):
-        await _execute(replace(await _planned(services, undo=False), changer=replace(services.changer, readonly=True)))
+        await _execute(replace(planned, parts=parts))
     with pytest.raises(ReadOnly):
         await recover.run(replace(production, readonly=True), given("recover", positionals=("discard",)))
     # AND --yes is not enough in production

@@ -20,6 +20,7 @@ from backends.change.plan_summary import DeployAction
 from backends.change.request import Request
 from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
+from backends.change.run.following import follow
 from backends.change.run.journal import Journal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.stack.export import compose_file
@@ -315,7 +316,7 @@ volumes: {data: {driver_opts: {o: size=1m}}}
             assert "it has internal false instead of true, no option encrypted." in network
             assert 'it has option o "size=1m" instead of "size=9m".' in volume
             assert len(prepared.compiled.writes) == writes
-            result = await project.changer.follow(prepared, await project.done(prepared), (), print)
+            result = await follow(project.changer, prepared, await project.done(prepared), (), print)
             assert "network neu_back and volume neu_data" in result.message
             assert "matches the file" not in result.message + prepared.plan.message
 

@@ -10,6 +10,7 @@ from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
+from backends.change.run.following import follow, goals_of
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.watch import Goal, interest_for
 from backends.cluster.swarm import SwarmCluster
@@ -45,10 +46,10 @@ async def test_rollback_that_swarm_never_completes_still_ends(lab: Lab, cluster:
         prepared = await changer.prepare(request, expected=())
         assert isinstance(prepared, Prepared), prepared
         outcome = await changer.submit(prepared)
-        own = changer.goals(prepared, outcome)
+        own = goals_of(changer, prepared, outcome)
         goals.extend(own)
         cluster.watch(interest_for(goals))
-        result = await changer.follow(prepared, outcome, own, lambda _: None)
+        result = await follow(changer, prepared, outcome, own, lambda _: None)
         assert result.status is ChangeStatus.DONE, result.message
         assert result.message.endswith(CASES[name][2])
         assert docker("service", "inspect", "--format={{.UpdateStatus.State}}", name).strip() == "rollback_started"

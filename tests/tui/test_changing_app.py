@@ -15,7 +15,7 @@ from textual.pilot import Pilot
 
 from backends.change.line import parse_line
 from backends.change.request import Request
-from backends.change.run.changer import Changer
+from backends.change.run import command
 from backends.change.run.journal import Journal, JournalEntry
 from backends.change.run.link_journal import LinkJournal
 from backends.change.run.outcome import Outcome, OutcomeState
@@ -203,13 +203,13 @@ async def test_unresolved_image_and_restart_share_one_prompt() -> None:
 
 
 async def test_warning_is_shown_once_when_the_change_is_accepted(monkeypatch: pytest.MonkeyPatch) -> None:
-    running, follow = asyncio.Event(), Changer.follow
+    running, follow = asyncio.Event(), command.follow
 
     async def held(*arguments: Any, **more: Any) -> Any:
         await running.wait()
         return await follow(*arguments, **more)
 
-    monkeypatch.setattr(Changer, "follow", held)
+    monkeypatch.setattr(command, "follow", held)
     async with stage() as s:
         # GIVEN a registry that does not respond, and an error that nobody has read
         s.server.faults.set("/distribution", "error")

@@ -7,7 +7,7 @@ import os
 import sys
 
 from backends.change.line import parse_line
-from backends.change.run.recovery import find_unfinished
+from backends.change.run.interrupted import find_unfinished
 from backends.change.run.unfinished import abandoned, folder_of
 from backends.change.transfer.requests import Backup
 from backends.model import Kind

@@ -8,11 +8,12 @@ from dataclasses import replace
 from backends.change.diagnostic import format_diagnostic
 from backends.change.pins.writes import pin_text
 from backends.change.plan import ConfirmationLevel, Plan
-from backends.change.run.batch import Batch
 from backends.change.run.bound import Prepared
-from backends.change.run.dispatch import execute
+from backends.change.run.dispatch import single_change
+from backends.change.run.executor import Observer
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome
+from backends.change.run.planned import PlannedChange
 from backends.change.run.report import ChangeResult
 from backends.change.run.watch import Goal, interest_for
 from backends.change.verbs import verb_of
@@ -48,7 +49,7 @@ async def run(connection: ConnectedCluster, args: VerbCommand) -> int:
     prepared = await prepare(connection, args, journal_of(connection, args))
     if prepared is None:
         return USAGE_ERROR
-    batch = Batch((prepared,), prepared[1])
+    batch = single_change(*prepared)
     if not (args.yes or args.confirm or connection.readonly) and await _accepts_pins(batch.whole):
         batch = batch.with_pins()
     return await confirm_and_send(batch, args, connection.production)
@@ -82,7 +83,7 @@ def journal_of(connection: ConnectedCluster, args: SwarmCommand) -> Journal:
     return Journal(connection.journal_path, without_journal)
 
 
-async def confirm_and_send(batch: Batch, args: ChangeCommand, production: bool) -> int:
+async def confirm_and_send(batch: PlannedChange, args: ChangeCommand, production: bool) -> int:
     """Runs the docker commands in ``batch``, after confirmation if needed, and prints the result.
 
     Returns the exit code.
@@ -110,7 +111,7 @@ async def confirm_and_send(batch: Batch, args: ChangeCommand, production: bool) 
         confirmed = False
         try:
             _require_data_decision(plan, args, production)
-            confirmed = await confirm(plan, args, production, in_full=for_stack or bool(prepared.compiled.procedure))
+            confirmed = await confirm(plan, args, production, in_full=for_stack or batch.can_cancel)
         finally:
             if not confirmed:
                 _note_cancelled(batch)
@@ -128,7 +129,7 @@ async def confirm_and_send(batch: Batch, args: ChangeCommand, production: bool) 
         changer.cluster.watch(interest_for(watched))
 
     try:
-        result = await execute(batch, progress, on_accepted)
+        result = await batch.execute(Observer.of(progress, on_accepted))
     except OSError as error:
         return _fail(args, FAILED, f"{error} Nothing was sent; --without-journal sends it anyway.")
     finally:
@@ -219,7 +220,7 @@ def _note_plan(plan: Plan) -> None:
         plain.note(row)
 
 
-def _note_cancelled(batch: Batch) -> None:
+def _note_cancelled(batch: PlannedChange) -> None:
     """Records in the journal that the user cancelled the commands. Prints an error if the write fails."""
     try:
         batch.record_unsent(ChangeStatus.CANCELLED)

@@ -7,8 +7,10 @@ from __future__ import annotations
 
 from backends.change.diagnostic import format_diagnostic
 from backends.change.run.changer import Changer
+from backends.change.run.interrupted import Unfinished, discard, find_unfinished
 from backends.change.run.journal import Journal
-from backends.change.run.recovery import RecoveryPlan, Unfinished, discard, find_unfinished, prepare_recovery
+from backends.change.run.planned import PlannedChange
+from backends.change.run.recovery import prepare_recovery
 from backends.change.run.unfinished import InUse, abandoned, folder_of
 from backends.model import Kind
 from backends.model.api import Json
@@ -70,7 +72,7 @@ async def run(connection: ConnectedCluster, args: RecoverCommand) -> int:
             plain.print_message(str(error))
             return do.FAILED
         plain.print_message(f"{chosen[0].record.title}: recovery record discarded; applied steps were not undone.")
-        for service in held_services(connection.cluster.snapshot) if chosen[0].record.procedure else ():
+        for service in held_services(connection.cluster.snapshot) if chosen[0].record.locks else ():
             why = command_line("dnet-tui why", service.name)
             plain.print_message(f"{service.name} stays stopped; {why} shows how to start it on its data.")
         return 0
@@ -81,12 +83,12 @@ async def run(connection: ConnectedCluster, args: RecoverCommand) -> int:
     return await do.confirm_and_send(planned, args, connection.production)
 
 
-async def plan_recovery(changer: Changer, change: Unfinished, *, undo: bool) -> RecoveryPlan | str:
+async def plan_recovery(changer: Changer, change: Unfinished, *, undo: bool) -> PlannedChange | str:
     request = change.request(undo=undo)
     if isinstance(request, str):
         return request
     planned = await prepare_recovery(changer, request)
-    return planned if isinstance(planned, RecoveryPlan) else format_diagnostic(planned[0])
+    return planned if isinstance(planned, PlannedChange) else format_diagnostic(planned[0])
 
 
 _FIELDS = {

@@ -16,7 +16,8 @@ from backends.change.overrides.override import extra_of, own_spec
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict.inspector import Inspector
 from backends.change.prediction import predicted
-from backends.change.run.procedure import ProcedureRun, ProcedureVerb, Remaining
+from backends.change.run.executor import Step
+from backends.change.run.procedure import ProcedureRun, ProcedureSteps, ProcedureVerb, Remaining
 from backends.change.steps import ApiCall, Compiled, Recorder, segment
 from backends.model import Kind, Node, Service, Snapshot
 from backends.model.base import MAINTENANCE_LABEL
@@ -123,12 +124,21 @@ def _restart_lines(node: Node, snapshot: Snapshot) -> Iterator[str]:
         yield f"Forces an update of {listing(sorted(forced), 8)} to start the missing tasks, unless other replicas run."
 
 
-async def forward(run: ProcedureRun[ActivateState]) -> str:
+def procedure(state: ActivateState) -> ProcedureSteps[ActivateState]:
+    """It is committed from the start, so there is no undo."""
+    return [Step("activating the node, and starting what waited for it", _activate)]
+
+
+async def _activate(run: ProcedureRun[ActivateState]) -> str:
     started = await returning.bring_back(run, run.state.node, "active")
     snapshot = await steps.read_swarm(run.cluster)
     node = steps.node_in(snapshot, run.state.node)
-    text = f"{node.name} is active" + f", but {node.state}" * (node.state != "ready")
-    return text + f". Running again: {listing(started, 8)}" * bool(started) + crowding_note(snapshot)
+    text = f"{node.name} is active"
+    if node.state != "ready":
+        text += f", but {node.state}"
+    if started:
+        text += f". Running again: {listing(started, 8)}"
+    return text + crowding_note(snapshot)
 
 
 ACTIVATE = ProcedureVerb(
@@ -139,7 +149,6 @@ ACTIVATE = ProcedureVerb(
     undo=lambda request, *_: Undo(NodeDrain(name=request.name)),
     state=ActivateState,
     draft=draft,
-    forward=forward,
-    back=forward,
+    procedure=procedure,
     remaining=lambda state, _: Remaining((f"Activates {state.name}, and starts the services that wait for it.",)),
 )

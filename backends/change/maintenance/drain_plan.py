@@ -200,7 +200,6 @@ DRAIN = ProcedureVerb(
     undo=lambda request, *_: Undo(NodeActivate(name=request.name), "tasks do not move back automatically"),
     state=DrainState,
     draft=draft,
-    forward=draining.forward,
-    back=draining.back,
+    procedure=draining.procedure,
     remaining=draining.remaining,
 )

@@ -5,15 +5,14 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from functools import partial
 
-import msgspec
-
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
 from backends.change.effects import Action, PredictedEffect
 from backends.change.maintenance import returning, steps
 from backends.change.plan_summary import ServiceRow
 from backends.change.predict.inspector import Inspector, engine_in_time
-from backends.change.run.procedure import ProcedureRun, Remaining
+from backends.change.run.executor import Step, UndoOrder
+from backends.change.run.procedure import ProcedureRun, ProcedureSteps, Remaining
 from backends.change.steps import Compiled
 from backends.change.transfer.move.plan import MOVE
 from backends.change.transfer.move.state import MoveState
@@ -50,46 +49,72 @@ async def drafted_move(
         raise refuse(f"{names[0]} cannot move: {refused.errors[0].message}", "service", hint) from refused
 
 
-async def forward(run: ProcedureRun[DrainState]) -> str:
-    state, done = run.state, []
-    if run.resumed:
-        await returning.hold_waiting(run, state.node)
+def procedure(state: DrainState) -> ProcedureSteps[DrainState]:
+    """The moves come before the node is paused, because one that fails could not return to it."""
+    moved: list[str] = []
+    return [
+        Step("holding the services that already wait", _hold_waiting, is_done=not state.resumed),
+        Step("moving services with their data", partial(_move_all, moved), undo=_undo_move, undo_order=UndoOrder.FIRST),
+        Step("emptying the node", _empty, undo=_bring_back),
+        Step("marking the drain as complete", partial(_conclude, moved)),
+    ]
+
+
+async def _hold_waiting(run: ProcedureRun[DrainState]) -> None:
+    await returning.hold_waiting(run, run.state.node)
+
+
+async def _move_all(moved: list[str], run: ProcedureRun[DrainState]) -> None:
     if run.state.part:
-        done.append(await run.run_part(MOVE, msgspec.convert(run.state.part, MoveState)))
-    for id, there in state.moves.items():  # a move that fails cannot return to a paused node
+        moved.append(await run.run_part(MOVE, MoveState.from_record(run.state.part)))
+    for id, destination in run.state.moves.items():
         snapshot = await steps.read_swarm(run.cluster)
-        if any(task.node_id == state.node and task.is_active for task in relations(snapshot).tasks_of(id)):
+        if any(task.node_id == run.state.node and task.is_active for task in relations(snapshot).tasks_of(id)):
             inspector = Inspector(snapshot, run.cluster.engine, partial(engine_in_time, run.cluster))
-            move = await drafted_move(id, there, inspector, run.cluster, CommandEnvironment())
-            done.append(await run.run_part(MOVE, move.procedure))
+            compiled = await drafted_move(id, destination, inspector, run.cluster, CommandEnvironment())
+            move = compiled.state(MoveState)
+            assert move is not None, "the service runs on another node than the destination"
+            moved.append(await run.run_part(MOVE, move))
     if run.failures:
         raise BackendError("A moved service is not healthy.")
-    await steps.empty(run, state.node)
+
+
+async def _empty(run: ProcedureRun[DrainState]) -> None:
+    await steps.empty(run, run.state.node)
+
+
+async def _conclude(moved: list[str], run: ProcedureRun[DrainState]) -> str:
+    state = run.state
     await steps.set_availability(run, state.node, "drain", is_out=False)
     snapshot = await steps.read_swarm(run.cluster)
-    text = f"{state.name} is drained"
+    sentences = [f"{state.name} is drained"]
     if down := [other.name for id, other in snapshot.nodes.items() if id in state.ready and other.state != "ready"]:
-        text += f". Went down meanwhile: {listing(down, 8)}"
+        sentences.append(f"Went down meanwhile: {listing(down, 8)}")
     if waiting := [service.name for service in returning.waiting_for(snapshot.nodes[state.node], snapshot)]:
-        text += f". Waiting for it: {listing(waiting, 8)}"
+        sentences.append(f"Waiting for it: {listing(waiting, 8)}")
     if waiting or any(service.is_confined for service in snapshot.services.values()):
         run.hint = f"To return {state.name}, run {command_line('dnet-tui activate', state.name)}"
-    return ". ".join((text, *done))
+    return ". ".join((*sentences, *moved))
 
 
-async def back(run: ProcedureRun[DrainState]) -> str:
-    state, texts = run.state, []
-    if state.part:
-        texts.append(await run.run_part(MOVE, msgspec.convert(state.part, MoveState), undo=True))
+async def _undo_move(run: ProcedureRun[DrainState]) -> str | None:
+    """Only an unfinished move is undone. The completed ones stay."""
+    if not run.state.part:
+        return None
+    return await run.run_part(MOVE, MoveState.from_record(run.state.part), undo=True)
+
+
+async def _bring_back(run: ProcedureRun[DrainState]) -> str:
+    state = run.state
     await returning.bring_back(run, state.node, state.availability)
-    stay = " Tasks that have left it stay where they are." * bool(state.expected or state.moves)
-    return " ".join(
-        (*texts, f"{state.name} is {'active' if state.availability == 'active' else 'paused'} again.{stay}")
-    )
+    text = f"{state.name} is {'active' if state.availability == 'active' else 'paused'} again."
+    if state.expected or state.moves:
+        text += " Tasks that have left it stay where they are."
+    return text
 
 
 def remaining(state: DrainState, undo: bool) -> Remaining | str:
-    if state.part and isinstance(refusal := MOVE.remaining(msgspec.convert(state.part, MoveState), undo), str):
+    if state.part and isinstance(refusal := MOVE.describe_recovery(MoveState.from_record(state.part), undo=undo), str):
         return refusal
     effects = (PredictedEffect(Action.STOP, "task", node=state.name, certain=False),)
     if undo:

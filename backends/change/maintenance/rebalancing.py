@@ -25,7 +25,8 @@ from backends.change.plan_summary import PlanSummary, ServiceRow
 from backends.change.predict.capacity import with_new_tasks
 from backends.change.predict.inspector import Inspector
 from backends.change.predict.tasks import deleted
-from backends.change.run.procedure import ProcedureRun, ProcedureVerb, Remaining
+from backends.change.run.executor import Step
+from backends.change.run.procedure import ProcedureRun, ProcedureSteps, ProcedureVerb, Remaining
 from backends.change.steps import ApiCall, Compiled
 from backends.model import Kind, Mode, Service, Snapshot, Task
 from backends.nodes.cluster_api import Cluster
@@ -175,24 +176,36 @@ def summary(request: Rebalance, snapshot: Snapshot, compiled: Compiled | None) -
     return PlanSummary(title, (text, "The numbers are replicas per node."), action="Rebalance", rows=state.rows)
 
 
-async def forward(run: ProcedureRun[RebalanceState]) -> str:
+def procedure(state: RebalanceState) -> ProcedureSteps[RebalanceState]:
+    return [
+        Step("scaling the services up and back", _shift_replicas, undo=_scale_back),
+        Step("checking that they are even", _require_even),
+    ]
+
+
+async def _shift_replicas(run: ProcedureRun[RebalanceState]) -> None:
     await steps.scale_back(run, run.state.written)
-    snapshot, planned = await steps.read_swarm(run.cluster, with_data=True), run.state.extras
+    planned = run.state.extras
+    snapshot = await steps.read_swarm(run.cluster, with_data=True)
     shifts = _shifts((service for id, service in snapshot.services.items() if id in planned), snapshot)
-    extras = {s.service.id: min(len(s.leaving), planned[s.service.id]) for s in shifts if not s.obstacle}
+    possible = (shift for shift in shifts if not shift.obstacle)
+    extras = {shift.service.id: min(len(shift.leaving), planned[shift.service.id]) for shift in possible}
     await steps.surge(run, extras, snapshot, singly=True)
     await steps.require_healthy(run, extras, snapshot)
-    await run.confirm_locks()
+    await run.locks.confirm()
     await steps.scale_back(run, extras)
     await steps.require_healthy(run, extras, snapshot)
+
+
+async def _require_even(run: ProcedureRun[RebalanceState]) -> str:
     snapshot = await steps.read_swarm(run.cluster)
-    services = [service for id, service in snapshot.services.items() if id in planned]
+    services = [service for id, service in snapshot.services.items() if id in run.state.extras]
     if uneven := [shift.service.name for shift in _shifts(services, snapshot)]:
         raise BackendError(f"The replicas of {listing(uneven)} are still uneven.")
     return f"The replicas of {listing(sorted(service.name for service in services), 8)} are spread evenly"
 
 
-async def back(run: ProcedureRun[RebalanceState]) -> str:
+async def _scale_back(run: ProcedureRun[RebalanceState]) -> str:
     await steps.scale_back(run, run.state.written)
     return "Every service has its own replica count."
 
@@ -209,7 +222,6 @@ REBALANCE = ProcedureVerb(
     needs=frozenset({Kind.TASK}),
     state=RebalanceState,
     draft=draft,
-    forward=forward,
-    back=back,
+    procedure=procedure,
     remaining=remaining,
 )

@@ -7,7 +7,6 @@ import math
 from collections.abc import Awaitable, Callable, Collection, Iterable
 from dataclasses import replace
 from functools import partial
-from typing import Any
 
 from msgspec.structs import replace as changed
 
@@ -17,22 +16,22 @@ from backends.change.maintenance.dependents import has_crashed, possible_depende
 from backends.change.maintenance.stalling import keeps_slots, stalled_replicas
 from backends.change.maintenance.steps import (
     POLL,
+    EmptyingState,
     as_they_stop,
     node_in,
     raise_with_causes,
     read_swarm,
-    rewrite,
     scale_back,
     set_availability,
 )
 from backends.change.overrides.applying import surged
 from backends.change.overrides.interference import started_elsewhere
-from backends.change.overrides.override import extra_of, own_spec, temporary_limit
+from backends.change.overrides.override import OverrideKind, extra_of, own_spec, temporary_limit
 from backends.change.predict.tasks import will_restart
 from backends.change.run.procedure import ProcedureRun
 from backends.change.run.watch import NodeWatch
 from backends.model import Mode, Node, Service, Snapshot
-from backends.model.base import CONFINED_LABEL, MAINTENANCE_LABEL
+from backends.model.base import MAINTENANCE_LABEL
 from backends.model.spec import forced, replicas
 from backends.state.constraints import matching_nodes
 from backends.state.data.advice import can_leave_data
@@ -91,13 +90,13 @@ def _activated(node: Node, snapshot: Snapshot) -> Snapshot:
     return replace(snapshot, nodes={**snapshot.nodes, node.id: changed(node, availability="active")})
 
 
-async def hold_waiting(run: ProcedureRun[Any], node_id: str) -> None:
+async def hold_waiting(run: ProcedureRun[EmptyingState], node_id: str) -> None:
     """Resumes holding the services that wait for a node with their data."""
     with contextlib.suppress(BackendError):  # the managers may still be electing a leader
         snapshot = await read_swarm(run.cluster)
         for service in waiting_for(node_in(snapshot, node_id), snapshot):
             if local_data(service, snapshot):
-                await run.holds.keep_placement(service.id)
+                await run.overrides.keep_placement(service.id)
 
 
 def has_leftovers(node: Node, snapshot: Snapshot) -> bool:
@@ -108,7 +107,7 @@ def has_leftovers(node: Node, snapshot: Snapshot) -> bool:
 
 
 async def bring_back(
-    run: ProcedureRun[Any],
+    run: ProcedureRun[EmptyingState],
     node_id: str,
     availability: str,
     *,
@@ -126,7 +125,7 @@ async def bring_back(
         waiting = [s for s in waiting_for(node, snapshot) if s.id not in run.state.failing or s.is_confined]
         for service in waiting:
             if local_data(service, snapshot):
-                await run.holds.keep_placement(service.id)
+                await run.overrides.keep_placement(service.id)
         async for _ in as_they_stop(run, waiting, node_id, is_drained=node.availability == "drain"):
             pass
         if waiting or once_active or availability == "active":
@@ -147,11 +146,11 @@ async def bring_back(
         problems = await run.wait([service.id for service in waiting], ended)
     released = {service.id for service in waiting} - problems.keys()
     problems |= await _restart_abandoned(run, released, snapshot)
-    halfway = {id for id in run.state.written if CONFINED_LABEL not in getattr(snapshot.services.get(id), "labels", ())}
+    halfway = set(run.state.written) - {id for id, service in snapshot.services.items() if service.is_confined}
     for id in released | halfway:
-        await rewrite(run, id, CONFINED_LABEL, own_spec)
+        await run.overrides.remove(id, OverrideKind.CONFINEMENT, own_spec)
     await scale_back(run, surplus)
-    run.holds.let_go()
+    run.overrides.let_go()
     if node is not None and availability != "drain":
         after = await read_swarm(run.cluster)
         _report_strays(run, node_id, after)
@@ -182,7 +181,9 @@ def abandoned_with(waiting: Collection[str], before: Snapshot, now: Snapshot) ->
     return sorted(filter(is_abandoned, dependents), key=lambda service: service.name)
 
 
-async def _restart_abandoned(run: ProcedureRun[Any], returned: Collection[str], before: Snapshot) -> dict[str, str]:
+async def _restart_abandoned(
+    run: ProcedureRun[EmptyingState], returned: Collection[str], before: Snapshot
+) -> dict[str, str]:
     """Starts the services that Swarm gave up on while others were down. Returns what ``wait`` does."""
     if not returned:
         return {}
@@ -196,7 +197,9 @@ async def _restart_abandoned(run: ProcedureRun[Any], returned: Collection[str], 
     return await run.wait(ids, ended) if ids else {}
 
 
-async def _release_guards(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot, failed: Collection[str]) -> None:
+async def _release_guards(
+    run: ProcedureRun[EmptyingState], node_id: str, snapshot: Snapshot, failed: Collection[str]
+) -> None:
     """A service that stays confined keeps them until the next activation."""
     if any(service.is_confined for id, service in snapshot.services.items() if id in failed):
         return
@@ -208,7 +211,7 @@ async def _release_guards(run: ProcedureRun[Any], node_id: str, snapshot: Snapsh
         run.warn(guards.leftover_warning(guards.DRAIN, snapshot.node_name(node_id)))
 
 
-def _report_strays(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) -> None:
+def _report_strays(run: ProcedureRun[EmptyingState], node_id: str, snapshot: Snapshot) -> None:
     for id in run.state.waiting.keys() & snapshot.services.keys():
         tasks = relations(snapshot).tasks_of(id)
         run.failures += started_elsewhere(snapshot.services[id].name, tasks, run.state.waiting[id], snapshot)
@@ -225,7 +228,9 @@ def displacement_warnings(node_id: str, snapshot: Snapshot, known: Collection[st
     ]
 
 
-async def _withdraw_scaled_up(run: ProcedureRun[Any], waiting: Iterable[Service], node_id: str) -> dict[str, int]:
+async def _withdraw_scaled_up(
+    run: ProcedureRun[EmptyingState], waiting: Iterable[Service], node_id: str
+) -> dict[str, int]:
     """Withdraws the pending replicas of each confined service that has been scaled beyond what its nodes may run.
 
     Returns the number of those beyond, by service ID. They must start last, or one could take an older one's place.
@@ -243,7 +248,7 @@ async def _withdraw_scaled_up(run: ProcedureRun[Any], waiting: Iterable[Service]
     return surplus
 
 
-async def _withdraw_stalled(run: ProcedureRun[Any], service: Service) -> None:
+async def _withdraw_stalled(run: ProcedureRun[EmptyingState], service: Service) -> None:
     """Scales a service down by its stalled replicas. ``scale_back`` then starts them with new tasks.
 
     If that would change their slots, a forced update replaces them, unless it would also restart other replicas.
@@ -260,9 +265,9 @@ async def _withdraw_stalled(run: ProcedureRun[Any], service: Service) -> None:
         run.warn(f"If a replica of {service.name} stays pending, {command} starts it, and restarts the others.")
 
 
-async def _withdraw(run: ProcedureRun[Any], service: Service, count: int) -> None:
+async def _withdraw(run: ProcedureRun[EmptyingState], service: Service, count: int) -> None:
     run.try_save(written=(*run.state.written, service.id))
-    extra = extra_of((await run.service(service.id)).get("Spec", {}))
+    extra = extra_of(await run.spec(service.id))
     withdraw, deadline = partial(surged, extra=extra - count), run.clock.monotonic() + _SCALE_TIMEOUT
     await run.update_service(service.id, withdraw)
     while run.clock.monotonic() < deadline:

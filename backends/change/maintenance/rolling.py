@@ -16,7 +16,8 @@ from backends.change.maintenance.overlays import check_overlays
 from backends.change.maintenance.planning import require_none_out
 from backends.change.maintenance.rolling_state import MaintainState, MaintenanceProgress, NodeStep, QueuedNode, Reboot
 from backends.change.predict.quorum import is_manager, votes
-from backends.change.run.procedure import INTERFERED, Halted, ProcedureRun
+from backends.change.run.executor import Interfered, Step
+from backends.change.run.procedure import Halted, ProcedureRun, ProcedureSteps
 from backends.change.run.reaching import reach
 from backends.change.run.watch import NodeWatch
 from backends.model import Kind, Node, Snapshot
@@ -49,20 +50,40 @@ def runs_on(cluster: Cluster) -> str:
     return cluster.snapshot.node_id if cluster.nodes is not None and cluster.nodes.shares_machine else ""
 
 
-async def forward(run: ProcedureRun[MaintainState]) -> str:
-    with _Maintenance(run).session() as maintenance:
-        return await maintenance.proceed()
+def procedure(state: MaintainState) -> ProcedureSteps[MaintainState]:
+    """An undo returns the current node to service. Those that were maintained stay so."""
+    work = _Maintenance()
+    listed = [Step("checking the swarm", work.begin, undo=work.undo)]
+    for index, node in enumerate(state.queue):
+        for step, action in (
+            (NodeStep.WAITING, work.admit),
+            (NodeStep.DRAINING, work.drain),
+            (NodeStep.RUNNING, work.run_command),
+            (NodeStep.REBOOTING, work.reboot),
+            (NodeStep.ACTIVATING, work.activate),
+            (NodeStep.CHECKING, work.check),
+        ):
+            if state.needs(step):
+                is_done = state.has_passed(index, step)
+                listed.append(Step(f"{node.name}: {step}", partial(_take, action), is_done=is_done))
+    return [*listed, Step("summing up", partial(_take, work.sum_up))]
 
 
-async def back(run: ProcedureRun[MaintainState]) -> str:
-    with _Maintenance(run).session() as maintenance:
-        return await maintenance.undo()
+async def _take(action: Callable[[], Awaitable[str | None]], run: ProcedureRun[MaintainState]) -> str | None:
+    return await action()
 
 
 class _Maintenance:
-    def __init__(self, run: ProcedureRun[MaintainState]) -> None:
-        self._run, self._cluster, self._progress = run, run.cluster, run.progress
+    """Each step saves the next one in the state when it ends."""
+
+    def __init__(self) -> None:
         self._last_lines = deque[str](maxlen=_LAST_LINES)
+
+    def _attach(self, run: ProcedureRun[MaintainState]) -> None:
+        self._run = run
+        self._cluster = run.cluster
+        self._progress = run.observer.progress
+        run.resources.enter_context(self._session())
 
     @property
     def _state(self) -> MaintainState:
@@ -73,15 +94,20 @@ class _Maintenance:
         return self._run.state.node
 
     @contextlib.contextmanager
-    def session(self) -> Iterator[_Maintenance]:
+    def _session(self) -> Iterator[None]:
         """Reports all progress with the state, and renews the consent that the first plan had."""
-        inside, allowed = self._cluster.inside, self._cluster.inside.helpers
-        self._run.progress = lambda text: self._progress(MaintenanceProgress(self._state, text))
+        inside = self._cluster.inside
+        allowed = inside.helpers
+        observer = self._run.observer
+        self._run.observer = replace(
+            observer, progress=lambda text: self._progress(MaintenanceProgress(self._state, text))
+        )
         inside.helpers = self._state.uses_helpers or allowed
         try:
-            yield self
+            yield
         finally:
-            self._run.progress, inside.helpers = self._progress, allowed
+            self._run.observer = observer
+            inside.helpers = allowed
 
     def _enter(self, step: NodeStep, **fields: Any) -> None:
         state = replace(self._state, **fields)
@@ -90,24 +116,18 @@ class _Maintenance:
         if step not in (NodeStep.WAITING, NodeStep.REBOOTING):  # there may be no reboot
             self._run.progress(step)
 
-    async def proceed(self) -> str:
-        actions = {
-            NodeStep.WAITING: self._admit,
-            NodeStep.DRAINING: self._drain,
-            NodeStep.RUNNING: self._command,
-            NodeStep.REBOOTING: self._reboot,
-            NodeStep.ACTIVATING: self._activate,
-            NodeStep.CHECKING: self._check,
-        }
-        self._run.progress("checking the swarm")
-        if self._run.resumed:
+    async def begin(self, run: ProcedureRun[MaintainState]) -> None:
+        self._attach(run)
+        run.progress("checking the swarm")
+        if run.resumed:
             await self._require_access()
             if self._state.left and self._state.step is not NodeStep.WAITING:
-                await returning.hold_waiting(self._run, self._node.id)
-        while self._state.left:
-            await actions[self._state.step]()
-        results = "; ".join(f"{node.name}: {node.result}" for node in self._state.queue[:8])
-        more = f"; {len(self._state.queue) - 8} more" * (len(self._state.queue) > 8)
+                await returning.hold_waiting(run, self._node.id)
+
+    async def sum_up(self) -> str:
+        queue = self._state.queue
+        results = "; ".join(f"{node.name}: {node.result}" for node in queue[:8])
+        more = f"; {len(queue) - 8} more" if len(queue) > 8 else ""
         return f"Maintained {results}{more}{crowding_note(await self._swarm())}"
 
     async def _require_access(self) -> None:
@@ -174,13 +194,13 @@ class _Maintenance:
 
     # The steps of one node
 
-    async def _admit(self) -> None:
+    async def admit(self) -> None:
         """Stops at a new problem, before another node is taken out."""
         if self._run.operation.running.paused:
             self._run.progress("paused")
         while self._run.operation.running.paused:
             await self._run.clock.sleep(steps.POLL)
-        await self._until(self._run.confirm_locks, _RESPONSE_TIMEOUT)
+        await self._until(self._run.locks.confirm, _RESPONSE_TIMEOUT)
         require_none_out(await self._until(self._with_quorum, _RESPONSE_TIMEOUT), self._run.id)
         snapshot = await self._healthy_swarm()
         await self._until(self._connect, _RESPONSE_TIMEOUT)
@@ -230,21 +250,21 @@ class _Maintenance:
         await steps.require_healthy(self._run, troubled, snapshot)
         return await self._swarm() if troubled else snapshot
 
-    async def _drain(self) -> None:
+    async def drain(self) -> None:
         # The node before this one has just got its first tasks, on networks that could not be tested until now.
         earlier = self._state.queue[: self._state.at][-1:]
         await steps.empty(
             self._run, self._node.id, (lambda: self._require_overlays(earlier[0], is_out=False)) if earlier else None
         )
         if self._run.interfered.is_set():
-            raise BackendError(INTERFERED)
+            raise Interfered()
         if not self._state.restarts:
             return self._enter(NodeStep.ACTIVATING)
         _, facts = await self._until(self._reach_host, _RESPONSE_TIMEOUT)
         self._last_lines.clear()
         self._enter(NodeStep.RUNNING if self._state.command else NodeStep.REBOOTING, boot_id=facts.boot_id, shown=0)
 
-    async def _command(self) -> None:
+    async def run_command(self) -> None:
         name = self._node.name
         try:
             async with asyncio.timeout(self._run.time_limit):
@@ -288,12 +308,13 @@ class _Maintenance:
             async for line in output:
                 text = redact(line)
                 if (seen := seen + 1) > self._state.shown:
-                    self._run.state = replace(self._state, shown=seen)
+                    self._run.remember(shown=seen)
                     self._last_lines.extend([text.strip()[:200]] * bool(text.strip()))
                     self._progress(MaintenanceProgress(self._state, text, is_output=True))
 
-    async def _reboot(self) -> None:
-        run, node = self._run, self._node
+    async def reboot(self) -> None:
+        run = self._run
+        node = self._node
         if not self._state.rebooted_at:
             host, facts = await self._until(self._reach_host, _RESPONSE_TIMEOUT)
             if self._state.reboot is Reboot.NEVER or (
@@ -315,14 +336,15 @@ class _Maintenance:
         raise Halted(f"{node.name} accepts the reboot, but its boot ID stays the same.")
 
     async def _send_reboot(self, host: Host) -> None:
-        run, node = self._run, self._node
+        run = self._run
+        node = self._node
         await self._require_out()
         run.save(rebooted_at=time.time())
         run.progress(NodeStep.REBOOTING)
         if node.id == runs_on(self._cluster):
             run.suspended = f"{node.name} is rebooting. Log in again, and run dnet-tui recover finish."
             run.progress("after the reboot, log in again and run dnet-tui recover finish")  # the session may end first
-            await run.release_locks()  # the node's label keeps others out, and a lock would delay the recovery
+            await run.locks.release()  # the node's label keeps others out, and a lock would delay the recovery
         try:
             await host.reboot(run.id, when_empty=node.is_relayed)
         except BackendError:
@@ -374,7 +396,7 @@ class _Maintenance:
 
         return attempt
 
-    async def _activate(self) -> None:
+    async def activate(self) -> None:
         await self._until(self._is_ready, _RESPONSE_TIMEOUT)
         await self._bring_back(is_out=True)
         if self._run.failures:
@@ -416,8 +438,9 @@ class _Maintenance:
         if (await self._swarm_node()).state != "ready":
             raise _NotYet(f"{self._node.name} is down.")
 
-    async def _check(self) -> None:
-        run, node = self._run, self._node
+    async def check(self) -> None:
+        run = self._run
+        node = self._node
         await steps.set_availability(run, node.id, node.availability)
         snapshot = await self._healthy_swarm()
         await self._require_containers()
@@ -457,8 +480,9 @@ class _Maintenance:
 
     # Undoing
 
-    async def undo(self) -> str:
-        run, state = self._run, self._state
+    async def undo(self, run: ProcedureRun[MaintainState]) -> str:
+        self._attach(run)
+        state = self._state
         if not state.left:
             return "All nodes were maintained."
         if state.step is NodeStep.WAITING:
@@ -482,7 +506,8 @@ class _Maintenance:
 
     async def _let_step_end(self) -> str:
         """Waits for a command or reboot. Returns a sentence on what was done to the node, if anything has succeeded."""
-        run, state = self._run, self._state
+        run = self._run
+        state = self._state
         patched = "The command has succeeded there, without a reboot." * bool(state.command)
         if state.step is NodeStep.DRAINING:
             return ""

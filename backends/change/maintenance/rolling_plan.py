@@ -445,8 +445,7 @@ MAINTAIN = ProcedureVerb(
     needs=frozenset({Kind.TASK}),
     state=MaintainState,
     draft=draft,
-    forward=rolling.forward,
-    back=rolling.back,
+    procedure=rolling.procedure,
     remaining=remaining,
     suspends=True,
 )

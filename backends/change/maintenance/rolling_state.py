@@ -70,6 +70,17 @@ class MaintainState(EmptyingState):
     def node(self) -> QueuedNode:
         return self.queue[min(self.at, len(self.queue) - 1)]
 
+    def needs(self, step: NodeStep) -> bool:
+        """The step of the reboot also cleans up after the command."""
+        if step is NodeStep.RUNNING:
+            return bool(self.command)
+        return step is not NodeStep.REBOOTING or bool(self.restarts)
+
+    def has_passed(self, index: int, step: NodeStep) -> bool:
+        """Whether a step of the node at ``index`` in the queue is done."""
+        order = list(NodeStep)
+        return (index, order.index(step)) < (self.at, order.index(self.step))
+
     @property
     def left(self) -> list[str]:
         return [node.name for node in self.queue[self.at :]]

@@ -7,7 +7,7 @@ import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Any, Self
+from typing import Self
 
 from msgspec.structs import replace as changed
 
@@ -27,8 +27,8 @@ from backends.change.run.moves import MoveWatch
 from backends.change.run.procedure import ProcedureRun
 from backends.change.run.watch import NodeWatch
 from backends.model import Kind, Mode, Node, Service, Snapshot, Task
-from backends.model.base import CONFINED_LABEL, MAINTENANCE_LABEL, SURGE_LABEL
-from backends.model.spec import DEFAULT_GRACE, Spec, nested, replicas
+from backends.model.base import MAINTENANCE_LABEL
+from backends.model.spec import DEFAULT_GRACE, Spec, replicas
 from backends.nodes.cluster_api import Cluster
 from backends.state.data.stores import nodes_to_classify
 from backends.state.fold.fold import fold
@@ -76,10 +76,12 @@ class EmptyingState(SurgeState):
     waiting: dict[str, tuple[str, ...]] = field(default_factory=dict)
     """``Handling.homes`` by the ID of each service that waits for the node with its data."""
 
-    def allowing(self, plans: Collection[Handling]) -> Self:
-        """Adds the downtime and the losses of ``plans`` to those that the user confirms."""
-        may_stop = (*self.may_stop, *(plan.service.id for plan in plans if plan.is_down))
-        return replace(self, may_stop=may_stop, may_lose=tuple(plan.service.id for plan in plans if plan.loses))
+    def allowing(self, handlings: Collection[Handling]) -> Self:
+        """Adds the downtime and the losses of ``handlings`` to those that the user confirms."""
+        may_stop = (*self.may_stop, *(handling.service.id for handling in handlings if handling.is_down))
+        return replace(
+            self, may_stop=may_stop, may_lose=tuple(handling.service.id for handling in handlings if handling.loses)
+        )
 
 
 async def read_swarm(cluster: Cluster, *, with_data: bool = False, kinds: Iterable[Kind] = _KINDS) -> Snapshot:
@@ -110,7 +112,7 @@ def locks_of(services: Iterable[Service]) -> set[str]:
     return {service.stack or f"service {service.name}" for service in services}
 
 
-async def set_availability(run: ProcedureRun[Any], node_id: str, availability: str, *, is_out: bool = True) -> None:
+async def set_availability(run: ProcedureRun, node_id: str, availability: str, *, is_out: bool = True) -> None:
     """With ``is_out``, the node is labelled. Unlike the lock, that outlasts a kill or a reboot."""
 
     def change(spec: Spec) -> Spec:
@@ -121,17 +123,17 @@ async def set_availability(run: ProcedureRun[Any], node_id: str, availability: s
     await run.update_node(node_id, change)
 
 
-async def _active_tasks(run: ProcedureRun[Any], service_id: str) -> list[Task]:
+async def _active_tasks(run: ProcedureRun, service_id: str) -> list[Task]:
     return [task for task in await run.tasks(service_id) if task.is_active]
 
 
-async def require_healthy(run: ProcedureRun[Any], service_ids: Iterable[str], snapshot: Snapshot) -> None:
+async def require_healthy(run: ProcedureRun, service_ids: Iterable[str], snapshot: Snapshot) -> None:
     """Waits for services. The tasks that had ended in ``snapshot`` do not count as failures."""
     ended = frozenset(task.id for task in snapshot.tasks.values() if task.is_over)
     await raise_with_causes(run, await run.wait(service_ids, ended))
 
 
-async def raise_with_causes(run: ProcedureRun[Any], problems: Mapping[str, str]) -> None:
+async def raise_with_causes(run: ProcedureRun, problems: Mapping[str, str]) -> None:
     """Raises ``BackendError`` with what ``why`` says, if there are ``problems``, which are keyed by ID."""
     if not problems:
         return
@@ -145,7 +147,9 @@ async def raise_with_causes(run: ProcedureRun[Any], problems: Mapping[str, str])
     raise BackendError(" ".join(texts))
 
 
-async def surge(run: ProcedureRun[Any], extras: Mapping[str, int], snapshot: Snapshot, *, singly: bool = False) -> None:
+async def surge(
+    run: ProcedureRun[SurgeState], extras: Mapping[str, int], snapshot: Snapshot, *, singly: bool = False
+) -> None:
     """Adds replicas to services, by ID. Swarm spreads them evenly only if they come ``singly``."""
     if not extras:
         return
@@ -153,14 +157,14 @@ async def surge(run: ProcedureRun[Any], extras: Mapping[str, int], snapshot: Sna
     run.progress(f"adding replicas to {listing(sorted(snapshot.services[id].name for id in extras))}")
     for id, extra in extras.items():
         for count in range(1 if singly else extra, extra + 1):
-            await run.update_service(id, partial(surged, extra=count))
+            await run.overrides.update(id, partial(surged, extra=count), snapshot=snapshot)
             if singly and not await _await_placed(run, id):
                 break
 
 
-async def _await_placed(run: ProcedureRun[Any], service_id: str) -> bool:
+async def _await_placed(run: ProcedureRun, service_id: str) -> bool:
     """Returns whether each replica has got a node in time."""
-    wanted = replicas((await run.service(service_id)).get("Spec", {})) or 0
+    wanted = replicas(await run.spec(service_id)) or 0
     deadline = run.clock.monotonic() + _RECONCILE_TIMEOUT
     while len({task.slot for task in await _active_tasks(run, service_id) if task.node_id}) < wanted:
         if run.clock.monotonic() > deadline:
@@ -169,21 +173,13 @@ async def _await_placed(run: ProcedureRun[Any], service_id: str) -> bool:
     return True
 
 
-async def rewrite(run: ProcedureRun[Any], service_id: str, label: str, change: Callable[[Spec], Spec]) -> None:
-    """Removes ``label`` from the previous spec too, so that a rollback cannot bring it back."""
-    for _ in range(2):
-        service = await run.service(service_id)
-        if any(nested(service, key, "Labels", label) is not None for key in ("Spec", "PreviousSpec")):
-            await run.update_service(service_id, change, always=True)
-
-
-async def scale_back(run: ProcedureRun[Any], service_ids: Collection[str], at_once: Collection[str] = ()) -> None:
+async def scale_back(run: ProcedureRun, service_ids: Collection[str], at_once: Collection[str] = ()) -> None:
     """Removes the extra replicas, and no running task in place of one that has not started.
 
     It first waits for the missing tasks of a service, unless its ID is in ``at_once``.
     """
     for id in service_ids:
-        spec = (await run.service(id)).get("Spec", {})
+        spec = await run.spec(id)
         if extra := extra_of(spec) if spec else 0:
             run.progress(f"scaling {spec['Name']} back")
         if extra > 0:
@@ -191,10 +187,10 @@ async def scale_back(run: ProcedureRun[Any], service_ids: Collection[str], at_on
             if up < (replicas(spec) or 0) - extra and id not in at_once:
                 await run.wait([id])
             await _withdraw_failing(run, id)
-        await rewrite(run, id, SURGE_LABEL, own_spec if extra > 0 else lambda spec: without(spec, OverrideKind.SURGE))
+        await run.overrides.remove(id, OverrideKind.SURGE, own_spec if extra > 0 else None)
 
 
-async def _withdraw_failing(run: ProcedureRun[Any], service_id: str) -> None:
+async def _withdraw_failing(run: ProcedureRun, service_id: str) -> None:
     """Leaves the extra tasks that do not run without a node, which makes them the first to be scaled away.
 
     Swarm otherwise removes tasks from the node that has the most, even if only those run.
@@ -218,56 +214,75 @@ def _cornered(extra: int, homes: Collection[str], node_ids: Iterable[str], spec:
 
 
 async def empty(
-    run: ProcedureRun[Any], node_id: str, before_drain: Callable[[], Awaitable[object]] | None = None
+    run: ProcedureRun[EmptyingState], node_id: str, before_drain: Callable[[], Awaitable[object]] | None = None
 ) -> None:
     """Drains a node. Raises ``BackendError`` before it stops anything that the plan has not shown."""
     snapshot = await read_swarm(run.cluster, kinds=(Kind.NODE, Kind.SERVICE))
-    async with contextlib.AsyncExitStack() as stack:
-        if node_in(snapshot, node_id).availability == "drain":
-            snapshot = await read_swarm(run.cluster)
-        else:
-            await _guard_volumes(run, node_id, snapshot)  # no relay task can start on a paused node
-            await set_availability(run, node_id, "pause")
-            await scale_back(run, run.state.written)
-            await _await_jobs(run, node_id, snapshot)
-            snapshot = await read_swarm(run.cluster, with_data=True)
-            plans = await _current_handlings(run, node_id, snapshot)
-            _require_planned(plans, run.state)
-            for plan in plans:
-                if plan.stops_slowly and not plan.is_held_back:  # the plan may have promised to hold it back
-                    run.warn(slow_stop_warning(plan))
-            await stack.enter_async_context(run.locking(locks_of(p.service for p in plans if p.changes_spec)))
-            for plan in (plan for plan in plans if plan.confines):
-                run.save(written=(*run.state.written, plan.service.id))
-                confine = partial(plan.confine, node_ids=snapshot.nodes)
-                for _ in range(2):  # a rollback must not release it
-                    await run.update_service(plan.service.id, confine, always=True)
-            waiting = {plan.service.id: plan.homes for plan in plans if plan.waits_with_data}
-            for id in waiting:
-                await run.holds.keep_placement(id)
-            run.state = replace(run.state, staying_down=tuple(plan.service.id for plan in plans if plan.stays_down))
-            extras = {plan.service.id: plan.extra for plan in plans if plan.extra}
-            await _await_surge(run, extras, snapshot)
-            if before_drain is not None:
-                await before_drain()
-            if lost := await _lost_surges(run, extras, snapshot):
-                await _await_surge(run, lost, snapshot)
-                if await _lost_surges(run, extras, snapshot):
-                    raise BackendError("Someone keeps changing the services.", hint="Try again later.")
-            await run.confirm_locks()
-            run.save(
-                expected={plan.service.id: plan.expected for plan in plans if plan.is_replaced},
-                held_back=tuple(plan.service.id for plan in plans if plan.is_held_back),
-                waiting=waiting,
-            )
-        await set_availability(run, node_id, "drain")
-        await _release_held_back(run, node_id, snapshot)
-        await _await_replacements(run, node_id, snapshot)
-        for id in run.state.held_back:
-            await rewrite(run, id, CONFINED_LABEL, own_spec)
+    if node_in(snapshot, node_id).availability == "drain":
+        await _drain(run, node_id, await read_swarm(run.cluster))
+        return
+    await _guard_volumes(run, node_id, snapshot)  # no relay task can start on a paused node
+    await set_availability(run, node_id, "pause")
+    await scale_back(run, run.state.written)
+    await _await_jobs(run, node_id, snapshot)
+    snapshot = await read_swarm(run.cluster, with_data=True)
+    current = await _current_handlings(run, node_id, snapshot)
+    _require_planned(current, run.state)
+    for handling in current:
+        if handling.stops_slowly and not handling.is_held_back:  # the plan may have promised to hold it back
+            run.warn(slow_stop_warning(handling))
+    changed_services = (handling.service for handling in current if handling.changes_spec)
+    async with run.locks.holding(run.cluster.engine, locks_of(changed_services)):
+        await _confine(run, current, snapshot)
+        await _add_extra_replicas(run, current, snapshot, before_drain)
+        await run.locks.confirm()
+        run.save(
+            expected={handling.service.id: handling.expected for handling in current if handling.is_replaced},
+            held_back=tuple(handling.service.id for handling in current if handling.is_held_back),
+            waiting={handling.service.id: handling.homes for handling in current if handling.waits_with_data},
+        )
+        await _drain(run, node_id, snapshot)
 
 
-async def _await_surge(run: ProcedureRun[Any], extras: Mapping[str, int], before: Snapshot) -> None:
+async def _confine(run: ProcedureRun[EmptyingState], current: Collection[Handling], snapshot: Snapshot) -> None:
+    for handling in current:
+        if handling.confines:
+            run.save(written=(*run.state.written, handling.service.id))
+            confine = partial(handling.confine, node_ids=snapshot.nodes)
+            for _ in range(2):  # a rollback must not release it
+                await run.update_service(handling.service.id, confine, always=True)
+    for handling in current:
+        if handling.waits_with_data:
+            await run.overrides.keep_placement(handling.service.id)
+    run.remember(staying_down=tuple(handling.service.id for handling in current if handling.stays_down))
+
+
+async def _add_extra_replicas(
+    run: ProcedureRun[EmptyingState],
+    current: Collection[Handling],
+    snapshot: Snapshot,
+    before_drain: Callable[[], Awaitable[object]] | None,
+) -> None:
+    """Adds them once more if a scale or deploy has removed them meanwhile."""
+    extras = {handling.service.id: handling.extra for handling in current if handling.extra}
+    await _await_surge(run, extras, snapshot)
+    if before_drain is not None:
+        await before_drain()
+    if lost := await _lost_surges(run, extras, snapshot):
+        await _await_surge(run, lost, snapshot)
+        if await _lost_surges(run, extras, snapshot):
+            raise BackendError("Someone keeps changing the services.", hint="Try again later.")
+
+
+async def _drain(run: ProcedureRun[EmptyingState], node_id: str, before: Snapshot) -> None:
+    await set_availability(run, node_id, "drain")
+    await _release_held_back(run, node_id, before)
+    await _await_replacements(run, node_id, before)
+    for id in run.state.held_back:
+        await run.overrides.remove(id, OverrideKind.CONFINEMENT, own_spec)
+
+
+async def _await_surge(run: ProcedureRun[EmptyingState], extras: Mapping[str, int], before: Snapshot) -> None:
     """Adds the extra replicas, and waits for them. A constraint may already have stopped what they need."""
 
     async def await_healthy(ids: set[str]) -> None:
@@ -294,7 +309,7 @@ async def _in_background(work: Awaitable[None]) -> AsyncIterator[asyncio.Future[
         await asyncio.gather(task, return_exceptions=True)
 
 
-async def _lost_surges(run: ProcedureRun[Any], extras: Mapping[str, int], before: Snapshot) -> dict[str, int]:
+async def _lost_surges(run: ProcedureRun[EmptyingState], extras: Mapping[str, int], before: Snapshot) -> dict[str, int]:
     """Returns the ``extras`` that a scale or deploy has removed. Raises ``BackendError`` if one is no longer safe."""
     if not extras:
         return {}
@@ -316,7 +331,10 @@ async def _lost_surges(run: ProcedureRun[Any], extras: Mapping[str, int], before
 
 
 async def _unless_blocked(
-    run: ProcedureRun[Any], service_ids: Iterable[str], before: Snapshot, wait: Callable[[set[str]], Awaitable[None]]
+    run: ProcedureRun[EmptyingState],
+    service_ids: Iterable[str],
+    before: Snapshot,
+    wait: Callable[[set[str]], Awaitable[None]],
 ) -> set[str]:
     """Calls ``wait`` with the IDs of services, and again without the failing ones that may need a stopped service.
 
@@ -349,21 +367,21 @@ async def _unless_blocked(
     return blocked
 
 
-async def _guard_volumes(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) -> None:
+async def _guard_volumes(run: ProcedureRun[EmptyingState], node_id: str, snapshot: Snapshot) -> None:
     tasks = await fetch_tasks(run.cluster.engine, snapshot, {"node": [node_id]})
     volumes = volumes_to_drain(tasks.values(), [node_id], snapshot)
     for text in await guards.place(run.cluster, guards.DRAIN, volumes):
         run.warn(text)
 
 
-async def _release_held_back(run: ProcedureRun[Any], node_id: str, before: Snapshot) -> None:
+async def _release_held_back(run: ProcedureRun[EmptyingState], node_id: str, before: Snapshot) -> None:
     """Lets the replacement of each slowly stopping task start, as soon as that task has ended."""
     held = [before.services[id] for id in run.state.held_back if id in before.services]
     async for service in as_they_stop(run, held, node_id, is_drained=True):
         await run.update_service(service.id, own_spec)
 
 
-async def _current_handlings(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) -> list[Handling]:
+async def _current_handlings(run: ProcedureRun[EmptyingState], node_id: str, snapshot: Snapshot) -> list[Handling]:
     """Services may have been changed, or have come to the node, since the plan."""
     state: EmptyingState = run.state
     inspector = Inspector(snapshot, run.cluster.engine, partial(engine_in_time, run.cluster))
@@ -373,7 +391,7 @@ async def _current_handlings(run: ProcedureRun[Any], node_id: str, snapshot: Sna
     return handlings(node_in(snapshot, node_id), snapshot, state.choices, state.signs | certain)
 
 
-async def _await_jobs(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) -> None:
+async def _await_jobs(run: ProcedureRun[EmptyingState], node_id: str, snapshot: Snapshot) -> None:
     """Swarm leaves a job's tasks running on a drained node."""
     jobs = {id: service.name for id, service in snapshot.services.items() if service.is_job}
     started, shown = run.clock.monotonic(), ""
@@ -389,15 +407,17 @@ async def _await_jobs(run: ProcedureRun[Any], node_id: str, snapshot: Snapshot) 
         await run.clock.sleep(POLL * 3)
 
 
-def _require_planned(plans: Iterable[Handling], state: EmptyingState) -> None:
-    for plan in plans:
-        id = plan.service.id
-        if (plan.is_down and id not in state.may_stop) or (plan.loses and id not in state.may_lose):
-            what = "lose data or replicas" if plan.loses else "be down"
-            raise BackendError(f"{plan.service.name} would {what}, which the plan did not show.", hint="Plan it again.")
+def _require_planned(current: Iterable[Handling], state: EmptyingState) -> None:
+    for handling in current:
+        id = handling.service.id
+        if (handling.is_down and id not in state.may_stop) or (handling.loses and id not in state.may_lose):
+            what = "lose data or replicas" if handling.loses else "be down"
+            raise BackendError(
+                f"{handling.service.name} would {what}, which the plan did not show.", hint="Plan it again."
+            )
 
 
-async def _await_replacements(run: ProcedureRun[Any], node_id: str, before: Snapshot) -> None:
+async def _await_replacements(run: ProcedureRun[EmptyingState], node_id: str, before: Snapshot) -> None:
     expected: dict[str, int] = {id: n for id, n in run.state.expected.items() if id in before.services}
     index = relations(before)
     moves = []
@@ -412,7 +432,7 @@ async def _await_replacements(run: ProcedureRun[Any], node_id: str, before: Snap
         await raise_with_causes(run, await run.follow((node, *(move for move in moves if move.service_id in ids))))
 
     async def is_short(id: str) -> bool:
-        own = replicas(without((await run.service(id)).get("Spec", {}), OverrideKind.SURGE)) or 0
+        own = replicas(without(await run.spec(id), OverrideKind.SURGE)) or 0
         return sum(task.is_up for task in await _active_tasks(run, id)) < min(own, expected[id])
 
     async def await_short(ids: set[str]) -> None:
@@ -432,7 +452,7 @@ async def _await_replacements(run: ProcedureRun[Any], node_id: str, before: Snap
 
 
 async def as_they_stop(
-    run: ProcedureRun[Any], services: Iterable[Service], node_id: str, *, is_drained: bool
+    run: ProcedureRun, services: Iterable[Service], node_id: str, *, is_drained: bool
 ) -> AsyncIterator[Service]:
     """Yields each service once no old task of it runs on a node, beside which Swarm could start a new one.
 

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
+from functools import partial
+from typing import Self
 
 from backends.change.cli.flag_error import FlagError
 from backends.change.cli.flags import OptionSet
@@ -13,175 +14,30 @@ from backends.change.network.requests import NetworkRemove
 from backends.change.plan import Plan, with_warnings
 from backends.change.plan_summary import AtomicSequence
 from backends.change.request import Request, render
-from backends.change.run.batch import Batch, apply_part, prepare_all, with_step_prefix
+from backends.change.run.batch import apply_part, prepare_all
 from backends.change.run.bound import Prepared
-from backends.change.run.changer import AcceptedCallback, Changer, ProgressCallback
+from backends.change.run.executor import ChangeFailed, ChangeRun, Ending, Observer, Step, refused
 from backends.change.run.journal import ChangeStatus
-from backends.change.run.outcome import Outcome, OutcomeState
+from backends.change.run.outcome import OutcomeState
+from backends.change.run.parts import TrackedPart, apply_concurrently, wait_for_network_removal
+from backends.change.run.planned import PlannedChange
+from backends.change.run.planner import Planner
 from backends.change.run.report import ChangeResult, target_label
 from backends.change.run.unfinished import Operation, Tracker
-from backends.change.run.watch import Goal
-from backends.change.steps import segment
 from backends.model import Key, Kind, Snapshot
-from backends.util.errors import BackendError, NotFound
+from backends.util.errors import BackendError
 from backends.util.wording import listing
-
-Part = tuple[Changer, Prepared]
-#: Seconds to wait for an engine to drop a network that the swarm has removed, and seconds between polls.
-_REMOVAL_TIMEOUT, _POLL_INTERVAL = 15.0, 0.25
-
-
-@dataclass(frozen=True, slots=True)
-class AtomicBatch(Batch):
-    """A sequence of docker commands that is ready to send. If one fails, those already applied are undone."""
-
-    changer: Changer
-    """Used to plan and send the follow-up commands: those that undo a step or publish a service's ports again. They
-    cannot be planned until the earlier commands have been applied.
-    """
-
-    async def execute(self, on_progress: ProgressCallback, on_accepted: AcceptedCallback) -> ChangeResult:
-        """Runs the docker commands in order. If one fails, tries to undo those that already ran.
-
-        Once anything has been sent, failures are returned in the result instead of raised.
-        """
-        request = self.whole.plan.request
-        assert isinstance(request, AtomicSequence)
-        self.changer.require_writable()
-        parts = [prepared for _, prepared in self.parts]
-        with self.changer.operation(self.whole.plan.title, parts, request.last) as operation:
-            operation.keep = True  # keep the progress file if the change ends up half done
-            return await self._execute(request, operation, on_progress, on_accepted)
-
-    async def _execute(
-        self,
-        request: AtomicSequence,
-        operation: Operation,
-        on_progress: ProgressCallback,
-        on_accepted: AcceptedCallback,
-    ) -> ChangeResult:
-        started, parts = self.changer.clock.monotonic(), self.tracked(operation)
-        pauses, steps = parts[: request.pauses], parts[request.pauses :]
-        results = await apply_concurrently(pauses, on_progress, on_accepted, keep_going=False)
-        now = self.changer.cluster.snapshot
-        failed = next(
-            (end for end, (_, part) in zip(results, pauses, strict=False) if not _paused(part, end, now)), None
-        )
-        paused = sum(end.outcome.state is not OutcomeState.REFUSED for end in results)
-        applied: list[tuple[Prepared, Tracker]] = []
-        last: Outcome | None = None
-        caveats: list[str] = []
-        for number, (changer, prepared) in enumerate(steps if failed is None else (), 1):
-            report_step = with_step_prefix(on_progress, number, len(steps))
-            report_step(_what(prepared))
-            try:
-                # Another node's engine may never come back, so its change is undone when possible.
-                result = await apply_part(
-                    changer, prepared, report_step, on_accepted, waits=changer.node_engine is None
-                )
-                await wait_for_network_removal(changer, prepared)
-            except OSError as error:
-                if not applied and not paused:
-                    raise
-                result = refused(request, str(error))
-            last = result.outcome
-            caveats += result.caveats
-            if last.done or last.state is OutcomeState.UNKNOWN:
-                applied.append((prepared, operation.part(len(pauses) + number - 1, undoes=True)))
-            if not result.ok:
-                failed = replace(result, message=f"{_what(prepared)}: {result.message}")
-                break
-        undone = await self._undo(applied, on_progress, on_accepted) if failed is not None else ""
-        # The commands that restore the ports are the last steps on success. After a failure they count as undo steps.
-        first = 0 if failed is not None else len(parts)
-        trackers = [operation.part(first + number, undoes=failed is not None) for number in range(paused)]
-        restore_errors = await self._restore_ports(
-            [*zip(request.last, trackers, strict=False)], on_progress, on_accepted
-        )
-        if failed is not None or last is None:
-            return refused(
-                request, " ".join(filter(None, (failed.text if failed is not None else "", undone, restore_errors)))
-            )
-        seconds = self.changer.clock.monotonic() - started
-        message = f"{request.done} in {max(1, round(seconds))} s"
-        if restore_errors:
-            return ChangeResult(ChangeStatus.FAILING, f"{message}. {restore_errors}", last, seconds)
-        return ChangeResult(ChangeStatus.DONE, message, last, seconds).with_caveats(*caveats)
-
-    async def _undo(
-        self, applied: Sequence[tuple[Prepared, Tracker]], on_progress: ProgressCallback, on_accepted: AcceptedCallback
-    ) -> str:
-        """Undoes the docker commands that have already run, in reverse order.
-
-        Returns a message that lists which changes were undone and which could not be.
-        """
-        undone, left = [], []
-        for prepared, tracker in reversed(applied):
-            inverse = prepared.plan.undo.request
-            if inverse is None:
-                continue
-            if isinstance(inverse, NetworkRemove):  # it may never have been created
-                inverse = replace(inverse, options=OptionSet.of(NetworkRemove.flags, {"force": ["true"]}))
-            on_progress(f"undoing {_what(prepared)}")
-            reason = ""
-            try:
-                part = await self._planned(inverse, tracker)
-                if isinstance(part, str):
-                    reason = part
-                else:
-                    result = await apply_part(*part, on_progress, on_accepted)
-                    await wait_for_network_removal(*part)
-                    reason = "" if result.ok else result.text
-            except OSError as error:
-                reason = str(error)
-            if reason:
-                left.append(f"{_what(prepared)} ({reason.rstrip('.')}; run {render(inverse)})")
-            else:
-                undone.append(_what(prepared))
-        texts = (f"Undone: {listing(undone, 8)}." if undone else "", f"Not undone: {'; '.join(left)}." if left else "")
-        return " ".join(filter(None, texts))
-
-    async def _restore_ports(
-        self, requests: Sequence[tuple[Request, Tracker]], on_progress: ProgressCallback, on_accepted: AcceptedCallback
-    ) -> str:
-        """Publishes service ports again after a change that had to unpublish them.
-
-        Returns an error message, or an empty string on success.
-        """
-        planned = [(request, await self._planned(request, tracker)) for request, tracker in requests]
-        bad = [(request, why) for request, why in planned if isinstance(why, str)]
-        parts = [(request, part) for request, part in planned if not isinstance(part, str)]
-        results = await apply_concurrently([part for _, part in parts], on_progress, on_accepted, keep_going=True)
-        bad += [(request, end.text) for (request, _), end in zip(parts, results, strict=True) if not end.ok]
-        return " ".join(f"{why.rstrip('.')}; run {render(request)} to restore its ports." for request, why in bad)
-
-    async def _planned(self, request: Request, tracker: Tracker) -> Part | str:
-        """Waits until the swarm is reachable and has quorum, then plans the docker command ``request``.
-
-        Returns an error message if the command cannot be planned.
-        """
-        await self.changer.wait_until_available()
-        try:
-            node_changer = await self.changer.for_request(request)
-            prepared = await node_changer.prepare(request, expected=())
-        except BackendError as error:
-            return str(error)
-        return (
-            (replace(node_changer, tracker=tracker), prepared)
-            if isinstance(prepared, Prepared)
-            else format_diagnostic(prepared[0])
-        )
 
 
 async def prepare_atomic(
-    changer: Changer, request: AtomicSequence, *, expected: Collection[Key]
-) -> AtomicBatch | tuple[FlagError, ...]:
+    planner: Planner, request: AtomicSequence, *, expected: Collection[Key]
+) -> PlannedChange | tuple[FlagError, ...]:
     """Plans several docker commands as one all-or-nothing change, without running them.
 
     If a command is invalid, returns its errors instead. Exceptions from ``prepare_all`` propagate.
     """
-    batch = await prepare_all(changer, request.parts, expected=expected, in_order=True)
-    if not isinstance(batch, Batch):
+    batch = await prepare_all(planner, request.parts, expected=expected, in_order=True)
+    if not isinstance(batch, PlannedChange):
         return batch
     whole = batch.whole
     findings = [
@@ -200,45 +56,157 @@ async def prepare_atomic(
         warnings=whole.plan.warnings,
         compiled=whole.compiled,
     )
-    return AtomicBatch(batch.parts, replace(whole, plan=plan), changer)
+    return PlannedChange(batch.parts, replace(whole, plan=plan), partial(AtomicRun, planner), all_or_none=True)
 
 
-async def apply_concurrently(
-    parts: Sequence[Part], on_progress: ProgressCallback, on_accepted: AcceptedCallback, *, keep_going: bool
-) -> Sequence[ChangeResult]:
-    """Sends docker commands one after another, then waits for all of them to take effect.
+class AtomicRun(ChangeRun):
+    """Once anything has been sent, failures are returned in the result instead of raised."""
 
-    Stops sending at the first failure, unless ``keep_going`` is set.
-    """
-    outcomes: list[Outcome] = []
-    goals: list[tuple[Goal, ...]] = []
-    for changer, prepared in parts:
+    operation: Operation
+    request: AtomicSequence
+
+    def __init__(self, planner: Planner, change: PlannedChange, observer: Observer) -> None:
+        """``planner`` plans the commands that undo a step or restore ports, which depend on the earlier ones."""
+        request = change.whole.plan.request
+        assert isinstance(request, AtomicSequence)
+        commands = [prepared for _, prepared in change.parts]
+        operation = planner.operation(change.whole.plan.title, commands, request.last)
+        operation.keep = True  # if the change ends up half done
+        super().__init__(request, observer, operation)
+        self._planner = planner
+        self._parts = [TrackedPart(*part, operation.part(index)) for index, part in enumerate(change.parts)]
+        self._started = planner.clock.monotonic()
+        self._paused = 0
+        self._results: dict[int, ChangeResult] = {}
+        self._undone: list[str] = []
+        self._not_undone: list[str] = []
+        self._port_errors = ""
+
+    def steps(self) -> Sequence[Step[Self]]:
+        commands: list[Step[Self]] = [
+            Step(
+                _what(self._parts[index].prepared),
+                partial(AtomicRun._apply, index=index),
+                undo=partial(AtomicRun._revert, index=index),
+            )
+            for index in range(self.request.pauses, len(self._parts))
+        ]
+        return [
+            Step("unpublishing ports", AtomicRun._pause, undo=partial(AtomicRun._restore_ports, undoes=True)),
+            *commands,
+            Step("publishing the ports again", partial(AtomicRun._restore_ports, undoes=False)),
+        ]
+
+    async def _pause(self) -> None:
+        pauses = self._parts[: self.request.pauses]
+        results = await apply_concurrently(pauses, self.observer.for_part(), keep_going=False)
+        self._paused = sum(result.outcome.state is not OutcomeState.REFUSED for result in results)
+        for part, result in zip(pauses, results, strict=False):
+            if not _paused(part.prepared, result, self._planner.cluster.snapshot):
+                raise ChangeFailed(result.text)
+
+    async def _apply(self, index: int) -> None:
+        part = self._parts[index]
+        pauses = self.request.pauses
+        observer = self.observer.for_part().numbered(index - pauses + 1, len(self._parts) - pauses)
+        observer.progress(_what(part.prepared))
         try:
-            outcome = await changer.submit(prepared, on_progress=on_progress, on_waiting=on_accepted)
+            # Another node's engine may never come back, so its change is undone when possible.
+            result = await apply_part(part, observer, rechecks=part.planner.node_engine is None)
+            await wait_for_network_removal(part)
         except OSError as error:
-            if not outcomes and not keep_going:
+            if not self._paused and not any(map(_may_be_applied, self._results.values())):
                 raise
-            outcome = Outcome(prepared.plan.request, OutcomeState.REFUSED, str(error))
-        outcomes.append(outcome)
-        goals.append(changer.goals(prepared, outcome))
-        on_accepted(outcome, goals[-1])
-        if outcome.state is not OutcomeState.DONE and not keep_going:
-            break
-    followed = (
-        changer.follow(prepared, outcome, goal, on_progress)
-        for (changer, prepared), outcome, goal in zip(parts, outcomes, goals, strict=False)
-    )
-    return await asyncio.gather(*followed)
+            result = refused(self.request, str(error))
+        self._results[index] = result
+        if not result.ok:
+            raise ChangeFailed(f"{_what(part.prepared)}: {result.text}")
+
+    async def _revert(self, index: int) -> None:
+        prepared = self._parts[index].prepared
+        inverse = prepared.plan.undo.request
+        if inverse is None or index not in self._results or not _may_be_applied(self._results[index]):
+            return
+        if isinstance(inverse, NetworkRemove):  # it may never have been created
+            inverse = replace(inverse, options=OptionSet.of(NetworkRemove.flags, {"force": ["true"]}))
+        self.progress(f"undoing {_what(prepared)}")
+        if problem := await self._send_inverse(inverse, self.operation.part(index, undoes=True)):
+            self._not_undone.append(f"{_what(prepared)} ({problem.rstrip('.')}; run {render(inverse)})")
+        else:
+            self._undone.append(_what(prepared))
+
+    async def _send_inverse(self, inverse: Request, tracker: Tracker) -> str:
+        """Returns an error message, or ``""``."""
+        try:
+            part = await self._planned(inverse, tracker)
+            if isinstance(part, str):
+                return part
+            result = await apply_part(part, self.observer.for_part())
+            await wait_for_network_removal(part)
+        except OSError as error:
+            return str(error)
+        return "" if result.ok else result.text
+
+    async def _restore_ports(self, *, undoes: bool) -> None:
+        """In the record, these commands are the last steps on success, and the undo of the first ones otherwise."""
+        first = 0 if undoes else len(self._parts)
+        planned: list[tuple[Request, TrackedPart]] = []
+        problems: list[tuple[Request, str]] = []
+        for number, request in enumerate(self.request.last[: self._paused]):
+            part = await self._planned(request, self.operation.part(first + number, undoes=undoes))
+            if isinstance(part, str):
+                problems.append((request, part))
+            else:
+                planned.append((request, part))
+        results = await apply_concurrently([part for _, part in planned], self.observer.for_part(), keep_going=True)
+        for (request, _), result in zip(planned, results, strict=True):
+            if not result.ok:
+                problems.append((request, result.text))
+        texts = (f"{why.rstrip('.')}; run {render(request)} to restore its ports." for request, why in problems)
+        self._port_errors = " ".join(texts)
+
+    async def _planned(self, request: Request, tracker: Tracker) -> TrackedPart | str:
+        """Waits until the swarm is reachable and has quorum, then plans a command. A string says why it cannot."""
+        await self._planner.wait_until_available()
+        try:
+            planner = await self._planner.for_request(request)
+            prepared = await planner.prepare(request, expected=())
+        except BackendError as error:
+            return str(error)
+        if not isinstance(prepared, Prepared):
+            return format_diagnostic(prepared[0])
+        return TrackedPart(planner, prepared, tracker)
+
+    async def conclude(self, ending: Ending) -> ChangeResult:
+        results = list(self._results.values())
+        if ending.undone_for is not None or not results:
+            return refused(self.request, self._failure_text(ending))
+        seconds = self._planner.clock.monotonic() - self._started
+        message = f"{self.request.done} in {max(1, round(seconds))} s"
+        outcome = results[-1].outcome
+        self.observer.accepted(outcome, ())
+        if self._port_errors:
+            return ChangeResult(ChangeStatus.FAILING, f"{message}. {self._port_errors}", outcome, seconds)
+        caveats = (text for result in results for text in result.caveats)
+        return ChangeResult(ChangeStatus.DONE, message, outcome, seconds).with_caveats(*caveats)
+
+    def _failure_text(self, ending: Ending) -> str:
+        texts = [str(ending.undone_for or "")]
+        if self._undone:
+            texts.append(f"Undone: {listing(self._undone, 8)}.")
+        if self._not_undone:
+            texts.append(f"Not undone: {'; '.join(self._not_undone)}.")
+        return " ".join(filter(None, (*texts, self._port_errors)))
+
+
+def _may_be_applied(result: ChangeResult) -> bool:
+    return bool(result.outcome.done) or result.outcome.state is OutcomeState.UNKNOWN
 
 
 def _what(prepared: Prepared) -> str:
     """Returns a label for the object that a docker command changes, such as ``network lan-conf on worker1``."""
     node = prepared.snapshot.node_name(prepared.entry.node) if prepared.entry.node else ""
     return f"{target_label(prepared.plan.request)}{f' on {node}' if node else ''}"
-
-
-def refused(request: Request, message: str) -> ChangeResult:
-    return ChangeResult(ChangeStatus.REFUSED, message, Outcome(request, OutcomeState.REFUSED, message))
 
 
 def _paused(prepared: Prepared, result: ChangeResult, now: Snapshot) -> bool:
@@ -254,20 +222,3 @@ def _paused(prepared: Prepared, result: ChangeResult, now: Snapshot) -> bool:
     services = {id for (kind, _), id in prepared.bound.items() if kind is Kind.SERVICE}
     tasks = (task for task in now.tasks.values() if task.service_id in services and task.id in old)
     return not any(not task.is_over and task.node_id in up for task in tasks)
-
-
-async def wait_for_network_removal(changer: Changer, prepared: Prepared) -> None:
-    """Waits until a removed network is gone from the engine. Until then, its name cannot be reused."""
-    if not isinstance(prepared.plan.request, NetworkRemove):
-        return
-    clock = changer.clock
-    end = clock.monotonic() + _REMOVAL_TIMEOUT
-    for id in prepared.bound.values():
-        while clock.monotonic() < end:
-            try:
-                await changer.engine.call("GET", f"/networks/{segment(id)}")
-            except NotFound:
-                break
-            except BackendError:
-                return
-            await clock.sleep(_POLL_INTERVAL)

@@ -10,8 +10,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
+from collections.abc import AsyncIterator, Iterable
 from uuid import uuid4
 
+from backends.change.run.shutdown import uninterrupted
 from backends.change.steps import Lookup, inspect, list_objects, query, segment
 from backends.model import LOCK_LABEL
 from backends.model.own_configs import LOCK_EXPIRY, object_name
@@ -131,3 +133,44 @@ class StackLock:
         if self._id:
             with contextlib.suppress(BackendError):
                 await self._engine.call("DELETE", f"/configs/{segment(self._id)}", timeout=_RELEASE_TIMEOUT)
+
+
+class Locks:
+    """The locks that one run holds. Besides stacks, a name can stand for other things, such as ``volume db``."""
+
+    def __init__(self) -> None:
+        self._held: list[StackLock] = []
+
+    @property
+    def was_abandoned(self) -> bool:
+        return any(lock.was_abandoned for lock in self._held)
+
+    async def acquire(self, engine: Lookup, names: Iterable[str]) -> None:
+        """Takes them in sorted order, so that two runs cannot each get one half. Raises ``BackendError``."""
+        for name in sorted(set(names)):
+            lock = StackLock(engine, name)
+            self._held.append(lock)
+            await lock.acquire()
+
+    async def confirm(self) -> None:
+        """Raises ``BackendError`` if one was lost."""
+        for lock in self._held:
+            await lock.confirm()
+
+    async def release(self) -> None:
+        await self._release_from(0)
+
+    @contextlib.asynccontextmanager
+    async def holding(self, engine: Lookup, names: Iterable[str]) -> AsyncIterator[None]:
+        """Holds more locks for a while. Raises ``BackendError``."""
+        first = len(self._held)
+        try:
+            await self.acquire(engine, names)
+            yield
+        finally:
+            await uninterrupted(self._release_from(first))
+
+    async def _release_from(self, first: int) -> None:
+        locks = self._held[first:]
+        del self._held[first:]
+        await asyncio.gather(*(lock.release() for lock in locks))

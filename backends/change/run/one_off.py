@@ -19,7 +19,8 @@ from backends.change.diagnostic import DiagnosticLevel, format_diagnostic
 from backends.change.effects import Action
 from backends.change.plan import ConfirmationLevel, Plan, with_warnings
 from backends.change.run.bound import Prepared, removed_message
-from backends.change.run.changer import Changer, ProgressCallback
+from backends.change.run.changer import Changer
+from backends.change.run.executor import ProgressCallback
 from backends.change.run.journal import ChangeStatus, JournalEntry, new_entry
 from backends.change.run.one_off_node import choose_node
 from backends.change.run.outcome import OutcomeState

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
 from backends.change.diagnostic import Diagnostic
@@ -69,6 +69,9 @@ class Outcome:
     """Seconds spent between API requests, waiting for a stack's services to become ready (``depends_on``)."""
     revision: str = ""
     """ID of the swarm config in which the command saved a new revision of the stack, for rollbacks; empty if none."""
+
+    def with_warnings(self, *texts: str) -> Outcome:
+        return replace(self, warnings=(*self.warnings, *texts))
 
     @property
     def with_hint(self) -> str:

@@ -17,7 +17,15 @@ from backends.change.request import Request, redacted_line, render
 from backends.change.run.bound import Prepared
 from backends.change.run.identity import digest, fingerprint, inspected_identity, planned_identity
 from backends.change.run.outcome import id_of
-from backends.change.run.unfinished import CONVERGE, FORMAT, PROCEDURE_FORMAT, ChangeRecord, Step, StepState, Tracker
+from backends.change.run.unfinished import (
+    CONVERGE,
+    FORMAT,
+    PROCEDURE_FORMAT,
+    ChangeRecord,
+    SavedStep,
+    StepState,
+    Tracker,
+)
 from backends.change.steps import ApiCall, Compiled, SpecChange
 from backends.change.verbs import verb_of
 from backends.model import Kind
@@ -36,7 +44,7 @@ def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request]
     ports. ``restores`` holds the commands that revert those temporary changes at the end: ``restores[n]`` reverts
     ``parts[n]``.
     """
-    steps: list[Step] = []
+    steps: list[SavedStep] = []
     for number, prepared in enumerate(parts):
         steps += _steps(prepared, number, len(steps))
     for number, restore in enumerate(restores):
@@ -48,7 +56,7 @@ def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request]
                 steps.append(last)
     takes_over = next((stack.name for part in parts if (stack := part.compiled.stack) and stack.takes_over), "")
     if takes_over:
-        steps.append(Step(part=-1, what="wait for the services", line=steps[-1].line, group=0, action=CONVERGE))
+        steps.append(SavedStep(part=-1, what="wait for the services", line=steps[-1].line, group=0, action=CONVERGE))
     try:
         folder = os.getcwd()
     except OSError:
@@ -66,10 +74,10 @@ def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request]
     )
 
 
-def _steps(prepared: Prepared, part: int, first: int) -> Iterator[Step]:
+def _steps(prepared: Prepared, part: int, first: int) -> Iterator[SavedStep]:
     request, writes = prepared.plan.request, prepared.compiled.writes
     if prepared.compiled.procedure is not None:
-        yield Step(part=part, group=first, what=prepared.plan.title, line=redacted_line(request))
+        yield SavedStep(part=part, group=first, what=prepared.plan.title, line=redacted_line(request))
         return
     # ``service rm a b`` is equivalent to one command per name.
     separable = 1 < len(writes) == len(request.subjects) == len(request.arguments)
@@ -95,8 +103,8 @@ def _steps(prepared: Prepared, part: int, first: int) -> Iterator[Step]:
         yield step
 
 
-def step_of(write: ApiCall, prepared: Prepared) -> Step:
-    """Returns the ``Step`` that represents the API request ``write`` in the crash recovery file.
+def step_of(write: ApiCall, prepared: Prepared) -> SavedStep:
+    """Returns the ``SavedStep`` that represents the API request ``write`` in the crash recovery file.
 
     ``prepared`` is the planned docker command that sends the request.
     """
@@ -123,7 +131,7 @@ def step_of(write: ApiCall, prepared: Prepared) -> Step:
         id, name = str(nested(write.body, "Container")), write.undo.container
         collection, identity = "containers", f"{id}/{write.undo.network}"
         what = f"disconnect {name} from {write.undo.network}{where}"
-    step = Step(part=0, group=0, line="", what=what, node=node, action=action, collection=collection)
+    step = SavedStep(part=0, group=0, line="", what=what, node=node, action=action, collection=collection)
     planned = fingerprint(collection, write.body) if collection == "services" and write.body else ""
     return replace(step, name=name, id=id, identity=identity, before=before, planned=planned)
 
@@ -138,7 +146,7 @@ class WriteRecorder:
     def __init__(self, tracker: Tracker, prepared: Prepared, now: Callable[[], float], api_version: str) -> None:
         self._tracker, self._prepared, self._now, self._api_version = tracker, prepared, now, api_version
         self._operation = tracker.operation
-        self._previous: dict[int, Step] = {}
+        self._previous: dict[int, SavedStep] = {}
         """The saved steps that belong to the API request now being sent, by index, in their state from before it was
         sent. They are restored if the engine rejects the request.
         """
@@ -195,7 +203,7 @@ class WriteRecorder:
 _KINDS = ("service", "node", "network", "container", "secret", "config")
 
 
-def _reverse(step: Step) -> str:
+def _reverse(step: SavedStep) -> str:
     """Returns the docker command that undoes ``step``, or an empty string if there is none.
 
     Creating an object is undone with ``rm``, as in ``docker network rm``. A service update is undone with ``docker

@@ -5,18 +5,15 @@ Every change that dnet-tui makes goes through this module.
 
 from __future__ import annotations
 
-import contextlib
 import json
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field, replace
 
 from backends.change.request import Request
 from backends.change.run.engine_errors import explain_error
-from backends.change.run.journal import ChangeStatus, Journal, JournalEntry
 from backends.change.run.outcome import Outcome, OutcomeState, id_of
 from backends.change.run.recording import WriteRecorder
 from backends.change.run.settle import Reconnect, inconclusive_reason, poll_for_effect, recover_response, service_exists
-from backends.change.run.watch import is_watched
 from backends.change.service.changes import merge
 from backends.change.service.logins import registry_in, with_matching_login
 from backends.change.service.requests import is_rollback
@@ -26,9 +23,6 @@ from backends.model.api import Json
 from backends.model.spec import as_object, nested
 from backends.state.feed.clock import Clock, SystemClock
 from backends.util.errors import ApiError, BackendError, Conflict, NotFound, ReadOnly
-from backends.util.processes import own_process
-from backends.util.quoting import command_line
-from backends.util.redaction import redacted_text
 from backends.util.wording import listing
 
 #: A join, or a change without quorum, can take up to 20 s to respond.
@@ -68,8 +62,6 @@ async def send(
     readonly: bool | str = False,
     reconnect: Reconnect = _nothing,
     clock: Clock | None = None,
-    journal: Journal | None = None,
-    entry: JournalEntry | None = None,
     pull: Pull | None = None,
     observer: WriteRecorder | None = None,
     before_write: BeforeWrite | None = None,
@@ -78,65 +70,11 @@ async def send(
 
     If a response is lost, calls ``reconnect`` and then checks whether the engine applied the request.
 
-    ``entry`` is written to ``journal`` before anything is sent. It is written again afterwards with the outcome, even
-    on cancellation.
-
-    Raises ``ReadOnly`` in read-only mode, or ``OSError`` if the journal cannot be written. In both cases nothing was
-    sent.
+    Raises ``ReadOnly`` in read-only mode; nothing was sent then.
     """
-    sender = _Sender(compiled, engine, reconnect, clock or SystemClock(), pull, observer, before_write)
-    if not compiled.writes:
-        return await sender.send()
-    if journal is None or entry is None:
-        if readonly:
-            raise ReadOnly(readonly)
-        return await sender.send()
-    await journal.record_start(entry)
-    ended = entry.ended(ChangeStatus.UNKNOWN, "Interrupted while it was being sent.")
-    try:
-        if readonly:
-            ended = entry.ended(ChangeStatus.REFUSED, "Refused: the session is read-only.")
-            raise ReadOnly(readonly)
-        outcome = await sender.send()
-        ended = with_outcome(_with_new_objects(entry, outcome), outcome).ended(_status(outcome), outcome.message)
-        ended = replace(ended, watcher=own_process() if ended.outcome == ChangeStatus.ACCEPTED else "")
-    finally:
-        # Ignore a full disk: the command is already logged as sent, and it ran regardless.
-        with contextlib.suppress(OSError):
-            journal.append(ended)
-    return replace(outcome, entry=ended)
-
-
-def with_outcome(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
-    """Returns a copy of a journal entry, updated with the docker command's result.
-
-    The copy records the command's warnings, and whether the command failed partway.
-    """
-    warnings = tuple(dict.fromkeys((*entry.warnings, *map(redacted_text, outcome.warnings))))
-    stopped = outcome.state in (OutcomeState.REFUSED, OutcomeState.CONFLICT)
-    return replace(entry, warnings=warnings, partial=stopped and bool(outcome.done))
-
-
-def _with_new_objects(entry: JournalEntry, outcome: Outcome) -> JournalEntry:
-    """Returns a copy of a journal entry that includes the IDs of the objects that the docker command created.
-
-    If an object was created without a name, its undo command is added too. That command could not be built earlier,
-    because ``docker … rm`` needs the object's ID.
-    """
-    steps = [step for step in outcome.done if step.parsed.action == "create" and step.body]
-    created = [(step.parsed.collection.removesuffix("s"), id) for step, id in zip(steps, outcome.ids, strict=False)]
-    if created and not entry.undo and not nested(steps[0].body, "Name"):
-        kind, id = created[0]
-        entry = replace(
-            entry, undo=command_line("docker", kind, "rm", *(["--force"] if kind == "container" else []), id), lost=""
-        )
-    return replace(entry, objects=entry.objects or tuple(f"{kind}/{id}" for kind, id in created))
-
-
-def _status(outcome: Outcome) -> ChangeStatus:
-    if outcome.state is OutcomeState.DONE:
-        return ChangeStatus.ACCEPTED if is_watched(outcome.request) else ChangeStatus.DONE
-    return ChangeStatus(outcome.state.value)
+    if readonly and compiled.writes:
+        raise ReadOnly(readonly)
+    return await _Sender(compiled, engine, reconnect, clock or SystemClock(), pull, observer, before_write).send()
 
 
 async def recheck(outcome: Outcome, compiled: Compiled, engine: Lookup, reconnect: Reconnect, clock: Clock) -> Outcome:

@@ -39,7 +39,7 @@ class StepState(StrEnum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Step:
+class SavedStep:
     """One API request of an operation that needs several, such as ``docker stack deploy``.
 
     Steps are saved to disk so that an interrupted operation can be resumed.
@@ -106,7 +106,7 @@ class ChangeRecord:
     engine: str = ""
     folder: str
     """The working directory, used to resolve relative paths in the commands."""
-    steps: tuple[Step, ...]
+    steps: tuple[SavedStep, ...]
     stopped: tuple[str, ...] = ()
     """The services that an automatic rollback leaves stopped, which its command line cannot express."""
     takes_over: str = ""
@@ -118,6 +118,11 @@ class ChangeRecord:
         """Returns whether this change was started on the swarm or standalone engine that ``snapshot`` describes."""
         swarm, engine = cluster_ids(snapshot)
         return self.swarm == swarm if self.swarm else bool(engine) and self.engine == engine
+
+    @property
+    def locks(self) -> Sequence[str]:
+        """The names of the locks that a procedure holds."""
+        return tuple(self.procedure.get("locks", ()))
 
     @property
     def half_done(self) -> bool:
@@ -232,7 +237,11 @@ class Operation:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        if not (self.record.half_done and (kind is not None or self.keep or self.running.signalled)):
+        self.close(is_interrupted=kind is not None)
+
+    def close(self, *, is_interrupted: bool = False) -> None:
+        """Keeps the file only if the change is half done, and nobody was told so. It may be called twice."""
+        if not (self.record.half_done and (is_interrupted or self.keep or self.running.signalled)):
             self.discard()
         self._unlock()
         self.running.finished.set()
@@ -269,7 +278,7 @@ class Operation:
             folders.write_private(self._path, msgspec.json.encode(record).decode(), durable=True)
         self.record = record
 
-    def update(self, changed: dict[int, Step], *, store: bool = True) -> None:
+    def update(self, changed: dict[int, SavedStep], *, store: bool = True) -> None:
         """Updates some steps of this multi-step change, and saves its progress to the crash recovery file.
 
         ``changed`` maps a step's index to its new value. With ``store=False``, the update stays in memory. The file is

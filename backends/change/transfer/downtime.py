@@ -6,12 +6,11 @@ import contextlib
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Any
 
 from backends.change.guarding.planning import volumes_in_use
 from backends.change.overrides.applying import held, starting
 from backends.change.overrides.interference import scale_warning, started_elsewhere
-from backends.change.overrides.override import holder, released
+from backends.change.overrides.override import OverrideKind, holder, released
 from backends.change.run.identity import digest
 from backends.change.run.procedure import ProcedureRun
 from backends.change.service.check import checked_service
@@ -37,7 +36,7 @@ _STALL = 3.0
 _KILLED = "137"
 
 
-async def stop(run: ProcedureRun[Any], users: DataUsers) -> None:
+async def stop(run: ProcedureRun, users: DataUsers) -> None:
     """Stops the users, and waits until their containers have exited. Raises ``BackendError``."""
     await _guard(run, users)
     for user in users.services:
@@ -65,7 +64,7 @@ async def stop(run: ProcedureRun[Any], users: DataUsers) -> None:
                 run.warn(f"{name} did not stop within its grace period and was killed, as in a crash.")
 
 
-async def _guard(run: ProcedureRun[Any], users: DataUsers) -> None:
+async def _guard(run: ProcedureRun, users: DataUsers) -> None:
     """A stopped service leaves all its volumes unused, not only those that are copied."""
     tasks = [task for user in users.services for task in await run.tasks(user.id)]
     volumes = volumes_in_use(tasks, run.prepared.snapshot)
@@ -75,9 +74,9 @@ async def _guard(run: ProcedureRun[Any], users: DataUsers) -> None:
     await run.guard(volumes)
 
 
-async def hold(run: ProcedureRun[Any], user: ServiceUser, change: Callable[[Spec], Spec] = lambda spec: spec) -> None:
+async def hold(run: ProcedureRun, user: ServiceUser, change: Callable[[Spec], Spec] = lambda spec: spec) -> None:
     """In one update, applies ``change`` to a service, stops it and confines it to its homes."""
-    title, nodes = run.operation.record.title, await _nodes(run)
+    title, nodes = run.title, await _nodes(run)
 
     def holding(spec: Spec) -> Spec:
         if holder(spec) and replicas(spec) and user.replicas:  # it may have got only some of its replicas back
@@ -87,7 +86,7 @@ async def hold(run: ProcedureRun[Any], user: ServiceUser, change: Callable[[Spec
     await run.update_service(user.id, holding)
 
 
-async def wait_for_exit(run: ProcedureRun[Any], users: DataUsers) -> None:
+async def wait_for_exit(run: ProcedureRun, users: DataUsers) -> None:
     limit = max((user.grace for user in users.services), default=0) + _STOP_MARGIN
     deadline, nodes = run.clock.monotonic() + limit, {place.node for place in users.places}
     while True:
@@ -104,9 +103,9 @@ async def wait_for_exit(run: ProcedureRun[Any], users: DataUsers) -> None:
         await run.clock.sleep(_POLL)
 
 
-async def check_stopped(run: ProcedureRun[Any], users: DataUsers) -> None:
+async def check_stopped(run: ProcedureRun, users: DataUsers) -> None:
     """Raises ``BackendError`` if someone has started or changed a user since ``stop``, or taken a lock."""
-    await run.confirm_locks()
+    await run.locks.confirm()
     by_id = {user.id: user.name for user in users.services} | {user.id: user.name for user in users.containers}
     changed = [by_id[id] for id, value in (await _digests(run, users)).items() if value != run.observed.get(id)]
     if changed := changed or [container.name for _, container in await _active(run, users)]:
@@ -117,7 +116,7 @@ async def check_stopped(run: ProcedureRun[Any], users: DataUsers) -> None:
             raise BackendError(f"The container {listing(names)} may have written to the data during the copy.")
 
 
-async def start_in_order(run: ProcedureRun[Any], users: DataUsers, depends_on: DependsOn, so_far: str = "") -> None:
+async def start_in_order(run: ProcedureRun, users: DataUsers, depends_on: DependsOn, so_far: str = "") -> None:
     """A service is started even if its dependency fails. Any ``BackendError`` starts with ``so_far``."""
     problems = []
     for stage in users.stages(depends_on):
@@ -129,7 +128,7 @@ async def start_in_order(run: ProcedureRun[Any], users: DataUsers, depends_on: D
         raise BackendError(" ".join((so_far, *problems)).lstrip())
 
 
-async def _start(run: ProcedureRun[Any], users: DataUsers) -> None:
+async def _start(run: ProcedureRun, users: DataUsers) -> None:
     """Starts the held services and the containers, and ends the hold, even of a service that stays unhealthy.
 
     Raises ``BackendError`` after trying all. A service that could not be started stays held.
@@ -151,9 +150,9 @@ async def _start(run: ProcedureRun[Any], users: DataUsers) -> None:
         raise BackendError(" ".join(problems.values()))
 
 
-async def _roll_back(run: ProcedureRun[Any], user: ServiceUser) -> bool:
+async def _roll_back(run: ProcedureRun, user: ServiceUser) -> bool:
     """Stops a failing service on the spec that a deploy has replaced meanwhile, if Swarm would have rolled back."""
-    earlier, spec = run.holds.superseded.pop(user.id, None), (await run.service(user.id)).get("Spec")
+    earlier, spec = run.overrides.superseded.pop(user.id, None), (await run.service(user.id)).get("Spec")
     if earlier is None or nested(spec, "UpdateConfig", "FailureAction") != "rollback":
         return False
     if nested(earlier, "TaskTemplate", "ContainerSpec") == nested(spec, "TaskTemplate", "ContainerSpec"):
@@ -163,7 +162,7 @@ async def _roll_back(run: ProcedureRun[Any], user: ServiceUser) -> bool:
     return True
 
 
-async def _is_stalled(run: ProcedureRun[Any], user: ServiceUser) -> bool:
+async def _is_stalled(run: ProcedureRun, user: ServiceUser) -> bool:
     """Whether Swarm may never start a replica by itself, so that ``recover`` must do it.
 
     A node with a full disk loses the tasks that it is assigned. Releasing a service would strand a pending replica.
@@ -179,7 +178,7 @@ async def _is_stalled(run: ProcedureRun[Any], user: ServiceUser) -> bool:
         await run.clock.sleep(_POLL)
 
 
-def _confined(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> Spec:
+def _confined(run: ProcedureRun, user: ServiceUser, spec: Spec) -> Spec:
     """Swarm would retry a failing task on other nodes, where it may well start on an empty volume."""
     snapshot = run.cluster.snapshot
     homes = [node for node in snapshot.nodes.values() if node.id in user.homes]
@@ -191,7 +190,7 @@ def _confined(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> Spec:
     return pinned(spec, homes[0], snapshot)
 
 
-async def launch(run: ProcedureRun[Any], users: DataUsers) -> tuple[dict[str, str], dict[str, str]]:
+async def launch(run: ProcedureRun, users: DataUsers) -> tuple[dict[str, str], dict[str, str]]:
     """Starts the users, and waits for those that ran before.
 
     Returns a sentence by ID for each that was not started, and for each that did not become healthy.
@@ -209,7 +208,7 @@ async def launch(run: ProcedureRun[Any], users: DataUsers) -> tuple[dict[str, st
         run.progress(f"starting {listing(users.names)}")
     for user in users.services:
         with trying(user.id, user.name):
-            if user.replicas != 0 and holder(spec := (await run.service(user.id)).get("Spec", {})):
+            if user.replicas != 0 and holder(spec := await run.spec(user.id)):
                 if run.resumed and await _is_stalled(run, user):
                     if user.replicas and (count := replicas(spec) or 0) > user.replicas:
                         run.warn(scale_warning(user.name, count, user.replicas))
@@ -228,7 +227,7 @@ async def launch(run: ProcedureRun[Any], users: DataUsers) -> tuple[dict[str, st
     return problems, await run.wait(awaited, frozenset(earlier))
 
 
-def _with_count(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> ServiceUser:
+def _with_count(run: ProcedureRun, user: ServiceUser, spec: Spec) -> ServiceUser:
     """A deploy may have asked for fewer replicas meanwhile, such as 0 for a service that it retires.
 
     More are not started: the hold would put them on the same data as the others.
@@ -242,26 +241,23 @@ def _with_count(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> Servic
 
 
 async def release(
-    run: ProcedureRun[Any], services: Sequence[ServiceUser], final: Callable[[Spec], Spec] | None = None
+    run: ProcedureRun, services: Sequence[ServiceUser], final: Callable[[Spec], Spec] | None = None
 ) -> None:
     """Ends the hold. The spec is written twice, so that a rollback cannot restore a stopped or outdated one."""
     for user in services:
-        for _ in range(2):
-            spec, previous = map((await run.service(user.id)).get, ("Spec", "PreviousSpec"))
-            if final or holder(spec) or holder(previous):
-                await run.update_service(user.id, lambda now: (final or released)(released(now)), always=True)
+        await run.overrides.remove(user.id, OverrideKind.HOLD, final, always=final is not None)
         # The scheduler forgets a pending task that is older than its service's spec (swarmkit's ``noSuitableNode``).
         if {task.node_id for task in await run.tasks(user.id) if task.is_active} == {""}:
             await run.update_service(user.id, forced)
 
 
-async def _scale_up(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> None:
+async def _scale_up(run: ProcedureRun, user: ServiceUser, spec: Spec) -> None:
     """Replicas on several nodes start one by one, each time with one more node allowed."""
     if is_stopped(spec):
         await _wait_for_old_tasks(run, user)
     if not user.replicas:
         return await run.update_service(user.id, started)
-    title, nodes = run.operation.record.title, await _nodes(run)
+    title, nodes = run.title, await _nodes(run)
     by_slot = len(set(user.homes)) > 1 and len(user.homes) == user.replicas and is_reproducible(user.homes)
 
     def scaled(count: int, homes: Sequence[str], now: Spec) -> Spec:
@@ -276,7 +272,7 @@ async def _scale_up(run: ProcedureRun[Any], user: ServiceUser, spec: Spec) -> No
             raise BackendError(f"Swarm did not place replica {count} on {run.cluster.snapshot.node_name(homes[-1])}.")
 
 
-async def _wait_for_old_tasks(run: ProcedureRun[Any], user: ServiceUser) -> None:
+async def _wait_for_old_tasks(run: ProcedureRun, user: ServiceUser) -> None:
     """Swarm would start a new task while the one that was scaled away still writes to the same data."""
     since = run.clock.monotonic()
     while nodes := {task.node_id for task in await run.tasks(user.id) if task.holds_resources}:
@@ -288,7 +284,7 @@ async def _wait_for_old_tasks(run: ProcedureRun[Any], user: ServiceUser) -> None
         await run.clock.sleep(_POLL)
 
 
-async def _assigned(run: ProcedureRun[Any], user: ServiceUser, count: int) -> tuple[str, ...]:
+async def _assigned(run: ProcedureRun, user: ServiceUser, count: int) -> tuple[str, ...]:
     deadline = run.clock.monotonic() + _ASSIGN_TIMEOUT
     while True:
         tasks = (task for task in await run.tasks(user.id) if task.node_id and task.desired_state != "remove")
@@ -298,11 +294,11 @@ async def _assigned(run: ProcedureRun[Any], user: ServiceUser, count: int) -> tu
         await run.clock.sleep(_POLL)
 
 
-async def _nodes(run: ProcedureRun[Any]) -> list[Node]:
+async def _nodes(run: ProcedureRun) -> list[Node]:
     return [node for node in await run.cluster.engine.list(Kind.NODE) if isinstance(node, Node)]
 
 
-async def _active(run: ProcedureRun[Any], users: DataUsers) -> list[tuple[str, Container]]:
+async def _active(run: ProcedureRun, users: DataUsers) -> list[tuple[str, Container]]:
     return [
         (node_id, container)
         for node_id in sorted({place.node for place in users.places})
@@ -310,7 +306,7 @@ async def _active(run: ProcedureRun[Any], users: DataUsers) -> list[tuple[str, C
     ]
 
 
-async def _digests(run: ProcedureRun[Any], users: DataUsers) -> dict[str, str]:
+async def _digests(run: ProcedureRun, users: DataUsers) -> dict[str, str]:
     """The previous spec and the start time also reveal a user that was started and stopped again."""
     digests = {}
     for user in users.services:
@@ -321,7 +317,7 @@ async def _digests(run: ProcedureRun[Any], users: DataUsers) -> dict[str, str]:
     return digests
 
 
-async def _exit_code(run: ProcedureRun[Any], node_id: str, container: Container) -> str:
+async def _exit_code(run: ProcedureRun, node_id: str, container: Container) -> str:
     engine = await run.cluster.engine_at(node_id)
     if details := await inspect(engine, "containers", container.id):
         return str(nested(details, "State", "ExitCode"))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import replace
-from typing import Any
 
 from backends.change.effects import Action, PredictedEffect
 from backends.change.run.procedure import ProcedureRun
@@ -22,7 +21,7 @@ def mark_step(node: Node, names: Iterable[str]) -> ApiCall:
     return ApiCall("POST", f"/nodes/{segment(node.id)}/update", effects=(effect,))
 
 
-async def mark_current(run: ProcedureRun[Any], node_id: str, names: Iterable[str]) -> None:
+async def mark_current(run: ProcedureRun, node_id: str, names: Iterable[str]) -> None:
     engine = run.cluster.engine
     nodes = {node.id: node for node in await engine.list(Kind.NODE) if isinstance(node, Node)}
     now = rfc3339.parse(nested(await engine.call("GET", "/info"), "SystemTime")) or run.clock.time()

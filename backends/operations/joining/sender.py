@@ -7,11 +7,13 @@ from __future__ import annotations
 
 import time
 from dataclasses import replace
+from functools import partial
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.plan import compile_request
 from backends.change.request import Request
 from backends.change.run.journal import Journal, new_entry
+from backends.change.run.journaling import OpenEntry
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.send import send
 from backends.change.steps import Compiled
@@ -46,11 +48,9 @@ class RemoteChangeSender:
         if not isinstance(compiled, Compiled):
             return Outcome(request, OutcomeState.REFUSED, compiled[0].message, hint=compiled[0].suggestion)
         context = ", ".join(filter(None, (self._context, where)))
-        return await send(
-            compiled,
-            engine,
-            journal=self._journal,
-            readonly=self.readonly,
-            reconnect=engine.connect,
-            entry=replace(new_entry(request, context, time.time()), engine=info.id),
-        )
+        sending = partial(send, compiled, engine, readonly=self.readonly, reconnect=engine.connect)
+        if self._journal is None or not compiled.writes:
+            return await sending()
+        entry = OpenEntry(self._journal, replace(new_entry(request, context, time.time()), engine=info.id))
+        await entry.start()
+        return await entry.sending(sending)

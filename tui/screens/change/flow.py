@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Protocol
 
-from backends.change.cli.flag_error import BadCommand, FlagError
+from backends.change.cli.flag_error import FlagError
 from backends.change.cli.words import separate_commands
 from backends.change.deploy.requests import ComposeDeploy
 from backends.change.effects import Action
@@ -21,19 +21,20 @@ from backends.change.maintenance.rolling_state import MaintainState
 from backends.change.names import find_node
 from backends.change.outline import Row, prune_choice
 from backends.change.plan import ConfirmationLevel, Plan
-from backends.change.plan_summary import AtomicSequence
 from backends.change.pruning import Prune
 from backends.change.request import Request, RequestSequence, render
-from backends.change.run.atomic import AtomicBatch, prepare_atomic
-from backends.change.run.batch import Batch, prepare_all
+from backends.change.run.batch import is_clean_up, only
 from backends.change.run.bound import Prepared
-from backends.change.run.changer import AcceptedCallback, Changer
-from backends.change.run.dispatch import execute
+from backends.change.run.changer import Changer
+from backends.change.run.dispatch import single_change
+from backends.change.run.executor import AcceptedCallback, Observer
+from backends.change.run.following import follow_lost_response
+from backends.change.run.interrupted import Recovery
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.overwritten import written_fields
+from backends.change.run.planned import PlannedChange
 from backends.change.run.reaching import NodesNeeded, RootNeeded, offering
-from backends.change.run.recovery import Recovery, prepare_recovery
 from backends.change.run.report import ChangeResult, is_inconclusive, target_noun
 from backends.change.run.watch import Goal, interest_for, is_watched
 from backends.change.service.requests import is_rollback
@@ -249,7 +250,7 @@ class ChangeFlow:
 
     # Planning
 
-    async def _plan(self, change: _Change) -> Batch | None:
+    async def _plan(self, change: _Change) -> PlannedChange | None:
         """Works out what a docker command would do, without running it, so that the user can confirm it.
 
         If there is nothing to confirm, tells the user why and returns ``None``.
@@ -272,7 +273,7 @@ class ChangeFlow:
             original = error.original if isinstance(error, ApiError) else ""
             self._refused(error.with_hint, change, original=original)
             return None
-        if not isinstance(batch, Batch):
+        if not isinstance(batch, PlannedChange):
             self._show_errors(batch, change)
             return None
         ui.hint("")
@@ -299,7 +300,7 @@ class ChangeFlow:
             self._refused(f"{plan.title}: to see the output, run dnet-tui do -- {plan.redacted_command}", change)
         return None
 
-    async def _prepare_with_nodes(self, change: _Change) -> Batch | tuple[FlagError, ...]:
+    async def _prepare_with_nodes(self, change: _Change) -> PlannedChange | tuple[FlagError, ...]:
         """A procedure finds out while planning which nodes it needs. The user is asked once about each."""
         ui, asked = self._ui, set[tuple[type, str]]()
         if isinstance(change.request, Recovery) and (state := change.request.procedure):
@@ -353,13 +354,13 @@ class ChangeFlow:
         else:
             self._cancelled("cancelled, nothing was sent", change)
 
-    async def _connect_more_nodes(self, request: Request, batch: Batch | tuple[FlagError, ...]) -> bool:
+    async def _connect_more_nodes(self, request: Request, batch: PlannedChange | tuple[FlagError, ...]) -> bool:
         """Connects to more nodes if the command names an object, such as a container, that was not found on the nodes
         connected so far.
 
         Returns ``True`` if at least one more node is now connected, so that looking for the object again is worthwhile.
         """
-        cluster, errors = self._ui.cluster, batch.whole.plan.errors if isinstance(batch, Batch) else batch
+        cluster, errors = self._ui.cluster, batch.whole.plan.errors if isinstance(batch, PlannedChange) else batch
         if not errors or not may_be_elsewhere(request, errors[0], cluster.snapshot):
             return False
         node_ids = unreached_nodes(cluster.snapshot)
@@ -368,42 +369,25 @@ class ChangeFlow:
                 raise PlanningCancelled
         return any(is_connected(cluster.snapshot, node_id) for node_id in node_ids)
 
-    async def _connect_for_guards(self, batch: Batch | tuple[FlagError, ...]) -> bool:
+    async def _connect_for_guards(self, batch: PlannedChange | tuple[FlagError, ...]) -> bool:
         """Offers other ways than SSH to the nodes whose volumes need a guard. Returns whether one is now connected."""
-        parts = batch.parts if isinstance(batch, Batch) else ()
+        parts = batch.parts if isinstance(batch, PlannedChange) else ()
         node_ids = {id for _, prepared in parts for id in prepared.compiled.unguarded}
         if not await self._ui.prompts.reach(node_ids, optional=True, to="guard the volumes against a prune"):
             raise PlanningCancelled
         return any(is_connected(self._ui.cluster.snapshot, id) for id in node_ids)
 
-    async def _prepare(self, change: _Change) -> Batch | tuple[FlagError, ...]:
-        request = change.request
-        if isinstance(request, Recovery):
-            return await prepare_recovery(self.changer, request)
-        if isinstance(request, AtomicSequence):
-            return await prepare_atomic(self.changer, request, expected=change.targets)
-        if isinstance(request, RequestSequence):
-            batch = await prepare_all(self.changer, request.parts, expected=change.targets)
-            return (
-                replace(batch, whole=batch.whole.with_cautions(change.left_out)) if isinstance(batch, Batch) else batch
-            )
-        changer = self.changer
+    async def _prepare(self, change: _Change) -> PlannedChange | tuple[FlagError, ...]:
+        planned: PlannedChange | tuple[FlagError, ...]
         if change.merged is not None:
-            prepared: Prepared | tuple[FlagError, ...] = await changer.prepare_merged(change.merged)
+            planned = single_change(self.changer, await self.changer.prepare_merged(change.merged))
         else:
-            try:
-                changer = await changer.for_request(request)
-            except BadCommand as refused:
-                return refused.errors
-            prepared = await changer.prepare(request, expected=change.targets)
-        if not isinstance(prepared, Prepared):
-            return prepared
-        prepared = prepared.with_cautions(change.left_out)
-        return Batch(((changer, prepared),), prepared)
+            planned = await self.changer.plan(change.request, expected=change.targets)
+        return planned.with_cautions(change.left_out) if isinstance(planned, PlannedChange) else planned
 
     # Confirmation
 
-    async def _confirm(self, batch: Batch, change: _Change) -> Batch | None:
+    async def _confirm(self, batch: PlannedChange, change: _Change) -> PlannedChange | None:
         """Asks the user to confirm the docker commands in ``batch``, if needed. Returns those to send."""
         ui, whole = self._ui, _with_shell_warning(batch, self._ui.all_shells)
         if whole.pinned is not None:
@@ -432,7 +416,7 @@ class ChangeFlow:
                 return ""
             except BackendError as error:
                 return error.with_hint
-            if not isinstance(planned, Batch):
+            if not isinstance(planned, PlannedChange):
                 return planned[0].message
             batch = planned
             return _with_shell_warning(batch, ui.all_shells)
@@ -444,8 +428,7 @@ class ChangeFlow:
             or any(effect.advisory for effect in whole.plan.effects)
             or change.dialog is not None
             or bool(whole.plan.services)
-            or isinstance(batch, AtomicBatch)
-            or whole.compiled.procedure is not None
+            or batch.always_asks
         )
         if not whole.changes and _has_deploy_notes(whole.plan) and not await ui.prompts.confirmed(question):
             self._cancelled(f"nothing changes{_skipped_commands(change.then, '; ')}", change)
@@ -460,14 +443,14 @@ class ChangeFlow:
         if isinstance(dialog, PlanDialog) and dialog.pins:
             return batch.with_pins()
         chosen = [bool(row.chosen) for row in choices]
-        return batch.only(chosen) if any(chosen) else batch
+        return only(batch, chosen) if any(chosen) else batch
 
     def _cancelled(self, hint: str, change: _Change) -> None:
         self._ui.hint(hint)
         if change.on.cancelled is not None:
             change.on.cancelled()
 
-    def _record(self, batch: Batch, ending: ChangeStatus) -> None:
+    def _record(self, batch: PlannedChange, ending: ChangeStatus) -> None:
         try:
             batch.record_unsent(ending)
         except OSError as error:
@@ -475,7 +458,7 @@ class ChangeFlow:
 
     # Sending
 
-    async def _send(self, batch: Batch, change: _Change) -> None:
+    async def _send(self, batch: PlannedChange, change: _Change) -> None:
         """Sends the API requests of the user's docker commands, and monitors the cluster until they take effect.
 
         Failed requests are not retried.
@@ -528,34 +511,16 @@ class ChangeFlow:
         with self.in_flight(plan.title) as sent:
             sent.fields = fields
             takes_time = any(step.timeout is not None for step in batch.whole.compiled.writes)
-            sent.all_or_none = isinstance(batch, AtomicBatch)
+            sent.all_or_none = batch.all_or_none
             waiting = ui.start_task(show_pending(ui, sent, takes_time=takes_time), "waiting")
             try:
-                if batch.whole.compiled.procedure is not None:
+                if batch.can_cancel:
                     waiting.cancel()
                     if (await self._transfer(batch, sent, on_followed)).ok and change.then:
                         ui.change(change.then, targets=(), typed=change.then)
                     return
-                if isinstance(batch, AtomicBatch):
-                    end = await batch.execute(on_status, on_followed)
-                    if end.outcome.state is OutcomeState.DONE:
-                        on_accepted(end.outcome, ())
-                        self._show_end(end.text, [end])
-                    else:
-                        self._refused(end.text, change)
-                    return
-                if several:
-                    ends = await batch.apply(on_status, on_accepted=on_accepted)
-                    good = len(ends) == len(batch.parts) and all(end.ok for end in ends)
-                    if not sent.accepted and change.on.refused is not None:
-                        change.on.refused(batch.summarize(ends), "", "")
-                        return
-                    self._show_end(batch.summarize(ends), ends)
-                    if good and change.on.ended is not None:
-                        change.on.ended()
-                    return
-                ((changer, prepared),) = batch.parts
-                end = await execute(batch, on_status, on_accepted, wait_forever=True)
+                observer = Observer(on_status, on_accepted, on_followed)
+                end = await replace(batch, wait_forever=True).execute(observer)
                 waiting.cancel()
                 if end.overwritten and sent.superseded:
                     return
@@ -565,7 +530,7 @@ class ChangeFlow:
                     change.on.ended()
                 if end.outcome.unanswered_call is not None:
                     on_done = None  # the form has already been told that the outcome is unknown
-                    result = await changer.recheck(prepared, end.outcome, on_status, on_accepted=on_accepted)
+                    result = await follow_lost_response(*batch.parts[0], end.outcome, observer)
                     self._report_recheck(plan, result, warned)
             except ReadOnly as error:
                 self._refused(str(error), change)
@@ -574,14 +539,14 @@ class ChangeFlow:
             finally:
                 waiting.cancel()
 
-    async def _transfer(self, batch: Batch, sent: SentChange, on_waiting: AcceptedCallback) -> ChangeResult:
-        is_rolling = isinstance(batch.whole.compiled.procedure, MaintainState)
+    async def _transfer(self, batch: PlannedChange, sent: SentChange, on_waiting: AcceptedCallback) -> ChangeResult:
+        is_rolling = batch.whole.compiled.state(MaintainState) is not None
         dialog = (MaintenanceDialog if is_rolling else TransferDialog)(self._ui, batch.whole)
         self._transfers.append(dialog)
         sent.is_paused = dialog.is_paused
         self._ui.open_dialog(dialog)
         try:
-            end = await execute(batch, dialog.show_step, on_waiting)
+            end = await batch.execute(Observer.of(dialog.show_step, on_waiting))
         except Exception:
             self._transfers.remove(dialog)
             self._ui.close_dialog(dialog)
@@ -709,9 +674,9 @@ class ChangeFlow:
             self._start(_Change(request=both.request, merged=both, title=title, on=on))
 
 
-def _choices(batch: Batch, page: Page) -> list[Row]:
+def _choices(batch: PlannedChange, page: Page) -> list[Row]:
     """Returns a row to tick for each command of ``batch``, if the user may choose among them."""
-    parts = [part for _, part in batch.parts] if batch.is_clean_up else []
+    parts = [part for _, part in batch.parts] if is_clean_up(batch) else []
     freed = {use.node_id: use.freed for use in page.disk_uses or ()}
     several = len({part.snapshot.node_id for part in parts}) > 1
     return [prune_choice(part, freed.get(part.snapshot.node_id, {}), names_node=several) for part in parts]
@@ -748,7 +713,7 @@ def _skipped_commands(then: str, prefix: str) -> str:
     return f"{prefix}{count} more command{'s were' if count > 1 else ' was'} not run" if count else ""
 
 
-def _with_shell_warning(batch: Batch, shells: Sequence[Shell]) -> Prepared:
+def _with_shell_warning(batch: PlannedChange, shells: Sequence[Shell]) -> Prepared:
     """Returns ``batch.whole``, with a warning if it stops a container in which the user has a shell."""
     stopping = Action.STOP, Action.RESTART, Action.REPLACE, Action.MOVE, Action.EVICT, Action.REMOVE
     effects = (each for _, part in batch.parts for each in part.compiled.effects if each.action in stopping)

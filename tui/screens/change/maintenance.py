@@ -75,7 +75,9 @@ class MaintenanceDialog(TransferDialog):
 
     def __init__(self, ui: WaitingUi, prepared: Prepared) -> None:
         super().__init__(ui, prepared)
-        self._state: MaintainState = prepared.compiled.procedure
+        first_state = prepared.compiled.state(MaintainState)
+        assert first_state is not None
+        self._state = first_state
         self._output = deque[tuple[str, str]](maxlen=_MAX_OUTPUT)
         self._message = ""
         self._back = 0

@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 
-from backends.change.run.recovery import Unfinished, discard, find_unfinished
+from backends.change.run.interrupted import Unfinished, discard, find_unfinished
 from backends.change.run.unfinished import InUse
 from backends.model import LinkState
 from backends.util import folders

@@ -17,8 +17,9 @@ from backends.change.overrides.applying import held
 from backends.change.overrides.interference import reimposed
 from backends.change.overrides.override import holder
 from backends.change.procedure_state import ProcedureState
+from backends.change.run.executor import Step, UndoOrder, UndoPostponed
 from backends.change.run.outcome import id_of
-from backends.change.run.procedure import ProcedureRun, Remaining
+from backends.change.run.procedure import ProcedureRun, ProcedureSteps, Remaining
 from backends.change.service.stopping import is_stopped, stopped
 from backends.change.stack import history
 from backends.change.stack.revisions import RevisionStatus
@@ -69,59 +70,107 @@ def marked_names(targets: Iterable[RestoreTarget], snapshot: Snapshot) -> dict[s
     return {place.node: [other.name for other in places if other.node == place.node] for place in places}
 
 
-async def forward(run: ProcedureRun[RestoreState]) -> str:
-    if not run.state.committed:
-        await _prepare(run)
-    elif any(await _phases(run)):  # someone may have started a service since the interruption
-        for user in run.state.users.services:
-            await hold(run, user)
-        await wait_for_exit(run, run.state.users)
-    for target in run.state.targets[run.state.swapped :] if run.resumed else ():
-        if not await (await _data(run, target)).phase(_transfer(run, target)):
-            message = f"{target.place.name} may not be restored: its staged copy is gone."
-            hint = "Run dnet-tui recover discard, start the services as dnet-tui why shows, then restore again."
-            raise BackendError(message, hint=hint)
-    for number, target in enumerate(run.state.targets, 1):
-        run.progress(f"putting {target.place.name} in place")
-        data = await _data(run, target)
-        if number > run.state.swapped:
-            await wait_for_exit(run, run.state.users)  # someone may have started one
-            await data.swap(_transfer(run, target))
-            run.try_save(swapped=number)
-        await data.commit(_transfer(run, target))
-    for user in run.state.users.services if run.state.targets else ():
-        await run.service(user.id)
-    if run.interfered.is_set():
-        run.failures.append("That was while the data was replaced, so it may be damaged. Restore it again.")
-    for node, names in marked_names(run.state.targets, run.cluster.snapshot).items():
-        await mark_current(run, node, names)
-    await start_in_order(run, run.state.users, run.state.depends_on, "The data is restored.")
-    await _record_revision(run)
-    return f"{run.state.name} restored"
+def procedure(state: RestoreState) -> ProcedureSteps[RestoreState]:
+    """The staged copies are removed first, which frees the disks before the services start."""
+    is_prepared = state.committed
+    new_ids: dict[str, str] = {}
+    return [
+        Step("staging the backup", _stage_all, is_done=is_prepared, undo=_remove_staged, undo_order=UndoOrder.FIRST),
+        Step("creating what is missing", partial(_create_all, new_ids), is_done=is_prepared, undo=_remove_created),
+        Step("stopping the users of the data", _stop_users, is_done=is_prepared, undo=_start_as_before),
+        Step("writing the saved specs, and committing", partial(_park, new_ids), is_done=is_prepared, undo=_unpark),
+        # From here on, it can only be finished.
+        Step("checking what happened since the interruption", _resume, is_done=not state.resumed),
+        *(
+            Step(f"putting {target.place.name} in place", partial(_replace, number, target), is_announced=True)
+            for number, target in enumerate(state.targets, 1)
+        ),
+        Step("checking that nothing ran meanwhile", _report_interference),
+        Step("marking the restored copies as current", _mark_copies),
+        Step("starting the services", _start_restored),
+        Step("recording the stack's revision", _record_revision),
+    ]
 
 
-async def _prepare(run: ProcedureRun[RestoreState]) -> None:
-    request, users = run.request, run.state.users
+async def _stage_all(run: ProcedureRun[RestoreState]) -> None:
+    request = run.request
     assert isinstance(request, Restore)
     assert request.manifest is not None
     with contextlib.nullcontext(request.pipe) if request.pipe else reading(request.file) as archive:
         if not request.pipe and await archive.begin() != request.manifest:
             raise BackendError(f"{request.file} has changed since this was planned.")
         await _stage(run, archive, request.manifest)
-    new_ids = await _create(run)
-    await stop(run, users)
+
+
+async def _create_all(new_ids: dict[str, str], run: ProcedureRun[RestoreState]) -> None:
+    new_ids.update(await _create(run))
+
+
+async def _stop_users(run: ProcedureRun[RestoreState]) -> None:
+    await stop(run, run.state.users)
     if await _phases(run) - {"verified"}:
         raise BackendError("A user of the data has removed the new copy.", hint="Stop it, then restore again.")
-    await check_stopped(run, users)
-    specs = {each.name: as_object(each.after) for each in run.compiled.with_ids(new_ids).targets}
-    services, ids = {user.name: user for user in users.services}, await _ids(run, "services")
+    await check_stopped(run, run.state.users)
+
+
+async def _park(new_ids: dict[str, str], run: ProcedureRun[RestoreState]) -> None:
+    """Gives each service its spec from the backup, but keeps it stopped."""
+    specs = {target.name: as_object(target.after) for target in run.compiled.with_ids(new_ids).targets}
+    services = {user.name: user for user in run.state.users.services}
+    ids = await _ids(run, "services")
     for user in run.state.restored:
         if user.name in services:
             await run.update_service(services[user.name].id, partial(_parked, run, specs.get(user.name)))
-        services[user.name] = replace(services.get(user.name, user), homes=user.homes, replicas=user.replicas)
-        services[user.name] = replace(services[user.name], id=ids[user.name], was_up=user.was_up)
-    users = replace(users, services=tuple(services.values()))
+        services[user.name] = replace(
+            services.get(user.name, user),
+            id=ids[user.name],
+            homes=user.homes,
+            replicas=user.replicas,
+            was_up=user.was_up,
+        )
+    users = replace(run.state.users, services=tuple(services.values()))
     run.save(phase="replacing the data and starting its users", committed=True, users=users)
+
+
+async def _resume(run: ProcedureRun[RestoreState]) -> None:
+    if any(await _phases(run)):  # someone may have started a service
+        for user in run.state.users.services:
+            await hold(run, user)
+        await wait_for_exit(run, run.state.users)
+    for target in run.state.targets[run.state.swapped :]:
+        data = await _data(run, target)
+        if not await data.phase(_transfer(run, target)):
+            message = f"{target.place.name} may not be restored: its staged copy is gone."
+            hint = "Run dnet-tui recover discard, start the services as dnet-tui why shows, then restore again."
+            raise BackendError(message, hint=hint)
+
+
+async def _replace(number: int, target: RestoreTarget, run: ProcedureRun[RestoreState]) -> None:
+    """The node can repeat an interrupted swap. The old files are deleted only after it."""
+    data = await _data(run, target)
+    if number > run.state.swapped:
+        await wait_for_exit(run, run.state.users)  # someone may have started one
+        await data.swap(_transfer(run, target))
+        run.try_save(swapped=number)
+    await data.commit(_transfer(run, target))
+
+
+async def _report_interference(run: ProcedureRun[RestoreState]) -> None:
+    if run.state.targets:
+        for user in run.state.users.services:
+            await run.service(user.id)  # which notices a deploy
+    if run.interfered.is_set():
+        run.failures.append("That was while the data was replaced, so it may be damaged. Restore it again.")
+
+
+async def _mark_copies(run: ProcedureRun[RestoreState]) -> None:
+    for node, names in marked_names(run.state.targets, run.cluster.snapshot).items():
+        await mark_current(run, node, names)
+
+
+async def _start_restored(run: ProcedureRun[RestoreState]) -> str:
+    await start_in_order(run, run.state.users, run.state.depends_on, "The data is restored.")
+    return f"{run.state.name} restored"
 
 
 async def _data(run: ProcedureRun[RestoreState], target: RestoreTarget, like: Spec | None = None) -> NodeData:
@@ -161,7 +210,7 @@ async def _stage(run: ProcedureRun[RestoreState], archive: ArchiveReader, manife
 
 def _holder(run: ProcedureRun[RestoreState]) -> str:
     """Tells the specs that come from the backup from those that were only stopped."""
-    return f"{run.operation.record.title}, {run.id}"
+    return f"{run.title}, {run.id}"
 
 
 def _parked(run: ProcedureRun[RestoreState], restored: Spec | None, spec: Spec) -> Spec:
@@ -204,27 +253,41 @@ async def _record_revision(run: ProcedureRun[RestoreState]) -> None:
         run.warn(f"The revisions of {change.name} were not updated: {error}")
 
 
-async def back(run: ProcedureRun[RestoreState]) -> str:
-    """Frees the disks before the services start, but starts them even if a node cannot be reached."""
+# Undoing
+
+
+async def _remove_staged(run: ProcedureRun[RestoreState]) -> None:
+    """The services must start even if a node cannot be reached."""
     problems = []
     for target in run.state.targets:
         try:
             if not target.existed:
                 await guards.release(run.cluster, run.id, [target.place.node], only=target.place.name)
-            await (await _data(run, target)).abort(_transfer(run, target), remove=not target.existed)
+            data = await _data(run, target)
+            await data.abort(_transfer(run, target), remove=not target.existed)
         except BackendError as error:
             problems.append(str(error))
+    if problems:
+        raise UndoPostponed(f"No data was replaced. {problems[0]}")
+
+
+async def _unpark(run: ProcedureRun[RestoreState]) -> None:
     for user in run.state.users.services:
-        if holder((service := await run.service(user.id)).get("Spec")) == _holder(run):
+        service = await run.service(user.id)
+        if holder(service.get("Spec")) == _holder(run):
             await run.update_service(user.id, partial(_previous_spec, run, service))
+
+
+async def _start_as_before(run: ProcedureRun[RestoreState]) -> str:
     await start_in_order(run, run.state.users, run.state.depends_on, "No data was replaced.")
+    return "No data was replaced."
+
+
+async def _remove_created(run: ProcedureRun[RestoreState]) -> None:
     for collection, name in reversed(run.state.created):
         id = (await _ids(run, collection)).get(name)
-        if id and (collection != "services" or holder((await run.service(id)).get("Spec")) == _holder(run)):
+        if id and (collection != "services" or holder(await run.spec(id)) == _holder(run)):
             await run.send(ApiCall("DELETE", f"/{collection}/{segment(id)}", missing_ok=True))
-    if problems:
-        raise BackendError(f"No data was replaced. {problems[0]}")
-    return "No data was replaced."
 
 
 def _previous_spec(run: ProcedureRun[RestoreState], service: Spec, spec: Spec) -> Spec:

@@ -17,8 +17,7 @@ BACKUP = ProcedureVerb(
     needs=_NEEDS,
     state=saving.BackupState,
     draft=backup_plan.draft,
-    forward=saving.forward,
-    back=saving.back,
+    procedure=saving.procedure,
     remaining=saving.remaining,
 )
 RESTORE = ProcedureVerb(
@@ -29,7 +28,6 @@ RESTORE = ProcedureVerb(
     undo=restore_plan.undo,
     state=restoring.RestoreState,
     draft=restore_plan.draft,
-    forward=restoring.forward,
-    back=restoring.back,
+    procedure=restoring.procedure,
     remaining=restoring.remaining,
 )

@@ -341,7 +341,6 @@ MOVE = ProcedureVerb(
     undo=_undo,
     state=MoveState,
     draft=draft,
-    forward=run.forward,
-    back=run.back,
+    procedure=run.procedure,
     remaining=run.remaining,
 )

@@ -7,11 +7,13 @@ on the source meanwhile.
 from __future__ import annotations
 
 import contextlib
+from functools import partial
 
 from backends.change.effects import Action, PredictedEffect
 from backends.change.guarding import placing as guards
 from backends.change.overrides.override import holder, released
-from backends.change.run.procedure import ProcedureRun, Remaining
+from backends.change.run.executor import Step, UndoOrder
+from backends.change.run.procedure import ProcedureRun, ProcedureSteps, Remaining
 from backends.change.run.reaching import reach
 from backends.change.service.pinning import compose_line, pin_of
 from backends.change.service.stopping import is_stopped
@@ -19,47 +21,55 @@ from backends.change.transfer.downtime import check_stopped, hold, launch, relea
 from backends.change.transfer.marking import mark_current
 from backends.change.transfer.move.state import MovePhase, MoveState, kind_of
 from backends.change.transfer.users import DataUsers, restart_effects
+from backends.model.spec import Spec
 from backends.nodes.volumes.data import NodeData
 from backends.util.errors import BackendError
 from backends.util.wording import listing, size
 
 
-async def forward(run: ProcedureRun[MoveState]) -> str:
+def procedure(state: MoveState) -> ProcedureSteps[MoveState]:
+    """The source keeps its data. A partial copy is removed last, so that no service waits for the destination."""
+    is_copied = state.phase != MovePhase.COPYING
+    is_switched = state.phase not in (MovePhase.COPYING, MovePhase.SWITCHING)
+    must_recheck = state.phase == MovePhase.SWITCHING and not state.committed
+    copies: list[NodeData] = []
+    return [
+        Step("stopping the users of the data", _stop, is_done=is_copied, undo=_start_on_source),
+        Step(
+            "copying and verifying",
+            partial(_copy, copies),
+            is_done=is_copied,
+            undo=_remove_partial_copy,
+            undo_order=UndoOrder.LAST,
+        ),
+        Step("putting the copy in place", partial(_install, copies), is_done=is_copied, undo=_warn_of_kept_copy),
+        Step("checking that nothing ran since the interruption", _require_untouched, is_done=not must_recheck),
+        Step("pinning the services to the destination", _switch, is_done=is_switched, undo=_switch_back),
+        Step("starting them there", _start_on_destination, undo=_leave_destination),
+        Step("releasing them, and starting the other users", _conclude),
+    ]
+
+
+async def _stop(run: ProcedureRun[MoveState]) -> None:
     assert not run.state.has_abandoned_copy, "remaining refuses to finish such a move"
-    if run.state.phase == MovePhase.COPYING:
-        await _copy(run)
-    elif run.state.phase == MovePhase.SWITCHING and not run.state.committed:
-        await _require_untouched(run)
-    if run.state.phase == MovePhase.SWITCHING:
-        await _switch(run)
+    await reach(run.cluster, run.state.nodes, run.state.spare_image)
+    await stop(run, run.state.users)
+
+
+async def _data_on(run: ProcedureRun[MoveState], node_id: str, name: str, like: Spec | None = None) -> NodeData:
+    engines = await reach(run.cluster, [node_id], run.state.spare_image)
+    is_destination = node_id == run.state.destination
+    node_name = run.state.destination_name if is_destination else run.cluster.snapshot.node_name(node_id)
+    return NodeData(engines[node_id], name, node_name, like)
+
+
+async def _copy(copies: list[NodeData], run: ProcedureRun[MoveState]) -> None:
     state = run.state
-    if not state.committed:
-        for user in state.movers:
-            spec = (await run.service(user.id)).get("Spec", {})
-            if not holder(spec) or pin_of(spec) != state.pin:
-                raise BackendError(f"{user.name} has been changed or removed since its data was copied.")
-        if run.resumed and await _has_arrived(run):
-            run.try_save(committed=True)
-    for stage in state.arrived.stages(state.depends_on):
-        problems, unhealthy = await launch(run, stage)
-        if problems or (unhealthy and not run.state.committed):
-            if not run.state.committed:
-                run.try_save(phase=MovePhase.RETURNING)
-            raise BackendError(" ".join((problems | unhealthy).values()))
-        run.failures += unhealthy.values()
-    return await _conclude(run)
-
-
-async def _copy(run: ProcedureRun[MoveState]) -> None:
-    state, name_of = run.state, run.cluster.snapshot.node_name
-    engines = await reach(run.cluster, state.nodes, state.spare_image)
-    await stop(run, state.users)
-    targets = []
     for number, store in enumerate(state.copied, 1):
-        source = NodeData(engines[store.source], store.name, name_of(store.source))
+        source = await _data_on(run, store.source, store.name)
         definition = await source.definition()
-        target = NodeData(engines[state.destination], store.name, state.destination_name, definition)
-        label = store.name + f" ({number} of {len(state.copied)})" * (len(state.copied) > 1)
+        target = await _data_on(run, state.destination, store.name, definition)
+        label = f"{store.name} ({number} of {len(state.copied)})" if len(state.copied) > 1 else store.name
         if run.resumed:
             await target.abort(run.id)
         if definition:
@@ -71,12 +81,15 @@ async def _copy(run: ProcedureRun[MoveState]) -> None:
         await target.verify(run.id)
         for text in (*source.warnings, *target.warnings):
             run.warn(f"{store.name}: {text}")
-        targets.append(target)
-    await check_stopped(run, state.users)
-    run.save(installed=True, committed=state.replaces_own)
-    for target in targets:
+        copies.append(target)
+
+
+async def _install(copies: list[NodeData], run: ProcedureRun[MoveState]) -> None:
+    await check_stopped(run, run.state.users)
+    run.save(installed=True, committed=run.state.replaces_own)
+    for target in copies:
         await target.commit(run.id)
-    await check_stopped(run, state.users)
+    await check_stopped(run, run.state.users)
     run.save(phase=MovePhase.SWITCHING)
 
 
@@ -95,6 +108,28 @@ async def _switch(run: ProcedureRun[MoveState]) -> None:
         await hold(run, user, state.moved)
     await mark_current(run, state.destination, [store.name for store in state.stores])
     run.save(phase=MovePhase.STARTING, started=True)
+
+
+async def _start_on_destination(run: ProcedureRun[MoveState]) -> None:
+    state = run.state
+    if not state.committed:
+        await _require_pinned(run)
+        if run.resumed and await _has_arrived(run):
+            run.try_save(committed=True)
+    for stage in state.arrived.stages(state.depends_on):
+        problems, unhealthy = await launch(run, stage)
+        if problems or (unhealthy and not run.state.committed):
+            if not run.state.committed:
+                run.try_save(phase=MovePhase.RETURNING)
+            raise BackendError(" ".join((problems | unhealthy).values()))
+        run.failures += unhealthy.values()
+
+
+async def _require_pinned(run: ProcedureRun[MoveState]) -> None:
+    for user in run.state.movers:
+        spec = await run.spec(user.id)
+        if not holder(spec) or pin_of(spec) != run.state.pin:
+            raise BackendError(f"{user.name} has been changed or removed since its data was copied.")
 
 
 async def _has_arrived(run: ProcedureRun[MoveState]) -> bool:
@@ -117,35 +152,57 @@ async def _conclude(run: ProcedureRun[MoveState]) -> str:
     return f"{text}. For the Compose file: {compose_line(state.pin)}"
 
 
-async def back(run: ProcedureRun[MoveState]) -> str:
-    state, there = run.state, run.state.destination_name
-    if state.phase == MovePhase.STARTING and await _has_arrived(run):
-        run.warn(f"The move was finished instead of undone: the copy on {there} is in use, and may have new writes.")
-        return await _conclude(run)
-    if state.phase == MovePhase.STARTING:
+# Undoing
+
+
+async def _leave_destination(run: ProcedureRun[MoveState]) -> str | None:
+    if run.state.phase != MovePhase.STARTING:
+        return None
+    if not await _has_arrived(run):
         run.try_save(phase=MovePhase.RETURNING)
-    await _switch_back(run)
-    if state.started:
+        return None
+    there = run.state.destination_name
+    run.warn(f"The move was finished instead of undone: the copy on {there} is in use, and may have new writes.")
+    run.is_settled = True
+    return await _conclude(run)
+
+
+async def _warn_of_kept_copy(run: ProcedureRun[MoveState]) -> None:
+    there = run.state.destination_name
+    if run.state.started:
         run.warn(f"Anything that was written on {there} is only in the copy there, which is kept.")
-    elif state.installed:
+    elif run.state.installed:
         run.warn(f"What was already copied to {there} is kept; to move again, add --replace.")
-    await start_in_order(run, state.users, state.depends_on)
-    done = f"{listing([*state.placements])} {'are' if state.movers[1:] else 'is'} as before, on the original data."
+
+
+async def _start_on_source(run: ProcedureRun[MoveState]) -> str:
+    await start_in_order(run, run.state.users, run.state.depends_on)
+    return _returned_text(run.state)
+
+
+async def _remove_partial_copy(run: ProcedureRun[MoveState]) -> None:
+    state = run.state
     try:
         for store in state.copied:
-            engine = (await reach(run.cluster, [state.destination], state.spare_image))[state.destination]
+            target = await _data_on(run, state.destination, store.name)
             await guards.release(run.cluster, run.id, [state.destination], only=store.name)
-            await NodeData(engine, store.name, there).abort(run.id, remove=not store.existed)
+            await target.abort(run.id, remove=not store.existed)
     except BackendError as error:
-        raise BackendError(f"{done} A partial copy may remain on {there}: {error}", hint=error.hint) from error
-    return done
+        message = f"{_returned_text(state)} A partial copy may remain on {state.destination_name}: {error}"
+        raise BackendError(message, hint=error.hint) from error
+
+
+def _returned_text(state: MoveState) -> str:
+    verb = "are" if len(state.movers) > 1 else "is"
+    return f"{listing([*state.placements])} {verb} as before, on the original data."
 
 
 async def _switch_back(run: ProcedureRun[MoveState]) -> None:
     """Stops the services that are pinned to the destination, and gives them their old placement."""
     state = run.state
     for user in state.movers:
-        spec, old = (await run.service(user.id)).get("Spec", {}), state.placements[user.name]
+        spec = await run.spec(user.id)
+        old = state.placements[user.name]
         if holder(spec) and (released(spec) != old.restore(released(spec))):
             await hold(run, user, old.restore)
     for source in {store.source for store in state.copied if state.installed}:
@@ -156,14 +213,16 @@ async def _switch_back(run: ProcedureRun[MoveState]) -> None:
 
 
 def remaining(state: MoveState, undo: bool) -> Remaining | str:
-    names, there, effects = listing([*state.placements]), state.destination_name, restart_effects(state.users)
+    names = listing([*state.placements])
+    there = state.destination_name
+    effects = restart_effects(state.users)
     if undo:
         copy = f"keeps the copy on {there}" if state.started else f"removes any partial copy from {there}"
         lines = [f"Returns {names} to the original data, and {copy}."]
         if state.phase == MovePhase.STARTING:
             lines.append(f"If everything already runs on {there}, finishes the move instead, to keep its new writes.")
         loss = f"Anything that was written on {there} stays behind in the copy there."
-        return Remaining(tuple(lines), effects, (loss,) * state.started)
+        return Remaining(tuple(lines), effects, (loss,) if state.started else ())
     if state.has_abandoned_copy:
         return (
             f"This change can only be undone: the copy on {there} may have writes that the original lacks. "

@@ -17,9 +17,11 @@ from backends.change.line import parse_line
 from backends.change.run import shutdown
 from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
+from backends.change.run.executor import Observer
+from backends.change.run.interrupted import find_unfinished
 from backends.change.run.journal import Journal
 from backends.change.run.procedure import ProcedureRun
-from backends.change.run.recovery import find_unfinished, prepare_recovery
+from backends.change.run.recovery import prepare_recovery
 from backends.change.run.unfinished import Operation, abandoned, folder_of
 from backends.change.run.watch import interest_for
 from backends.demo import container_ops
@@ -310,7 +312,7 @@ class SmallSwarm:
 
     async def recover(self, *, undo):
         prepared = await prepare_recovery(self.changer, await self.recovery(undo=undo))
-        return await self._ended(prepared.execute(self._progress, self._watch))
+        return await self._ended(prepared.execute(Observer.of(self._progress, self._watch)))
 
     async def _ended(self, work):
         try:

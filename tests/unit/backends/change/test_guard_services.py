@@ -46,7 +46,7 @@ async def swarm(unreached, monkeypatch):
         return await engine(cluster, node_id)
 
     unreached.has_access = False
-    for module in ("guarding.placing", "guarding.hooks", "run.changer"):
+    for module in ("guarding.placing", "guarding.hooks", "run.planner"):
         monkeypatch.setattr(f"backends.change.{module}.engine_in_time", engine)
     unreached.write(OLD, age=60)
     await unreached.create("shop_db", f"{IN_STACK} {TABLES} {AT_HOME}")

@@ -13,6 +13,7 @@ import pytest
 from backends.change.predict.drain import drain
 from backends.change.run.engine_errors import explain_error
 from backends.change.run.journal import Journal, new_entry
+from backends.change.run.journaling import OpenEntry
 from backends.change.run.send import send
 from backends.change.stack.compose_file import ComposeFile, blame_missing_variables, locate_cli_error
 from backends.diagnosis.trace.evaluate import report
@@ -102,7 +103,8 @@ def test_the_mount_hint_is_added_to_the_usual_ssh_advice(monkeypatch: pytest.Mon
 
 async def _journal(line: str, engine: Scripted, folder: Path) -> Journal:
     compiled, journal = await compiled_line(line, engine), Journal(folder / "journal.jsonl")
-    await send(compiled, engine, clock=NoWait(), journal=journal, entry=new_entry(compiled.request, "prod", NOW))
+    entry = OpenEntry(journal, new_entry(compiled.request, "prod", NOW))
+    await entry.sending(lambda: send(compiled, engine, clock=NoWait()))
     return journal
 
 

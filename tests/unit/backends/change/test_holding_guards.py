@@ -165,7 +165,7 @@ async def test_a_refused_write_does_not_end_the_hold(swarm):
 
 
 async def test_a_pinned_service_is_returned_after_every_deploy(swarm, monkeypatch):
-    monkeypatch.setattr("backends.change.run.holds._WATCH_INTERVAL", 0.001)
+    monkeypatch.setattr("backends.change.run.keeper._WATCH_INTERVAL", 0.001)
     await swarm.create_db(f"--constraint node.hostname=={HOME}")
     swarm.when("patch", lambda: deploy(swarm))
     swarm.when("Someone updated db", lambda: deploy(swarm))
@@ -175,14 +175,14 @@ async def test_a_pinned_service_is_returned_after_every_deploy(swarm, monkeypatc
 
 async def test_a_deploy_after_the_node_is_back_is_not_set_back(swarm, monkeypatch):
     await swarm.create_db(f"--constraint node.hostname=={HOME}")
-    monkeypatch.setattr("backends.change.run.holds._WATCH_INTERVAL", 0.001)
+    monkeypatch.setattr("backends.change.run.keeper._WATCH_INTERVAL", 0.001)
     swarm.when(lambda: swarm.saved.get("step") == "checking", lambda: deploy(swarm))
     await swarm.do(f"{PATCH} {HOME}")
     assert swarm.spec()["TaskTemplate"]["Placement"] == {}
 
 
 async def test_a_deploy_does_not_cut_a_maintenance_short_in_the_middle_of_a_node(swarm, monkeypatch):
-    monkeypatch.setattr("backends.change.run.holds._WATCH_INTERVAL", 0.001)
+    monkeypatch.setattr("backends.change.run.keeper._WATCH_INTERVAL", 0.001)
     await swarm.create_db()
     swarm.when("running the command", lambda: deploy(swarm))
     assert not (await swarm.run(f"{PATCH} --reboot {HOME}")).ok
@@ -194,7 +194,7 @@ async def test_a_deploy_is_noticed_while_nothing_else_reads_the_service(swarm, m
         deploy(swarm)
         await asyncio.Event().wait()
 
-    monkeypatch.setattr("backends.change.run.holds._WATCH_INTERVAL", 0.001)
+    monkeypatch.setattr("backends.change.run.keeper._WATCH_INTERVAL", 0.001)
     monkeypatch.setattr(NodeData, "verify", verify)
     await swarm.create_db()
     assert "another change interfered" in (await swarm.run(MOVE)).text

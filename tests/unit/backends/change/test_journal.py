@@ -19,6 +19,7 @@ from backends.change.request import Request, redacted_line
 from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
 from backends.change.run.journal import ChangeStatus, Journal, JournalEntry, new_entry
+from backends.change.run.journaling import OpenEntry
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.send import send
 from backends.change.steps import ApiCall
@@ -275,14 +276,9 @@ async def test_read_only_attempt_is_journaled_as_refused(tmp_path: Path) -> None
     engine, journal = Scripted(), Journal(tmp_path / "journal.jsonl")
     change_plan = await _planned("service rm web", engine)
     assert change_plan.compiled is not None
+    entry = OpenEntry(journal, new_entry(change_plan.request, "prod", 1.0))
     with pytest.raises(ReadOnly):
-        await send(
-            change_plan.compiled,
-            engine,
-            readonly=True,
-            journal=journal,
-            entry=new_entry(change_plan.request, "prod", 1.0),
-        )
+        await entry.sending(lambda: send(change_plan.compiled, engine, readonly=True))
     # THEN nothing was sent, and the try is in the journal
     assert engine.sent == []
     assert journal.tail()[0].outcome == "refused"

@@ -21,9 +21,11 @@ from backends.change.plan import ConfirmationLevel
 from backends.change.run import shutdown
 from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
+from backends.change.run.executor import Observer
+from backends.change.run.interrupted import find_unfinished
 from backends.change.run.journal import ChangeStatus, Journal
 from backends.change.run.procedure import ProcedureRun
-from backends.change.run.recovery import find_unfinished, prepare_recovery
+from backends.change.run.recovery import prepare_recovery
 from backends.change.run.unfinished import Operation
 from backends.change.run.watch import interest_for
 from backends.demo import host as demo_host
@@ -82,7 +84,7 @@ class Swarm:
     async def recover(self, *, undo):
         (change,), _ = await find_unfinished(self.changer)
         return await (await prepare_recovery(self.changer, change.request(undo=undo))).execute(
-            self._progress, self._watch
+            Observer.of(self._progress, self._watch)
         )
 
     async def create(self, name, flags="", image="nginx"):

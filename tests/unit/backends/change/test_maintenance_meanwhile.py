@@ -69,7 +69,7 @@ async def test_a_deploy_during_the_command_fails_the_maintenance_and_keeps_the_d
     if is_pinned:  # but not in the file
         await swarm.docker(f"service update -d --constraint-add node.hostname=={HOME} db")
 
-    with after(lambda: deploy_until_noticed(swarm, file), (rolling._Maintenance, "_command")):
+    with after(lambda: deploy_until_noticed(swarm, file), (rolling._Maintenance, "run_command")):
         result = await swarm.run(MAINTAIN)
 
     assert result.status is ChangeStatus.FAILING
@@ -98,10 +98,10 @@ async def test_a_recovery_holds_the_waiting_database_again(swarm):
         raise Killed
 
     file = await swarm.spec("db")
-    with after(kill, (rolling._Maintenance, "_drain")), pytest.raises(Killed):
+    with after(kill, (rolling._Maintenance, "drain")), pytest.raises(Killed):
         await swarm.run(MAINTAIN)
 
-    with after(lambda: deploy(swarm, file), (rolling._Maintenance, "_command")):
+    with after(lambda: deploy(swarm, file), (rolling._Maintenance, "run_command")):
         await swarm.recover(undo=False)
 
     assert await swarm.nodes("db") == {HOME: 1}
@@ -128,7 +128,7 @@ async def test_a_replica_that_a_deploy_starts_beside_another_waits_again(swarm):
             await asyncio.sleep(0.01)
     file = await swarm.spec("db")
 
-    with after(lambda: deploy_until_noticed(swarm, file), (rolling._Maintenance, "_command")):
+    with after(lambda: deploy_until_noticed(swarm, file), (rolling._Maintenance, "run_command")):
         result = await swarm.run(MAINTAIN)
 
     assert f"sent a waiting replica to {OTHER}, beside another" in result.message

@@ -13,7 +13,7 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.effects import RiskLevel
 from backends.change.plan import ConfirmationLevel, plan, preview
 from backends.change.request import render
-from backends.change.run.batch import _title
+from backends.change.run.merging import _title
 from backends.model import UpdateStatus
 from tests.unit.backends.change.planned import planned, request_of
 from tests.unit.backends.change.support import StandIn, command_environment

@@ -22,9 +22,10 @@ from backends.change.predict.inspector import Inspector
 from backends.change.predict.summary import lost_volumes, warnings
 from backends.change.prediction import predicted
 from backends.change.run import atomic
-from backends.change.run.batch import Batch, merge_plans
 from backends.change.run.bound import Prepared
 from backends.change.run.journal import new_entry
+from backends.change.run.merging import merge_plans
+from backends.change.run.planned import PlannedChange
 from backends.change.service.changes import path_label
 from backends.change.service.plan import after_update
 from backends.change.steps import ApiCall, Compiled
@@ -107,7 +108,7 @@ async def test_a_loss_stays_a_loss_in_an_all_or_nothing_sequence(monkeypatch) ->
     request = request_of("service rm db")
     plan = preview(request, world(), Compiled(request, (ApiCall("DELETE", "/services/db", effects=(volume,)),)))
     part = Prepared(plan, world(), new_entry(request, "", 0.0))
-    monkeypatch.setattr(atomic, "prepare_all", AsyncMock(return_value=Batch(((None, part),), part)))
+    monkeypatch.setattr(atomic, "prepare_all", AsyncMock(return_value=PlannedChange(((None, part),), part, None)))
     sequence = AtomicSequence(parts=(request,), name="db", summary=PlanSummary("Replace db", ()), done="")
     # WHEN the sequence describes itself THEN that is a loss, not a mere warning
     shown = outline((await atomic.prepare_atomic(None, sequence, expected=())).whole.plan, world())

@@ -8,7 +8,7 @@ from backends.change.effects import RiskLevel
 from backends.change.line import parse_line
 from backends.change.maintenance import activating
 from backends.change.run.recovery import prepare_recovery
-from backends.change.transfer.backup import restore_plan, saving
+from backends.change.transfer.backup import backup_plan, restore_plan
 from backends.change.transfer.move.state import MovePhase
 from backends.model import STACK_LABEL, Snapshot
 from backends.model.service import ONE_OFF_LABEL
@@ -36,7 +36,7 @@ async def test_a_procedure_with_nothing_to_do_says_so(swarm, line, text):
     ("summary", "line", "title"),
     [
         (activating.summary, "activate a", "Activate a"),
-        (saving.plan, "backup db db.tar", "Back up db"),
+        (backup_plan.plan, "backup db db.tar", "Back up db"),
         (restore_plan.plan, "restore db.tar", "db.tar"),
     ],
 )

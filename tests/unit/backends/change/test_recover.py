@@ -11,7 +11,9 @@ from typing import Any
 
 import pytest
 
-from backends.change.run.batch import Batch, prepare_all
+from backends.change.run.batch import prepare_all
+from backends.change.run.executor import Observer
+from backends.change.run.planned import PlannedChange
 from backends.change.run.recovery import prepare_recovery
 from backends.change.run.unfinished import StepState, abandoned, folder_of
 from backends.change.steps import ApiCall, ParsedPath
@@ -24,10 +26,10 @@ Patch = pytest.MonkeyPatch
 LOCAL = "docker -H ssh://manager-1"
 
 
-async def plan(harness: ChangerHarness, *lines: str) -> Batch:
+async def plan(harness: ChangerHarness, *lines: str) -> PlannedChange:
     lines = tuple(f"{LOCAL} {line}" if line.startswith(("volume", "image")) else line for line in lines)
     batch = await prepare_all(harness.changer, [_request(line) for line in lines], expected=())
-    assert isinstance(batch, Batch), batch
+    assert isinstance(batch, PlannedChange), batch
     return batch
 
 
@@ -45,7 +47,7 @@ async def run(harness: ChangerHarness, *lines: str) -> None:
 async def kill(harness: ChangerHarness, patch: Patch, number: int, *lines: str, arrives: bool = False) -> None:
     batch = await plan(harness, *lines)
     # Planning a deploy posts too, so writes are counted from here.
-    await Interruption(harness, patch, number, arrives=arrives).kill(batch.apply(lambda _: None))
+    await Interruption(harness, patch, number, arrives=arrives).kill(batch.execute(Observer.of(lambda _: None)))
 
 
 def deploy(harness: ChangerHarness, version: str) -> str:

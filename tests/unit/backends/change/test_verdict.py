@@ -10,6 +10,7 @@ import pytest
 from msgspec.structs import replace as changed
 
 from backends.change.predict.drain import drain
+from backends.change.run.following import goals_of
 from backends.change.run.moves import MoveWatch, evaluate_move
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.report import ChangeResult
@@ -80,7 +81,7 @@ def test_a_drain_warns_of_used_up_attempts(attempts, warns):
 async def test_a_task_on_a_node_that_is_down_may_still_run(harness, line, status):
     prepared = await harness.prepare(line)
     outcome, before = Outcome(prepared.plan.request, OutcomeState.DONE, ""), prepared.snapshot
-    goals = harness.changer.goals(prepared, outcome)
+    goals = goals_of(harness.changer, prepared, outcome)
     after = world(nodes=by_id(*(changed(node, state="down") for node in before.nodes.values())))
     result = checked_result(prepared, outcome, goals, [Convergence(ConvergenceState.CONVERGED, "")] * len(goals), after)
     assert result.status == status, result.message
@@ -90,7 +91,7 @@ async def test_a_task_on_a_node_that_is_down_may_still_run(harness, line, status
 async def test_a_service_that_fails_after_converging_fails_the_change(harness):
     prepared = await harness.prepare("service scale shop_redis=2")
     outcome = await harness.changer.submit(prepared)
-    (goal,) = harness.changer.goals(prepared, outcome)
+    (goal,) = goals_of(harness.changer, prepared, outcome)
     goals, statuses = [replace(goal, service_id="s-db")], [Convergence(ConvergenceState.CONVERGED, "")]
     result = checked_result(prepared, outcome, goals, statuses, database(CRASHES))
     assert (result.status, result.outcome.failed_services) == ("failing", ("s-db",))
@@ -133,7 +134,7 @@ def test_a_change_does_not_take_credit_for_a_later_update(start, note):
 
 async def moves(harness, line):
     prepared = await harness.prepare(line)
-    goals = harness.changer.goals(prepared, Outcome(prepared.plan.request, OutcomeState.DONE, ""))
+    goals = goals_of(harness.changer, prepared, Outcome(prepared.plan.request, OutcomeState.DONE, ""))
     return [goal.name for goal in goals if isinstance(goal, MoveWatch)]
 
 

@@ -9,6 +9,7 @@ from backends.change.line import parse_line
 from backends.change.predict.summary import may_stop
 from backends.change.request import render
 from backends.change.run.batch import prepare_all
+from backends.change.run.executor import Observer
 from backends.change.service.pinning import constraints_of, pin_of, pinned
 from backends.demo.make.storage import add_volume
 from tests.needs import needs_compose
@@ -64,7 +65,7 @@ async def test_the_parts_of_a_batch_do_not_write_each_others_services(shop):
         await running(shop, name, "x")
     requests = [parse_line(f"docker service update -d --force {name}") for name in "ab"]
     batch = await prepare_all(shop.harness.changer, requests, expected=())
-    assert [result.ok for result in await batch.with_pins().apply(lambda _: None)] == [True, True]
+    assert (await batch.with_pins().execute(Observer.of(lambda _: None))).ok
     assert pins(shop, *"abc") == ["worker-1"] * 3
 
 

@@ -11,10 +11,11 @@ from dataclasses import replace
 import pytest
 
 from backends.change.line import parse_line
-from backends.change.run import locks
-from backends.change.run.changer import Changer
+from backends.change.run import command, locks
+from backends.change.run.executor import Observer
+from backends.change.run.interrupted import find_unfinished
 from backends.change.run.locks import LockUnavailable, StackLock
-from backends.change.run.recovery import find_unfinished, prepare_recovery
+from backends.change.run.recovery import prepare_recovery
 from backends.change.run.unfinished import abandoned, folder_of
 from backends.change.stack import history
 from backends.change.stack.revisions import revision_of
@@ -173,13 +174,13 @@ async def test_a_failed_deploy_is_not_rolled_back_over_a_colleagues_change(shop,
     shop.write({"web": {}})
     await shop.send()
     shop.write({"web": BROKEN})
-    prepared, follow = await shop.plan(f"{DEPLOY} --rollback-on-failure"), Changer.follow
+    prepared, follow = await shop.plan(f"{DEPLOY} --rollback-on-failure"), command.follow
 
     async def fixed_meanwhile(*args, **more):
         await shop.send(f"docker service {theirs}")
         return await follow(*args, **more)
 
-    monkeypatch.setattr(Changer, "follow", fixed_meanwhile)
+    monkeypatch.setattr(command, "follow", fixed_meanwhile)
     assert f"s was not rolled back: someone else has changed {name} since" in (await shop.apply(prepared)).text
     assert image(shop, "web") != "nginx"
 
@@ -305,13 +306,13 @@ async def test_a_failed_deploy_of_a_stopped_stack_is_rolled_back_to_the_stopped_
 
 async def test_a_deploy_that_is_stopped_before_it_converges_has_not_succeeded(shop, monkeypatch):
     shop.write({"web": {}})
-    prepared, follow = await shop.plan(), Changer.follow
+    prepared, follow = await shop.plan(), command.follow
 
     async def stopped_meanwhile(*args, **more):
         await shop.send("dnet-tui stop s")
         return await follow(*args, **more)
 
-    monkeypatch.setattr(Changer, "follow", stopped_meanwhile)
+    monkeypatch.setattr(command, "follow", stopped_meanwhile)
     assert (await shop.apply(prepared)).message == "Someone stopped s_web before it had converged."
     assert await shop.history() == [(1, "failed", "deploy")]
 
@@ -357,6 +358,6 @@ async def test_finishing_an_automatic_rollback_leaves_stopped_services_stopped(s
     await Interruption(shop.harness, monkeypatch, 2, arrives=False).kill(shop.apply(prepared))
     [change], _ = await find_unfinished(changer)
     recovery = await prepare_recovery(changer, change.request(undo=False))
-    await recovery.execute(lambda _: None, lambda *_: None)
+    await recovery.execute(Observer.of(lambda _: None, lambda *_: None))
     assert image(shop, "b") == "nginx"
     assert [shop.harness.spec(name)["Mode"]["Replicated"]["Replicas"] for name in names] == [0, 0]

@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from backends.change.effects import RiskLevel
-from backends.change.run.recovery import discard, find_unfinished
+from backends.change.run.interrupted import discard, find_unfinished
 from backends.diagnosis.why.conclude import diagnose
 from backends.model import LOCK_LABEL, Config, Kind
 from backends.model.guard import GUARD_LABEL

@@ -16,9 +16,11 @@ import pytest
 from backends.change.effects import RiskLevel
 from backends.change.run import shutdown
 from backends.change.run.changer import Changer
+from backends.change.run.executor import Observer
+from backends.change.run.interrupted import find_unfinished
 from backends.change.run.journal import Journal
 from backends.change.run.procedure import ProcedureRun
-from backends.change.run.recovery import find_unfinished, prepare_recovery
+from backends.change.run.recovery import prepare_recovery
 from backends.change.run.unfinished import Operation
 from backends.change.transfer.users import is_reproducible
 from backends.cluster.combined import EngineCluster
@@ -78,7 +80,7 @@ class Swarm(ChangerHarness):
     async def recover(self, *, undo):
         (change,), _ = await find_unfinished(self.changer)
         request = change.request(undo=undo and not change.record.procedure["committed"])
-        return await (await prepare_recovery(self.changer, request)).execute(lambda _: None, lambda *_: None)
+        return await (await prepare_recovery(self.changer, request)).execute(Observer.of(lambda _: None))
 
     async def assert_on(self, node, data=DATA):
         for name in ("db", "app"):

@@ -1,0 +1,242 @@
+"""Reads and updates services for a procedure, and keeps its overrides in place.
+
+Every procedure writes its services through this module, and so obeys rules 1, 3 and 5 of "Do no harm".
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable
+from functools import partial
+
+from backends.change.overrides.applying import surged
+from backends.change.overrides.interference import (
+    added_replicas,
+    crowded_nodes,
+    harm,
+    is_overwritten,
+    is_restricted,
+    overlaps,
+    overwrite_warning,
+    reimposed,
+)
+from backends.change.overrides.one_writer import single_writer
+from backends.change.overrides.override import OverrideKind, extra_of, has_override, without
+from backends.change.run.shutdown import uninterrupted
+from backends.change.steps import Recorder, inspect
+from backends.model import Snapshot, Task
+from backends.model.spec import Spec, ensure_dict, replicas
+from backends.nodes.cluster_api import Cluster
+from backends.state.feed.clock import Clock
+from backends.state.fresh_tasks import fetch_service_tasks
+from backends.util.errors import BackendError
+
+#: Seconds between two looks at the kept services, and for Swarm to act on a lower replica count.
+_WATCH_INTERVAL, _SCALE_TIMEOUT = 0.3, 20.0
+#: How often a write is tried while someone else's writes get ahead of it.
+_ATTEMPTS = 3
+
+SpecUpdate = Callable[[Spec], Spec]
+
+
+class Overtaken(BackendError):
+    """Someone else changed an object between its read and its write."""
+
+
+class ResponseLost(BackendError):
+    """A write got no response, and may still be applied."""
+
+
+class OverrideKeeper:
+    """A spec that holds or confines a service is kept until another one is written. Methods raise ``BackendError``.
+
+    ``warn`` gets a sentence on an update that was set back, and ``fail`` one on the harm that such an update has done.
+    """
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        clock: Clock,
+        send: Callable[[Recorder], Awaitable[object]],
+        warn: Callable[[str], None],
+        fail: Callable[[str], None],
+    ) -> None:
+        self._cluster = cluster
+        self._clock = clock
+        self._send = send
+        self._warn = warn
+        self._fail = fail
+        self._kept: dict[str, Spec] = {}
+        self._must_end: set[str] = set()
+        """IDs of the services whose last spec from us has an override that must not outlast the procedure."""
+        self._lock = asyncio.Lock()
+        self.written: set[str] = set()
+        """IDs of the services that may have been updated."""
+        self.superseded: dict[str, Spec] = {}
+        """By service ID, the first kept spec that someone else's update has replaced."""
+
+    async def read(self, id: str) -> Spec:
+        """Inspects a service, after writing its override again if that was lost. Empty if it has been removed."""
+        async with self._lock:
+            return await _retried(partial(self._read, id))
+
+    async def update(
+        self, id: str, change: SpecUpdate, *, always: bool = False, snapshot: Snapshot | None = None
+    ) -> None:
+        """Applies ``change`` to the current spec. Skips a removed service and, unless ``always``, an equal spec.
+
+        A surge is refused if it could add a second writer. ``snapshot`` says so, or else the cluster's does.
+        """
+
+        async def attempt() -> None:
+            current = await self._read(id)
+            if not current:
+                return
+            before = current["Spec"]
+            after = change(before)
+            if extra_of(after) > max(0, extra_of(before)):
+                _require_safe_surge(id, before["Name"], snapshot or self._cluster.snapshot)
+            if after != before or always:
+                await self._write(current, after)
+            elif is_restricted(before):  # an interrupted run has written it
+                self._kept[id] = before
+
+        async with self._lock:
+            await _retried(attempt)
+
+    async def remove(
+        self, id: str, kind: OverrideKind, then: SpecUpdate | None = None, *, always: bool = False
+    ) -> None:
+        """Removes an override, and applies ``then``. It writes twice, so that a rollback cannot bring it back.
+
+        Unless ``always``, nothing is written if neither the spec nor the previous one has the override.
+        """
+
+        def change(spec: Spec) -> Spec:
+            own = without(spec, kind)
+            return then(own) if then else own
+
+        for _ in range(2):
+            service = await self.read(id)
+            if always or any(has_override(service.get(key), kind) for key in ("Spec", "PreviousSpec")):
+                await self.update(id, change, always=True)
+
+    async def keep_placement(self, id: str) -> None:
+        """Keeps a service's present spec, even one that dnet-tui has not restricted, until ``let_go``."""
+        if current := await self.read(id):
+            self._kept[id] = current["Spec"]
+
+    def let_go(self) -> None:
+        self._kept.clear()
+
+    async def left_over(self) -> list[str]:
+        """Returns the names of the services that this run has left held, or with extra replicas."""
+        services = [await self._inspect(id) for id in sorted(self._must_end)]
+        return [service["Spec"]["Name"] for service in services if service and _must_end(service["Spec"])]
+
+    async def watch(self) -> None:
+        """Runs until it is cancelled."""
+        while True:
+            await asyncio.sleep(_WATCH_INTERVAL)
+            for id in tuple(self._kept):
+                with contextlib.suppress(BackendError):
+                    await self.read(id)
+
+    async def _inspect(self, id: str) -> Spec:
+        return await inspect(self._cluster.engine, "services", id) or {}
+
+    async def _tasks(self, id: str) -> list[Task]:
+        return await fetch_service_tasks(self._cluster.engine, self._cluster.snapshot, id)
+
+    async def _read(self, id: str) -> Spec:
+        current = await self._inspect(id)
+        ours = self._kept.get(id)
+        if not (current and ours and is_overwritten(ours, current["Spec"], self._cluster.snapshot.nodes.values())):
+            return current
+        await uninterrupted(self._reimpose(ours, current))
+        return await self._inspect(id)
+
+    async def _write(self, current: Spec, spec: Spec) -> None:
+        id = current["ID"]
+        spec = {**spec, "TaskTemplate": {**spec["TaskTemplate"]}}
+        ensure_dict(spec["TaskTemplate"], "Placement")  # see service/missing_placement.py
+        recorder = Recorder(self._cluster.engine)
+        recorder.update("service", current, spec, spec["Name"])
+        self.written.add(id)
+
+        async def write() -> None:
+            earlier = self._kept.pop(id, None)
+            try:
+                await self._send(recorder)
+            except BackendError as error:
+                if earlier and not isinstance(error, ResponseLost):  # otherwise it is unknown which spec is ours
+                    self._kept[id] = earlier
+                raise
+            keeps_placement = earlier is not None and not is_restricted(earlier)
+            if is_restricted(spec) or keeps_placement:
+                self._kept[id] = spec
+            if _must_end(spec):
+                self._must_end.add(id)
+            else:
+                self._must_end.discard(id)
+
+        await uninterrupted(write())
+
+    async def _reimpose(self, ours: Spec, current: Spec) -> None:
+        id = current["ID"]
+        theirs = current["Spec"]
+        snapshot = self._cluster.snapshot
+        tasks = await self._tasks(id)  # a stop deletes them
+        started = [task for task in tasks if task.is_active]
+        await self._write(current, reimposed(ours, theirs, snapshot.nodes.values()))
+        self.superseded.setdefault(id, ours)
+        with contextlib.suppress(BackendError):
+            started += [task for task in await self._tasks(id) if not task.is_over]
+        added = added_replicas(ours, theirs)
+        surplus = sum(crowded_nodes(ours, started).values()) - added
+        try:
+            if surplus > 0:
+                await self._withdraw(id, surplus)
+        finally:
+            harm_done = harm(ours, theirs, started, snapshot)
+            if harm_done:
+                self._fail(" ".join((harm_done, *overlaps(ours, tasks, snapshot))))
+            if added or not harm_done:
+                self._warn(overwrite_warning(ours, theirs))
+
+    async def _withdraw(self, id: str, count: int) -> None:
+        """Makes replicas wait again. Swarm stops no task for a limit per node, but scales down on the fullest node."""
+        await self._scale(id, partial(surged, extra=-count))
+        await self._scale(id, lambda spec: without(spec, OverrideKind.SURGE))
+
+    async def _scale(self, id: str, change: SpecUpdate) -> None:
+        current = await self._inspect(id)
+        if not current:
+            return
+        spec = change(current["Spec"])
+        await self._write(current, spec)
+        deadline = self._clock.monotonic() + _SCALE_TIMEOUT
+        while self._clock.monotonic() < deadline:
+            active = [task for task in await self._tasks(id) if task.is_active]
+            if len(active) <= (replicas(spec) or 0):
+                return
+            await self._clock.sleep(_WATCH_INTERVAL)
+
+
+def _require_safe_surge(id: str, name: str, snapshot: Snapshot) -> None:
+    service = snapshot.services.get(id)
+    if service is None or single_writer(service, snapshot):
+        raise BackendError(f"{name} gets no extra replica, because it may not be safe to run twice.")
+
+
+def _must_end(spec: Spec) -> bool:
+    """A confinement may stay, until its node is activated."""
+    return has_override(spec, OverrideKind.HOLD) or extra_of(spec) > 0
+
+
+async def _retried[T](attempt: Callable[[], Awaitable[T]]) -> T:
+    for _ in range(_ATTEMPTS - 1):
+        with contextlib.suppress(Overtaken):
+            return await attempt()
+    return await attempt()
