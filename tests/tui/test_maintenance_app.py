@@ -8,7 +8,7 @@ import contextlib
 import pytest
 
 from backends.change.maintenance import rolling
-from backends.change.run.changer import Changer
+from backends.change.run.planned import PlannedChange
 from backends.demo.clock import Schedule
 from backends.demo.launch import DemoCluster, DemoTransport
 from backends.engine.client import SdkEngine
@@ -55,14 +55,14 @@ async def test_a_maintenance_can_be_paused_hidden_and_cancelled(monkeypatch, is_
         await paused.wait()
 
     monkeypatch.setattr(rolling._Maintenance, "_is_ready", is_ready)
-    apply = Changer.apply
+    apply = PlannedChange.execute
 
     async def apply_late(*args, **options):
         await paused.wait()
         return await apply(*args, **options)
 
     if is_early:
-        monkeypatch.setattr(Changer, "apply", apply_late)
+        monkeypatch.setattr(PlannedChange, "execute", apply_late)
     async with nodes() as s:
         # GIVEN a maintenance of two nodes without services
         server = s.app.workspace.cluster.transport._server

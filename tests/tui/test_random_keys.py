@@ -16,6 +16,7 @@ import pytest
 
 from backends.change.run.bound import Prepared
 from backends.change.run.changer import Changer
+from backends.change.run.command import CommandRun
 from backends.engine.client import SdkEngine
 from backends.model import Key, Kind
 from tests.tui.stage import screen_text
@@ -103,7 +104,7 @@ class Observer:
 
     def watch(self, monkeypatch: pytest.MonkeyPatch) -> None:
         """Starts to check every plan and every request."""
-        prepare, take, call = Changer.prepare, Changer.submit, SdkEngine.call
+        prepare, take, call = Changer.prepare, CommandRun.send, SdkEngine.call
         taking: list[Prepared] = []
 
         async def prepares(changer: Changer, request: Any, *more: Any, **rest: Any) -> Any:
@@ -115,10 +116,10 @@ class Observer:
                 self.plans(result, named)
             return result
 
-        async def takes(changer: Changer, prepared: Prepared, **rest: Any) -> Any:
-            taking.append(prepared)
+        async def takes(run: CommandRun, *more: Any) -> Any:
+            taking.append(prepared := run.prepared)
             try:
-                return await take(changer, prepared, **rest)
+                return await take(run, *more)
             finally:
                 taking.remove(prepared)
 
@@ -132,7 +133,7 @@ class Observer:
             return await call(engine, method, path, **rest)
 
         monkeypatch.setattr(Changer, "prepare", prepares)
-        monkeypatch.setattr(Changer, "submit", takes)
+        monkeypatch.setattr(CommandRun, "send", takes)
         monkeypatch.setattr(SdkEngine, "call", calls)
 
     async def change_swarm(self, rng: random.Random) -> None:

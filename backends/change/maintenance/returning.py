@@ -70,7 +70,8 @@ def waiting_for(node: Node, snapshot: Snapshot) -> list[Service]:
 
 def stalled_for(node: Node, snapshot: Snapshot) -> list[Service]:
     """Returns the services with replicas that a node could run once it is active, but that Swarm would not start."""
-    after, waiting = _activated(node, snapshot), {service.id for service in waiting_for(node, snapshot)}
+    after = _activated(node, snapshot)
+    waiting = {service.id for service in waiting_for(node, snapshot)}
 
     def is_stalled(service: Service) -> bool:
         tasks = relations(snapshot).tasks_of(service.id)
@@ -119,21 +120,14 @@ async def bring_back(
     One that does not become healthy stays confined, or Swarm would try it on nodes without its data.
     """
     snapshot = await read_swarm(run.cluster)
-    node, waiting, problems = snapshot.nodes.get(node_id), list[Service](), dict[str, str]()
+    node = snapshot.nodes.get(node_id)
+    waiting: list[Service] = []
+    problems: dict[str, str] = {}
     surplus: dict[str, int] = {}
     if node is not None and availability != "drain":
-        waiting = [s for s in waiting_for(node, snapshot) if s.id not in run.state.failing or s.is_confined]
-        for service in waiting:
-            if local_data(service, snapshot):
-                await run.overrides.keep_placement(service.id)
-        async for _ in as_they_stop(run, waiting, node_id, is_drained=node.availability == "drain"):
-            pass
+        waiting = await _ready_to_return(run, node, snapshot)
         if waiting or once_active or availability == "active":
-            surplus = await _withdraw_scaled_up(run, waiting, node_id)
-            for service in (each for each in stalled_for(node, snapshot) if each.id not in surplus):
-                if service in waiting or service.id not in run.state.failing:
-                    await _withdraw_stalled(run, service)
-            await set_availability(run, node_id, "active")
+            surplus = await _activate(run, node, waiting, snapshot)
     surges = (service.id for service in snapshot.services.values() if service.is_surged)
     await scale_back(run, {*run.state.written, *surges} - surplus.keys())
     for id, count in surplus.items():
@@ -162,6 +156,30 @@ async def bring_back(
     except BackendError as error:
         run.failures.append(str(error))
     return [service.name for service in waiting if service.id in released]
+
+
+async def _ready_to_return(run: ProcedureRun[EmptyingState], node: Node, snapshot: Snapshot) -> list[Service]:
+    """Returns the services that wait for a node, once their old tasks there have stopped."""
+    candidates = waiting_for(node, snapshot)
+    waiting = [service for service in candidates if service.id not in run.state.failing or service.is_confined]
+    for service in waiting:
+        if local_data(service, snapshot):
+            await run.overrides.keep_placement(service.id)
+    async for _ in as_they_stop(run, waiting, node.id, is_drained=node.availability == "drain"):
+        pass
+    return waiting
+
+
+async def _activate(
+    run: ProcedureRun[EmptyingState], node: Node, waiting: Collection[Service], snapshot: Snapshot
+) -> dict[str, int]:
+    """First withdraws the replicas that Swarm would misplace, or never start. Returns what must start last."""
+    surplus = await _withdraw_scaled_up(run, waiting, node.id)
+    for service in stalled_for(node, snapshot):
+        if service.id not in surplus and (service in waiting or service.id not in run.state.failing):
+            await _withdraw_stalled(run, service)
+    await set_availability(run, node.id, "active")
+    return surplus
 
 
 def abandoned_with(waiting: Collection[str], before: Snapshot, now: Snapshot) -> list[Service]:
@@ -203,7 +221,8 @@ async def _release_guards(
     """A service that stays confined keeps them until the next activation."""
     if any(service.is_confined for id, service in snapshot.services.items() if id in failed):
         return
-    node, seen = snapshot.nodes.get(node_id), run.cluster.snapshot.nodes.get(node_id)
+    node = snapshot.nodes.get(node_id)
+    seen = run.cluster.snapshot.nodes.get(node_id)
     if node and seen and seen.availability != node.availability:  # the relay service does not try a drained node
         await run.follow([NodeWatch(node.id, node.name, seen.version)])
     is_unreachable = not await guards.release_drain(run.cluster, node_id)
@@ -237,7 +256,8 @@ async def _withdraw_scaled_up(
     """
     surplus = {}
     for service in waiting:
-        spec, tasks = (await run.service(service.id)).get("Spec"), await run.tasks(service.id)
+        spec = (await run.service(service.id)).get("Spec")
+        tasks = await run.tasks(service.id)
         if not spec or not (limit := temporary_limit(spec)):
             continue
         placed = {task.slot: task.node_id for task in tasks if task.is_active and task.node_id}
@@ -268,7 +288,8 @@ async def _withdraw_stalled(run: ProcedureRun[EmptyingState], service: Service) 
 async def _withdraw(run: ProcedureRun[EmptyingState], service: Service, count: int) -> None:
     run.try_save(written=(*run.state.written, service.id))
     extra = extra_of(await run.spec(service.id))
-    withdraw, deadline = partial(surged, extra=extra - count), run.clock.monotonic() + _SCALE_TIMEOUT
+    withdraw = partial(surged, extra=extra - count)
+    deadline = run.clock.monotonic() + _SCALE_TIMEOUT
     await run.update_service(service.id, withdraw)
     while run.clock.monotonic() < deadline:
         tasks = await run.tasks(service.id)

@@ -31,10 +31,14 @@ from backends.util.quoting import command_line
 from backends.util.redaction import line_redactor, redacted_text
 from backends.util.wording import duration, listing
 
-#: Seconds between attempts, and for one attempt.
-_RETRY, _ATTEMPT_TIMEOUT = 1.0, 60.0
-#: Seconds for a node that should be up to answer, or for an election, and for a node's networks to work.
-_RESPONSE_TIMEOUT, _OVERLAY_TIMEOUT = 90.0, 45.0
+#: Seconds between attempts.
+_RETRY = 1.0
+#: Seconds for one attempt.
+_ATTEMPT_TIMEOUT = 60.0
+#: Seconds for a node that should be up to answer, or for an election.
+_RESPONSE_TIMEOUT = 90.0
+#: Seconds for a node's networks to work.
+_OVERLAY_TIMEOUT = 45.0
 #: Seconds for the standalone containers to run again.
 _CONTAINER_TIMEOUT = 45.0
 #: Seconds for which an undo waits for a reboot. By then, a relayed node has given up on it.
@@ -143,7 +147,9 @@ class _Maintenance:
 
     async def _until[T](self, attempt: Callable[[], Awaitable[T]], limit: float | None) -> T:
         """Repeats ``attempt`` until it raises no ``BackendError``. Raises the last one after ``limit`` seconds."""
-        clock, shown, explained = self._run.clock, "", set[str]()
+        clock = self._run.clock
+        shown = ""
+        explained: set[str] = set()
         started = clock.monotonic()
         while True:
             try:
@@ -205,7 +211,8 @@ class _Maintenance:
         snapshot = await self._healthy_swarm()
         await self._until(self._connect, _RESPONSE_TIMEOUT)
         # Someone may have changed the availability since the plan.
-        queue, at = [*self._state.queue], self._state.at
+        queue = [*self._state.queue]
+        at = self._state.at
         queue[at] = replace(self._node, availability=steps.node_in(snapshot, self._node.id).availability)
         containers = await self._until(self._running_containers, _RESPONSE_TIMEOUT)
         self._enter(NodeStep.DRAINING, queue=tuple(queue), boot_id="", rebooted_at=0.0, containers=containers)
@@ -218,7 +225,8 @@ class _Maintenance:
 
     async def _with_quorum(self) -> Snapshot:
         snapshot = await self._nodes()
-        nodes, counts = [node for id, node in snapshot.nodes.items() if id in self._state.ready], votes(snapshot)
+        nodes = [node for id, node in snapshot.nodes.items() if id in self._state.ready]
+        counts = votes(snapshot)
         if down := [node.name for node in nodes if node.state != "ready"]:
             raise _NotYet(f"Down since this began: {listing(down)}.")
         needs_spare = is_manager(steps.node_in(snapshot, self._node.id)) and self._state.restarts
@@ -276,8 +284,9 @@ class _Maintenance:
             raise Halted(f"{name} rebooted during the command, whose result is unknown. Going on does not repeat it.")
         if facts.status != 0:
             end = "was killed" if facts.status is None else f"exited with {facts.status}"
+            output = f": {' | '.join(self._last_lines)}" if self._last_lines else ""
             raise BackendError(
-                f"The command {end} on {name}{': ' * bool(self._last_lines)}{' | '.join(self._last_lines)}",
+                f"The command {end} on {name}{output}",
                 hint=f"Its output is in /run/dnet-tui-{self._run.id}/output there.",
             )
         self._enter(NodeStep.REBOOTING)
@@ -303,13 +312,16 @@ class _Maintenance:
 
     async def _print(self, output: AsyncGenerator[str]) -> None:
         """Each connection yields the output from its start."""
-        seen, redact = 0, line_redactor()
+        seen = 0
+        redact = line_redactor()
         async with contextlib.aclosing(output):
             async for line in output:
                 text = redact(line)
-                if (seen := seen + 1) > self._state.shown:
+                seen += 1
+                if seen > self._state.shown:
                     self._run.remember(shown=seen)
-                    self._last_lines.extend([text.strip()[:200]] * bool(text.strip()))
+                    if text.strip():
+                        self._last_lines.append(text.strip()[:200])
                     self._progress(MaintenanceProgress(self._state, text, is_output=True))
 
     async def reboot(self) -> None:
@@ -409,7 +421,8 @@ class _Maintenance:
                 if (await self._swarm_node()).state == "ready":
                     await self._until(partial(self._start_containers, awaits_restarts=False), _CONTAINER_TIMEOUT)
 
-        node, once_active = self._node, start_containers if self._state.containers else None
+        node = self._node
+        once_active = start_containers if self._state.containers else None
         await returning.bring_back(self._run, node.id, node.availability, is_out=is_out, once_active=once_active)
 
     async def _start_containers(self, *, awaits_restarts: bool) -> list[standalone.Standalone]:
@@ -449,9 +462,7 @@ class _Maintenance:
         checked = await self._require_overlays(node, replace(snapshot, links=self._cluster.snapshot.links), is_out=True)
         await steps.set_availability(run, node.id, node.availability, is_out=False)
         state = self._state
-        no_reboot = ["no reboot required"] * (state.reboot is Reboot.IF_REQUIRED)
-        done = ["rebooted"] if state.rebooted_at else no_reboot
-        node = replace(node, result=", ".join((*["command ran"] * bool(state.command), *done, checked)))
+        node = replace(node, result=_result_text(state, checked))
         queue = (*state.queue[: state.at], node, *state.queue[state.at + 1 :])
         run.save(queue=queue)
         run.progress(node.result)
@@ -462,7 +473,8 @@ class _Maintenance:
 
         async def attempt() -> str:
             nonlocal fresh
-            snapshot, fresh = fresh or await steps.read_swarm(self._cluster), None
+            snapshot = fresh or await steps.read_swarm(self._cluster)
+            fresh = None
             check = await check_overlays(self._cluster, snapshot, node.id)
             if faults := check.new_faults(self._state.known_faults):
                 raise _NotYet(" ".join(faults[:2]), hint="See dnet-tui doctor.")
@@ -490,8 +502,9 @@ class _Maintenance:
         run.operation.running.cancel.clear()
         await returning.hold_waiting(run, state.node.id)
         done = await self._let_step_end()
-        left = state.left[bool(done) :]
-        text = " ".join(filter(None, (done, f"Not maintained: {listing(left, 8)}." * bool(left))))
+        left = state.left[1:] if done else state.left
+        skipped = f"Not maintained: {listing(left, 8)}." if left else ""
+        text = " ".join(filter(None, (done, skipped)))
         await self._until(self._nodes, _RESPONSE_TIMEOUT)
         await self._bring_back(is_out=False)
         if (node := (await self._swarm()).nodes.get(state.node.id)) is not None and node.state != "ready":
@@ -508,7 +521,7 @@ class _Maintenance:
         """Waits for a command or reboot. Returns a sentence on what was done to the node, if anything has succeeded."""
         run = self._run
         state = self._state
-        patched = "The command has succeeded there, without a reboot." * bool(state.command)
+        patched = "The command has succeeded there, without a reboot." if state.command else ""
         if state.step is NodeStep.DRAINING:
             return ""
         if state.step is NodeStep.RUNNING:
@@ -557,6 +570,16 @@ class _NotYet(BackendError):
     def __init__(self, message: str, *, hint: str = "", cause: str = "") -> None:
         super().__init__(message, hint=hint)
         self.cause = cause
+
+
+def _result_text(state: MaintainState, checked: str) -> str:
+    """Says what was done to the current node."""
+    done = ["command ran"] if state.command else []
+    if state.rebooted_at:
+        done.append("rebooted")
+    elif state.reboot is Reboot.IF_REQUIRED:
+        done.append("no reboot required")
+    return ", ".join((*done, checked))
 
 
 def _cause_of(problem: BackendError) -> str:

@@ -95,5 +95,7 @@ class MaintenanceProgress(str):
 
     def __new__(cls, state: MaintainState, text: str, *, is_output: bool = False) -> Self:
         self = super().__new__(cls, f"{state.node.name}{' |' if is_output else ':'} {text}")
-        self.state, self.text, self.is_output = state, text, is_output
+        self.state = state
+        self.text = text
+        self.is_output = is_output
         return self

@@ -41,8 +41,10 @@ from backends.util.wording import listing
 
 #: Held by each of these commands, so that only one of them runs in a swarm.
 LOCK = "the nodes"
-#: Seconds between polls, and for Swarm to act on a new spec.
-POLL, _RECONCILE_TIMEOUT = 0.3, 20.0
+#: Seconds between polls.
+POLL = 0.3
+#: Seconds for Swarm to act on a new spec.
+_RECONCILE_TIMEOUT = 20.0
 #: Seconds for a started task to become healthy, if it may need a service that stays down.
 _HEALTH_TIMEOUT = 45.0
 _KINDS = (Kind.NETWORK, Kind.NODE, Kind.SERVICE, Kind.TASK)
@@ -137,7 +139,8 @@ async def raise_with_causes(run: ProcedureRun, problems: Mapping[str, str]) -> N
     """Raises ``BackendError`` with what ``why`` says, if there are ``problems``, which are keyed by ID."""
     if not problems:
         return
-    services, texts = run.cluster.snapshot.services, []
+    services = run.cluster.snapshot.services
+    texts = []
     causes = await run.cluster.explain(problems.keys() & services.keys())
     for id, text in problems.items():
         texts.append(f"{text.rstrip('.')}.")
@@ -197,14 +200,16 @@ async def _withdraw_failing(run: ProcedureRun, service_id: str) -> None:
     """
     deadline = run.clock.monotonic() + _RECONCILE_TIMEOUT
     while (spec := (await run.service(service_id)).get("Spec")) and run.clock.monotonic() < deadline:
-        tasks, extra = await _active_tasks(run, service_id), extra_of(spec)
+        tasks = await _active_tasks(run, service_id)
+        extra = extra_of(spec)
         up = {task.slot: task.node_id for task in tasks if task.is_up}
         unplaced = {task.slot for task in tasks if not task.node_id} - up.keys()
         slots = {task.slot for task in tasks}
         if len(up) < max(2, (replicas(spec) or 0) - extra) or slots == unplaced | up.keys():
             return
         if len(slots) == replicas(spec):
-            left, nodes = max(1, extra - len(unplaced)), run.cluster.snapshot.nodes
+            left = max(1, extra - len(unplaced))
+            nodes = run.cluster.snapshot.nodes
             await run.update_service(service_id, partial(_cornered, left, {*up.values()}, nodes))
         await run.clock.sleep(POLL)
 
@@ -313,9 +318,11 @@ async def _lost_surges(run: ProcedureRun[EmptyingState], extras: Mapping[str, in
     """Returns the ``extras`` that a scale or deploy has removed. Raises ``BackendError`` if one is no longer safe."""
     if not extras:
         return {}
-    snapshot, lost = await read_swarm(run.cluster, with_data=True, kinds=(Kind.NODE, Kind.SERVICE)), {}
+    snapshot = await read_swarm(run.cluster, with_data=True, kinds=(Kind.NODE, Kind.SERVICE))
+    lost = {}
     for id, extra in extras.items():
-        spec, service = (await run.service(id)).get("Spec"), snapshot.services.get(id)
+        spec = (await run.service(id)).get("Spec")
+        service = snapshot.services.get(id)
         if not (spec and service and service.replicas):
             continue
         obstacle = spec_obstacle(changed(service, replicas=replicas(without(spec, OverrideKind.SURGE))), snapshot)
@@ -340,11 +347,14 @@ async def _unless_blocked(
 
     Returns the IDs of those. Undoing the drain for them would only add to their outage.
     """
-    ids, blocked, started = {*service_ids}, set[str](), dict[str, float]()
+    ids = {*service_ids}
+    blocked: set[str] = set()
+    started: dict[str, float] = {}
     suspects = ids & possible_dependents(run.state.staying_down, before)
 
     async def is_blocked(id: str) -> bool:
-        tasks, now = await run.tasks(id), run.clock.monotonic()
+        tasks = await run.tasks(id)
+        now = run.clock.monotonic()
         new = [task for task in tasks if not (task.id in before.tasks and before.tasks[task.id].is_over)]
         starting = [started.setdefault(task.id, now) for task in new if task.state == "starting"]
         if not any(map(has_crashed, new)) and now - min(starting, default=now) <= _HEALTH_TIMEOUT:
@@ -394,7 +404,8 @@ async def _current_handlings(run: ProcedureRun[EmptyingState], node_id: str, sna
 async def _await_jobs(run: ProcedureRun[EmptyingState], node_id: str, snapshot: Snapshot) -> None:
     """Swarm leaves a job's tasks running on a drained node."""
     jobs = {id: service.name for id, service in snapshot.services.items() if service.is_job}
-    started, shown = run.clock.monotonic(), ""
+    started = run.clock.monotonic()
+    shown = ""
     while jobs:
         tasks = await fetch_tasks(run.cluster.engine, run.cluster.snapshot, {"node": [node_id]})
         names = listing(sorted({jobs[t.service_id] for t in tasks.values() if t.is_active and t.service_id in jobs}))
@@ -403,7 +414,8 @@ async def _await_jobs(run: ProcedureRun[EmptyingState], node_id: str, snapshot: 
         if run.time_limit is not None and run.clock.monotonic() - started > run.time_limit:
             raise BackendError(f"The job {names} still runs.", hint="Remove it, or raise --wait-timeout.")
         if names != shown:
-            run.progress(f"waiting for the job {(shown := names)} to finish")
+            shown = names
+            run.progress(f"waiting for the job {names} to finish")
         await run.clock.sleep(POLL * 3)
 
 
@@ -422,10 +434,12 @@ async def _await_replacements(run: ProcedureRun[EmptyingState], node_id: str, be
     index = relations(before)
     moves = []
     for id, count in expected.items():
-        service, tasks = before.services[id], {t.slot: t for t in index.tasks_of(id)[::-1] if t.node_id == node_id}
+        service = before.services[id]
+        tasks = {t.slot: t for t in index.tasks_of(id)[::-1] if t.node_id == node_id}
         # A slot without attempts left looks stuck, although an extra replica has taken over. The count decides then.
         is_strict = count > 0 and not service.restart.max_attempts
-        moves += [MoveWatch(id, name=service.name, leaving=(*tasks.values(),), was_healthy=is_strict)] * bool(tasks)
+        if tasks:
+            moves.append(MoveWatch(id, name=service.name, leaving=tuple(tasks.values()), was_healthy=is_strict))
     node = NodeWatch(node_id, before.node_name(node_id), before.nodes[node_id].version - 1, drained=True)
 
     async def await_moves(ids: set[str]) -> None:
@@ -463,7 +477,9 @@ async def as_they_stop(
         here = [task for task in await run.tasks(service.id) if task.node_id == node_id and task.holds_resources]
         return any(is_drained or not task.is_active for task in here)
 
-    left, started, shown = list(services), run.clock.monotonic(), ""
+    left = list(services)
+    started = run.clock.monotonic()
+    shown = ""
     while True:
         for service in tuple(left):
             limit = (service.stop_grace or DEFAULT_GRACE) + _RECONCILE_TIMEOUT

@@ -22,8 +22,10 @@ from backends.state.evaluation import services_health
 from backends.state.feed.clock import Clock
 from backends.util.wording import duration, listing, plural
 
-#: Seconds that a removal may take beyond the stop grace period of its tasks, and seconds between checks.
-_REMOVAL_MARGIN, _REMOVAL_POLL = 60.0, 1.0
+#: Seconds that a removal may take beyond the stop grace period of its tasks.
+_REMOVAL_MARGIN = 60.0
+#: Seconds between polls.
+_REMOVAL_POLL = 1.0
 
 
 @dataclass

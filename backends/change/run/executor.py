@@ -86,7 +86,7 @@ class Step[R]:
 
 
 class ChangeFailed(BackendError):
-    """Raised by a step that has already stored its failure in its run."""
+    """Raised by a step whose command has failed. Its run words the result."""
 
 
 class UndoPostponed(BackendError):

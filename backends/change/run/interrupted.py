@@ -133,17 +133,19 @@ class Unfinished:
             cautions.append(f"The content of {listing(lost, 8)} is lost.")
         if not undo and any(isinstance(part, StackDeploy) for part in parts):
             cautions.append("The compose file and its variables are read again, with their current content.")
+        action = "undo" if undo else "finish"
         return Recovery(
             parts=tuple(part for part in parts if isinstance(part, Request)),
-            name="undo" if undo else "finish",
-            summary=PlanSummary(f"{'Undo' if undo else 'Finish'}: {title}", (), cautions=tuple(cautions)),
+            name=action,
+            summary=PlanSummary(f"{action.capitalize()}: {title}", (), cautions=tuple(cautions)),
             done=f"{title}: {'undone' if undo else 'finished'}",
             unfinished=self,
             undo=undo,
         )
 
     def _procedure_request(self, undo: bool) -> Recovery | str:
-        request, name = parse_line(self.record.steps[0].line), "undo" if undo else "finish"
+        request = parse_line(self.record.steps[0].line)
+        name = "undo" if undo else "finish"
         if not isinstance(request, Request) or not isinstance(verb := verb_of(request), ProcedureVerb):
             return f"This version of dnet-tui cannot {name} {self.record.steps[0].line}."
         try:

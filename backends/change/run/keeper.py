@@ -32,8 +32,10 @@ from backends.state.feed.clock import Clock
 from backends.state.fresh_tasks import fetch_service_tasks
 from backends.util.errors import BackendError
 
-#: Seconds between two looks at the kept services, and for Swarm to act on a lower replica count.
-_WATCH_INTERVAL, _SCALE_TIMEOUT = 0.3, 20.0
+#: Seconds between two looks at the kept services.
+_WATCH_INTERVAL = 0.3
+#: Seconds for Swarm to act on a lower replica count.
+_SCALE_TIMEOUT = 20.0
 #: How often a write is tried while someone else's writes get ahead of it.
 _ATTEMPTS = 3
 

@@ -52,7 +52,10 @@ async def remove_dead_locks(engine: Lookup) -> None:
 
 class StackLock:
     def __init__(self, engine: Lookup, stack: str) -> None:
-        self._engine, self._stack, self._token, self._id = engine, stack, uuid4().hex, ""
+        self._engine = engine
+        self._stack = stack
+        self._token = uuid4().hex
+        self._id = ""
         labels = {LOCK_LABEL: stack, _USER: operator(), _PROCESS: f"{own_process()} {self._token}"}
         self._spec: Spec = {"Name": object_name(stack, "lock"), "Labels": labels, "Data": "Cg=="}
         self.was_abandoned = False
@@ -114,7 +117,8 @@ class StackLock:
         lock can still expire during that time.
         """
         async with self._renewing:
-            now, path = time.time(), f"/configs/{segment(self._id)}"
+            now = time.time()
+            path = f"/configs/{segment(self._id)}"
             if not self._id or 0 <= now - self._renewed < _RENEW_INTERVAL:
                 return
             spec = {**self._spec, "Labels": {**self._spec["Labels"], _RENEWAL: uuid4().hex}}

@@ -52,7 +52,8 @@ async def with_joint_effects(whole: Prepared, parts: Sequence[Prepared], planner
 
 def merge_plans(parts: Sequence[Prepared]) -> Prepared:
     """Combines the previews of several docker commands into one preview, so that the user can confirm them together."""
-    first, plans = parts[0], [part.plan for part in parts]
+    first = parts[0]
+    plans = [part.plan for part in parts]
     request = RequestSequence(parts=tuple(plan.request for plan in plans))
     compiled = Compiled(
         request,
@@ -70,6 +71,8 @@ def merge_plans(parts: Sequence[Prepared]) -> Prepared:
         facts += [(label, f"{_name(plan)}: {text}") for label, text in plan.facts if (label, text) not in shared]
         asides += [f"{_name(plan)}: {text}" for _, text in plan.facts if text in plan.asides]
         request = knowing(request, plan.request.known_secrets)
+    has_one_action = len({plan.action for plan in plans}) == 1
+    action = first.plan.action if has_one_action else ""
     whole = Plan(
         _title(plans, _node_names(parts)),
         (*(text for plan in plans for text in plan.main), ORDER),
@@ -79,7 +82,7 @@ def merge_plans(parts: Sequence[Prepared]) -> Prepared:
         tuple(dict.fromkeys(text for plan in plans for text in plan.cautions)),
         tuple(facts),
         tuple(replace(value, label=f"{_name(plan)}: {value.label}") for plan in plans for value in plan.values),
-        action=first.plan.action if len({plan.action for plan in plans}) == 1 else "",
+        action=action,
         asides=tuple(asides),
         losses=tuple(text for plan in plans for text in plan.losses),
         request=request,
@@ -136,7 +139,8 @@ def _title(plans: Sequence[Plan], nodes: str = "") -> str:
         return f"{plans[0].title} and {then[0].lower()}{then[1:]}"
     if all_prune(plans):
         return f"Clean up {nodes}"
-    verbs, noun = {plan.action for plan in plans}, verb_of(plans[0].request).words[0]
+    verbs = {plan.action for plan in plans}
+    noun = verb_of(plans[0].request).words[0]
     count = sum(len(plan.request.subjects) or 1 for plan in plans)
     action = f"{verbs.pop()} {plural(count, noun)}" if len(verbs) == 1 and all(verbs) else f"{len(plans)} changes"
     return f"{action} on {nodes}" if nodes else action

@@ -20,8 +20,10 @@ from backends.change.run.watch import Goal
 from backends.change.steps import segment
 from backends.util.errors import BackendError, NotFound
 
-#: Seconds to wait for an engine to drop a network that the swarm has removed, and seconds between polls.
-_REMOVAL_TIMEOUT, _POLL_INTERVAL = 15.0, 0.25
+#: Seconds to wait for an engine to drop a network that the swarm has removed.
+_REMOVAL_TIMEOUT = 15.0
+#: Seconds between polls.
+_POLL_INTERVAL = 0.25
 
 
 @dataclass(frozen=True, slots=True)

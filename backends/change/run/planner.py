@@ -93,7 +93,8 @@ class Planner:
 
         Raises ``BadCommand`` if the node is unknown or ambiguous, and ``BackendError`` for other failures.
         """
-        verb, snapshot = verb_of(request), self.cluster.snapshot
+        verb = verb_of(request)
+        snapshot = self.cluster.snapshot
         node_id = ""
         if request.node:
             node = find_node(snapshot, request.node)
@@ -203,7 +204,8 @@ class Planner:
         A docker command can affect these tasks even if it does not name their service. For example, removing one
         service frees memory, which may let another service's pending task start.
         """
-        own, manager = self.cluster.snapshot, self.cluster.engine
+        own = self.cluster.snapshot
+        manager = self.cluster.engine
         if not own.is_manager or own.manager_problem:
             return snapshot
         if not snapshot.is_manager:  # a snapshot taken on a worker has no nodes or services
@@ -272,7 +274,8 @@ class Planner:
         ``alongside`` holds other commands that the user entered together with this one. The preview assumes that those
         commands have already run.
         """
-        env, load = env or self.environment, verb_of(request).load
+        env = env or self.environment
+        load = verb_of(request).load
         try:
             request = request if load is None else await load(request, env)
         except BadCommand as refused:
@@ -314,7 +317,8 @@ class Planner:
             return result
         prepared = self._prepared(result, snapshot)
         # An object may have been recreated between resolving its name and reading its spec.
-        ids, kinds = {*prepared.bound.values()}, {kind for kind, _ in named_objects(request)}
+        ids = {*prepared.bound.values()}
+        kinds = {kind for kind, _ in named_objects(request)}
         other = next((t for t in prepared.compiled.own_targets if t.kind in kinds and t.id not in ids), None)
         return prepared if other is None else (FlagError(removed_message(other.name, recreated=True)),)
 
@@ -333,7 +337,8 @@ class Planner:
         compiled = planned.compiled
         assert compiled is not None
         undo = redacted_line(planned.undo.request) if planned.undo.request is not None else ""
-        bound, verb = bind(planned.request, snapshot), verb_of(planned.request)
+        bound = bind(planned.request, snapshot)
+        verb = verb_of(planned.request)
         on_node = f" on {snapshot.node_name(self.node_id)}" if self.node_engine is not None else ""
         entry = replace(
             new_entry(planned.request, self.context, self.now(), snapshot),
@@ -342,12 +347,13 @@ class Planner:
             told=tuple(redacted_text(text) for text in planned.lines),
             warnings=tuple(redacted_text(text) for text in planned.all_warnings),
             sent=tuple(f"{step.method} {step.path}" for step in compiled.steps),
-            # An undo command whose secrets are redacted cannot be run.
-            undo=undo if has_no_redactions(undo) else "",
-            lost=planned.undo.note if has_no_redactions(undo) else "the previous values are sensitive and not saved",
+            undo=undo,
+            lost=planned.undo.note,
             node=snapshot.node_id if verb.is_node_local(planned.request, snapshot) else "",
             objects=tuple(f"{kind}/{id}" for (kind, _), id in bound.items()),
         )
+        if not has_no_redactions(undo):  # it could not be run
+            entry = replace(entry, undo="", lost="the previous values are sensitive and not saved")
         pinned = self._prepared(planned.pinned, snapshot) if planned.pinned else None
         return Prepared(planned, snapshot, entry, bound, pinned)
 

@@ -53,8 +53,10 @@ from backends.util.wording import duration, listing
 
 #: Seconds between two reports of a transfer's progress.
 _REPORT_INTERVAL = 0.25
-#: Seconds for which a failure is checked against a service's current tasks, and between two such checks.
-_FEED_TIMEOUT, _FEED_POLL = 20.0, 0.3
+#: Seconds for which a failure is checked against a service's current tasks.
+_FEED_TIMEOUT = 20.0
+#: Seconds between two such checks.
+_FEED_POLL = 0.3
 
 type ProcedureSteps[S: ProcedureState] = Sequence[Step[ProcedureRun[S]]]
 

@@ -75,7 +75,8 @@ def record_of(title: str, parts: Sequence[Prepared], restores: Sequence[Request]
 
 
 def _steps(prepared: Prepared, part: int, first: int) -> Iterator[SavedStep]:
-    request, writes = prepared.plan.request, prepared.compiled.writes
+    request = prepared.plan.request
+    writes = prepared.compiled.writes
     if prepared.compiled.procedure is not None:
         yield SavedStep(part=part, group=first, what=prepared.plan.title, line=redacted_line(request))
         return
@@ -109,27 +110,40 @@ def step_of(write: ApiCall, prepared: Prepared) -> SavedStep:
     ``prepared`` is the planned docker command that sends the request.
     """
     path = write.parsed
-    collection, name, action, params = path.collection, path.name, path.action, path.params
-    noun, id, before, targets = collection.removesuffix("s"), "", "", prepared.compiled.targets
+    collection = path.collection
+    name = path.name
+    action = path.action
+    params = path.params
+    noun = collection.removesuffix("s")
+    id = ""
+    before = ""
+    targets = prepared.compiled.targets
     if write.is_pull:
-        action, name = "pull", params.get("fromImage", "")
+        action = "pull"
+        name = params.get("fromImage", "")
     elif action == "create":
         name = str(nested(write.body, "Name") or params.get("name", ""))
     elif action == "update" and (target := next((t for t in targets if t.kind == noun and name in ("", t.id)), None)):
-        name, id, before = target.name, target.id, digest(target.before)
+        name = target.name
+        id = target.id
+        before = digest(target.before)
     elif write.undo is not None:
-        id, name = name, write.undo.subjects[0]
+        id = name
+        name = write.undo.subjects[0]
     elif noun in _KINDS:
         id = prepared.bound.get((Kind(noun), name), "")
         if not id and (existing := getattr(prepared.snapshot, collection).get(name)) is not None:
-            id, name = name, existing.name
+            id = name
+            name = existing.name
     node = prepared.snapshot.node_id if write.undo else prepared.entry.node
     where = f" on {prepared.snapshot.node_name(node)}" if node else ""
     what = f"{action} {noun} {name}".strip() + where
     identity = planned_identity(prepared.snapshot, collection, name) if action == "remove" else ""
     if isinstance(write.undo, NetworkConnect):  # an undo recreates the network, with another ID
-        id, name = str(nested(write.body, "Container")), write.undo.container
-        collection, identity = "containers", f"{id}/{write.undo.network}"
+        id = str(nested(write.body, "Container"))
+        name = write.undo.container
+        collection = "containers"
+        identity = f"{id}/{write.undo.network}"
         what = f"disconnect {name} from {write.undo.network}{where}"
     step = SavedStep(part=0, group=0, line="", what=what, node=node, action=action, collection=collection)
     planned = fingerprint(collection, write.body) if collection == "services" and write.body else ""
@@ -144,7 +158,10 @@ class WriteRecorder:
     """
 
     def __init__(self, tracker: Tracker, prepared: Prepared, now: Callable[[], float], api_version: str) -> None:
-        self._tracker, self._prepared, self._now, self._api_version = tracker, prepared, now, api_version
+        self._tracker = tracker
+        self._prepared = prepared
+        self._now = now
+        self._api_version = api_version
         self._operation = tracker.operation
         self._previous: dict[int, SavedStep] = {}
         """The saved steps that belong to the API request now being sent, by index, in their state from before it was
@@ -152,13 +169,15 @@ class WriteRecorder:
         """
 
     def _positions(self, number: int) -> Sequence[int]:
-        positions, writes = self._tracker.positions, self._prepared.compiled.writes
+        positions = self._tracker.positions
+        writes = self._prepared.compiled.writes
         if self._tracker.undoes or len(positions) == len(writes) == 1:
             return positions
         if not self._operation.resumed and len(positions) == len(writes):
             return [positions[number]]
         # A command that is run again may send different requests than the first time.
-        new, steps = step_of(writes[number], self._prepared), self._operation.record.steps
+        new = step_of(writes[number], self._prepared)
+        steps = self._operation.record.steps
         return [at for at in positions if (steps[at].action, steps[at].target) == (new.action, new.target)]
 
     def sending(self, number: int, write: ApiCall, target: SpecChange | None) -> None:
@@ -183,7 +202,8 @@ class WriteRecorder:
 
     def accepted(self, write: ApiCall, response: Json) -> None:
         """Records that an API request has succeeded. The crash recovery file is not updated until the next save."""
-        path, steps = write.parsed, self._operation.record.steps
+        path = write.parsed
+        steps = self._operation.record.steps
         state = StepState.PENDING if self._tracker.undoes else StepState.DONE
         changed = {at: replace(steps[at], state=state) for at in self._previous}
         if path.action == "create" and not write.is_pull:

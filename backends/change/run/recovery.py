@@ -59,7 +59,8 @@ async def prepare_recovery(planner: Planner, recovery: Recovery) -> PlannedChang
     first = planned[0]
     if not parts or (isinstance(first, str) and not recovery.undo):
         return (FlagError(f"{recovery.summary.title}: {first}"),)
-    whole, summary = merge_plans([prepared for _, prepared in parts]), recovery.summary
+    whole = merge_plans([prepared for _, prepared in parts])
+    summary = recovery.summary
     later = [
         f"{command.line} cannot be previewed yet ({part.rstrip('.')}); it is tried after the earlier steps."
         for command, part in zip(commands, planned, strict=True)

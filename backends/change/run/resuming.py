@@ -43,8 +43,10 @@ from backends.state.service_health import rollback_left_open
 from backends.util.errors import BackendError
 from backends.util.wording import listing
 
-#: Seconds that a step waits for the rollouts of earlier steps, and seconds between polls.
-_ROLLOUT_TIMEOUT, _POLL_INTERVAL = 300.0, 0.5
+#: Seconds that a step waits for the rollouts of earlier steps.
+_ROLLOUT_TIMEOUT = 300.0
+#: Seconds between polls.
+_POLL_INTERVAL = 0.5
 
 
 class ResumingRun(ChangeRun):
@@ -148,7 +150,8 @@ class ResumingRun(ChangeRun):
 
     async def _wait_until_gone(self, stack: str) -> str:
         """Waits until no task of a stack can write to its volumes, and drops its revisions. Returns any error."""
-        engine, clock = self._planner.engine, self._planner.clock
+        engine = self._planner.engine
+        clock = self._planner.clock
         end = clock.monotonic() + _ROLLOUT_TIMEOUT
         self.progress(f"waiting for the tasks of {stack} to exit")
         try:
@@ -189,7 +192,8 @@ def resumed_operation(planner: Planner, recovery: Recovery) -> Operation:
 
 async def plan_command(planner: Planner, recovery: Recovery, command: RecoveryCommand, request: Request) -> Part | str:
     """Plans one docker command that finishes or undoes an interrupted change, or returns an error message."""
-    step, noun = command.step, command.step.collection.removesuffix("s")
+    step = command.step
+    noun = command.step.collection.removesuffix("s")
     creates = step.action == ("remove" if recovery.undo else "create")
     expected = (Key(Kind(noun), step.id),) if step.id and not creates and noun in set(Kind) else ()
     if isinstance(request, StackRollback):
@@ -214,7 +218,8 @@ async def _conflict(planner: Planner, recovery: Recovery, command: RecoveryComma
 
     For example, a rollback is unsafe if someone has updated the service since.
     """
-    step, steps = command.step, recovery.unfinished.record.steps
+    step = command.step
+    steps = recovery.unfinished.record.steps
     ours = {steps[at].target for at in command.positions}
     for write in prepared.compiled.writes:
         if write.method == "DELETE" and (removal := step_of(write, prepared)).target not in ours:

@@ -122,10 +122,8 @@ class _Sender:
     async def send(self) -> Outcome:
         """Sends all API requests, then fetches the output that the docker CLI would print, such as a join token."""
         outcome = await self._send_all()
-        fetch_output, describe_leftovers = (
-            verb_of(self._request).fetch_output,
-            verb_of(self._request).describe_leftovers,
-        )
+        fetch_output = verb_of(self._request).fetch_output
+        describe_leftovers = verb_of(self._request).describe_leftovers
         if outcome.finding is not None and outcome.done and describe_leftovers is not None:
             leftovers = await describe_leftovers(outcome.responses, self._engine)
             message = f"{outcome.finding.message} {leftovers}".strip()
@@ -198,7 +196,8 @@ class _Sender:
 
         Each placeholder stands for an object that an earlier request created, such as a new network.
         """
-        text, path = json.dumps(step.body), step.path
+        text = json.dumps(step.body)
+        path = step.path
         for before, response in zip(self._done, self._responses, strict=True):
             if before.id_placeholder:
                 text = text.replace(json.dumps(before.id_placeholder), json.dumps(id_of(response)))
@@ -278,7 +277,8 @@ class _Sender:
         """
         flags = frozenset(verb_of(self._request).table)
         finding = explain_error(error, flags)
-        message, hint = finding.message, finding.suggestion
+        message = finding.message
+        hint = finding.suggestion
         if self._done:
             message = f"{self._so_far(names=not independent)}{message}"
             hint = hint or ("" if independent else "Fix that and run it again; completed steps are kept.")
@@ -366,8 +366,9 @@ class _Sender:
         warnings = [*self._compiled.warnings, *self._warnings]
         for response in self._responses:
             reported = response.get("Warnings") or response.get("Warning") if isinstance(response, dict) else None
-            warnings += (
-                [str(w) for w in reported] if isinstance(reported, list) else [str(reported)] if reported else []
-            )
+            if isinstance(reported, list):
+                warnings += map(str, reported)
+            elif reported:
+                warnings.append(str(reported))
         outcome = Outcome(self._request, state, message, tuple(self._done), tuple(self._responses))
         return replace(outcome, warnings=tuple(warnings), **more)  # type: ignore[arg-type]

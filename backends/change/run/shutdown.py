@@ -13,8 +13,10 @@ from pathlib import Path
 
 #: Directory for the records of unfinished changes, next to the journal.
 FOLDER = "unfinished"
-#: Seconds after a termination signal until changes stop waiting for rollouts, and until the process exits regardless.
-HURRY_AFTER, LIMIT = 30.0, 60.0
+#: Seconds after a termination signal until changes stop waiting for rollouts.
+HURRY_AFTER = 30.0
+#: Seconds after it until the process exits regardless.
+LIMIT = 60.0
 
 
 @dataclass(eq=False, slots=True)
@@ -80,7 +82,8 @@ async def finish_changes() -> None:
 
 async def uninterrupted[T](work: Awaitable[T], on_cancel: Callable[[], object] = lambda: None) -> T:
     """Awaits ``work``, and delays a cancellation until it has ended."""
-    task, cancelled = asyncio.ensure_future(work), False
+    task = asyncio.ensure_future(work)
+    cancelled = False
     while not task.done():
         try:
             await asyncio.wait([task])

@@ -23,8 +23,10 @@ from backends.change.run.shutdown import FOLDER, RunningChange, current, running
 from backends.model import Snapshot
 from backends.util import folders
 
+#: The format of a record of docker commands.
+FORMAT = 1
 #: A procedure or takeover has its own format, because versions that do not know it would replay its command line.
-FORMAT, PROCEDURE_FORMAT = 1, 2
+PROCEDURE_FORMAT = 2
 #: The action of a step that only waits. It stays pending until the record is discarded.
 CONVERGE = "converge"
 
@@ -144,8 +146,10 @@ def abandoned(folder: Path | None) -> tuple[list[ChangeRecord], list[Path]]:
     A change counts as interrupted if no running dnet-tui holds its lock. Returns two lists: the interrupted changes,
     oldest first, and the paths of unreadable files.
     """
-    records, unreadable = [], []
-    for path in sorted(folder.glob("*.json")) if folder is not None else ():
+    records = []
+    unreadable = []
+    paths = sorted(folder.glob("*.json")) if folder is not None else []
+    for path in paths:
         try:
             os.close(_lock(path, fcntl.LOCK_SH))
         except OSError:
@@ -209,7 +213,8 @@ class Operation:
 
         To resume an interrupted change, pass its saved record as ``resumes``.
         """
-        self.record, self._resumes = record, resumes
+        self.record = record
+        self._resumes = resumes
         self.resumed = resumes is not None
         self._path = folder / f"{record.id}.json" if folder is not None else None
         self._descriptor: int | None = None
@@ -311,5 +316,6 @@ class Tracker:
         """
         self.operation.keep |= outcome.state is OutcomeState.UNKNOWN
         done = self.positions if outcome.state is OutcomeState.DONE else ()
-        state, steps = StepState.PENDING if self.undoes else StepState.DONE, self.operation.record.steps
+        state = StepState.PENDING if self.undoes else StepState.DONE
+        steps = self.operation.record.steps
         self.operation.update({at: replace(steps[at], state=state) for at in done})

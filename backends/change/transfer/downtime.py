@@ -27,8 +27,12 @@ from backends.state.exits import lacked_space
 from backends.util.errors import BackendError
 from backends.util.wording import duration, listing
 
-#: Seconds between polls, for a stop beyond its grace period, and for Swarm to give a task a node.
-_POLL, _STOP_MARGIN, _ASSIGN_TIMEOUT = 0.2, 60.0, 20.0
+#: Seconds between polls.
+_POLL = 0.2
+#: Seconds for a stop beyond its grace period.
+_STOP_MARGIN = 60.0
+#: Seconds for Swarm to give a task a node.
+_ASSIGN_TIMEOUT = 20.0
 #: Seconds beyond its grace period for a task that is on other data, whose node may be down.
 _KILL_MARGIN = 5.0
 #: Seconds after which a task without a node, or not accepted by it, is stalled. A crash loop passes these states too.
@@ -50,14 +54,18 @@ async def stop(run: ProcedureRun, users: DataUsers) -> None:
     for user in users.services:
         if user.replicas != 0:
             await hold(run, user)
-    for each in users.containers:
-        call = ApiCall("POST", f"/containers/{segment(each.id)}/stop", timeout=each.grace + _STOP_MARGIN)
-        await run.send(call, node=each.node)
+    for container in users.containers:
+        call = ApiCall("POST", f"/containers/{segment(container.id)}/stop", timeout=container.grace + _STOP_MARGIN)
+        await run.send(call, node=container.node)
     run.observed |= await _digests(run, users)
     await wait_for_exit(run, users)
     for node_id in {place.node for place in users.places}:
         run.observed[node_id] = await node_time(await run.cluster.engine_at(node_id))
-    for node_id, container in running:
+    await _warn_of_kills(run, running)
+
+
+async def _warn_of_kills(run: ProcedureRun, stopped_containers: Sequence[tuple[str, Container]]) -> None:
+    for node_id, container in stopped_containers:
         with contextlib.suppress(BackendError):
             if await _exit_code(run, node_id, container) == _KILLED:
                 name = container.service_name or container.name
@@ -68,15 +76,16 @@ async def _guard(run: ProcedureRun, users: DataUsers) -> None:
     """A stopped service leaves all its volumes unused, not only those that are copied."""
     tasks = [task for user in users.services for task in await run.tasks(user.id)]
     volumes = volumes_in_use(tasks, run.prepared.snapshot)
-    for place in users.places if users.names else ():
-        if place.kind == "volume":
+    for place in users.places:
+        if users.names and place.kind == "volume":
             volumes.setdefault(place.node, set()).add(place.name)
     await run.guard(volumes)
 
 
 async def hold(run: ProcedureRun, user: ServiceUser, change: Callable[[Spec], Spec] = lambda spec: spec) -> None:
     """In one update, applies ``change`` to a service, stops it and confines it to its homes."""
-    title, nodes = run.title, await _nodes(run)
+    title = run.title
+    nodes = await _nodes(run)
 
     def holding(spec: Spec) -> Spec:
         if holder(spec) and replicas(spec) and user.replicas:  # it may have got only some of its replicas back
@@ -88,7 +97,8 @@ async def hold(run: ProcedureRun, user: ServiceUser, change: Callable[[Spec], Sp
 
 async def wait_for_exit(run: ProcedureRun, users: DataUsers) -> None:
     limit = max((user.grace for user in users.services), default=0) + _STOP_MARGIN
-    deadline, nodes = run.clock.monotonic() + limit, {place.node for place in users.places}
+    deadline = run.clock.monotonic() + limit
+    nodes = {place.node for place in users.places}
     while True:
         # A task that is being prepared has no container yet.
         left = [
@@ -152,7 +162,8 @@ async def _start(run: ProcedureRun, users: DataUsers) -> None:
 
 async def _roll_back(run: ProcedureRun, user: ServiceUser) -> bool:
     """Stops a failing service on the spec that a deploy has replaced meanwhile, if Swarm would have rolled back."""
-    earlier, spec = run.overrides.superseded.pop(user.id, None), (await run.service(user.id)).get("Spec")
+    earlier = run.overrides.superseded.pop(user.id, None)
+    spec = (await run.service(user.id)).get("Spec")
     if earlier is None or nested(spec, "UpdateConfig", "FailureAction") != "rollback":
         return False
     if nested(earlier, "TaskTemplate", "ContainerSpec") == nested(spec, "TaskTemplate", "ContainerSpec"):
@@ -195,7 +206,9 @@ async def launch(run: ProcedureRun, users: DataUsers) -> tuple[dict[str, str], d
 
     Returns a sentence by ID for each that was not started, and for each that did not become healthy.
     """
-    problems, awaited, earlier = dict[str, str](), [], set[str]()
+    problems: dict[str, str] = {}
+    awaited: list[str] = []
+    ended_earlier: set[str] = set()
 
     @contextlib.contextmanager
     def trying(id: str, name: str) -> Iterator[None]:
@@ -214,17 +227,22 @@ async def launch(run: ProcedureRun, users: DataUsers) -> tuple[dict[str, str], d
                         run.warn(scale_warning(user.name, count, user.replicas))
                     await hold(run, user)
                     spec = (await run.service(user.id)).get("Spec", spec)
-                earlier.update(task.id for task in await run.tasks(user.id) if not task.is_active)
+                ended_earlier.update(task.id for task in await run.tasks(user.id) if not task.is_active)
                 await _scale_up(run, _with_count(run, user, spec), spec)
-                awaited += [user.id] * user.was_up
+                if user.was_up:
+                    awaited.append(user.id)
             elif run.resumed and user.homes:
                 run.failures += started_elsewhere(user.name, await run.tasks(user.id), user.homes, run.cluster.snapshot)
-    for each in users.containers:
-        with trying(each.id, each.name):
-            await run.send(ApiCall("POST", f"/containers/{segment(each.id)}/start", missing_ok=True), node=each.node)
-            if not await inspect(await run.cluster.engine_at(each.node), "containers", each.id):
-                run.failures.append(f"The container {each.name} was removed while it was stopped, as a prune does.")
-    return problems, await run.wait(awaited, frozenset(earlier))
+    for container in users.containers:
+        with trying(container.id, container.name):
+            await run.send(
+                ApiCall("POST", f"/containers/{segment(container.id)}/start", missing_ok=True), node=container.node
+            )
+            if not await inspect(await run.cluster.engine_at(container.node), "containers", container.id):
+                run.failures.append(
+                    f"The container {container.name} was removed while it was stopped, as a prune does."
+                )
+    return problems, await run.wait(awaited, frozenset(ended_earlier))
 
 
 def _with_count(run: ProcedureRun, user: ServiceUser, spec: Spec) -> ServiceUser:
@@ -257,7 +275,8 @@ async def _scale_up(run: ProcedureRun, user: ServiceUser, spec: Spec) -> None:
         await _wait_for_old_tasks(run, user)
     if not user.replicas:
         return await run.update_service(user.id, started)
-    title, nodes = run.title, await _nodes(run)
+    title = run.title
+    nodes = await _nodes(run)
     by_slot = len(set(user.homes)) > 1 and len(user.homes) == user.replicas and is_reproducible(user.homes)
 
     def scaled(count: int, homes: Sequence[str], now: Spec) -> Spec:
@@ -311,9 +330,9 @@ async def _digests(run: ProcedureRun, users: DataUsers) -> dict[str, str]:
     digests = {}
     for user in users.services:
         digests[user.id] = digest([*map((await run.service(user.id)).get, ("Spec", "PreviousSpec"))])
-    for each in users.containers:
-        details = await inspect(await run.cluster.engine_at(each.node), "containers", each.id)
-        digests[each.id] = digest(nested(details, "State", "StartedAt"))
+    for container in users.containers:
+        details = await inspect(await run.cluster.engine_at(container.node), "containers", container.id)
+        digests[container.id] = digest(nested(details, "State", "StartedAt"))
     return digests
 
 

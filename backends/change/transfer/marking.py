@@ -25,7 +25,8 @@ async def mark_current(run: ProcedureRun, node_id: str, names: Iterable[str]) ->
     engine = run.cluster.engine
     nodes = {node.id: node for node in await engine.list(Kind.NODE) if isinstance(node, Node)}
     now = rfc3339.parse(nested(await engine.call("GET", "/info"), "SystemTime")) or run.clock.time()
-    labels, recorder = marks(names, replace(run.cluster.snapshot, nodes=nodes), now), Recorder(engine)
+    labels = marks(names, replace(run.cluster.snapshot, nodes=nodes), now)
+    recorder = Recorder(engine)
     if node := await inspect(engine, "nodes", node_id):
         spec = {**node["Spec"], "Labels": (node["Spec"].get("Labels") or {}) | labels}
         recorder.update("node", node, spec, run.cluster.snapshot.node_name(node_id))

@@ -89,10 +89,9 @@ async def draft(request: Restore, inspector: Inspector, cluster: Cluster, env: C
         targets=targets,
         users=users,
         restored=tuple(
-            ServiceUser(id="", name=name, replicas=replicas(spec), homes=placing.homes(spec), was_up=can_run)
+            _restored_user(name, spec, placing, snapshot)
             for name, spec in specs.items()
             if name in owners or name not in existing
-            for can_run in [bool(matching_nodes(snapshot.nodes.values(), constraints_of(spec)))]
         ),
         depends_on=manifest.depends_on,
     )
@@ -123,6 +122,11 @@ def _data_steps(
         after = checked_service(spec, before.id).service
         effects += unmounted(before, after, snapshot)
     return [helper_step(*effects), *marks]
+
+
+def _restored_user(name: str, spec: Spec, placing: Placing, snapshot: Snapshot) -> ServiceUser:
+    can_run = bool(matching_nodes(snapshot.nodes.values(), constraints_of(spec)))
+    return ServiceUser(id="", name=name, replicas=replicas(spec), homes=placing.homes(spec), was_up=can_run)
 
 
 def _one_shots(manifest: Manifest, snapshot: Snapshot) -> list[str]:
