@@ -28,6 +28,8 @@ class ProcedureState:
     """IDs of the nodes whose engines it may restart, by a reboot or by the user's command."""
     guarded: tuple[str, ...] = ()
     """IDs of the nodes on which it may place guard containers."""
+    is_undoing: bool = False
+    """True once an undo has begun, after which the steps that were done may no longer be."""
     resumed: bool = False
     """True if the state was read from a record. This field is not stored."""
 

@@ -202,4 +202,5 @@ DRAIN = ProcedureVerb(
     draft=draft,
     procedure=draining.procedure,
     remaining=draining.remaining,
+    finishes_after_undo=True,
 )

@@ -224,4 +224,5 @@ REBALANCE = ProcedureVerb(
     draft=draft,
     procedure=procedure,
     remaining=remaining,
+    finishes_after_undo=True,
 )

@@ -447,5 +447,6 @@ MAINTAIN = ProcedureVerb(
     draft=draft,
     procedure=rolling.procedure,
     remaining=remaining,
+    finishes_after_undo=True,
     suspends=True,
 )

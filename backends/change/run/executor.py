@@ -122,8 +122,6 @@ class ChangeRun(ABC):
 
     can_cancel: ClassVar[bool] = False
     """True if a cancellation undoes it. Otherwise it ends at once, and leaves its record to ``recover``."""
-    reported_errors: ClassVar[tuple[type[Exception], ...]] = (ChangeFailed,)
-    """The errors that ``conclude`` turns into a result. Others reach the caller."""
 
     def __init__(
         self, request: Request, observer: Observer, operation: Operation | None = None, entry: OpenEntry | None = None
@@ -159,6 +157,13 @@ class ChangeRun(ABC):
 
     def undoes_after(self, error: Exception) -> bool:
         return isinstance(error, ChangeFailed)
+
+    def reports(self, error: Exception) -> bool:
+        """Whether ``conclude`` turns an error into a result. Others reach the caller."""
+        return isinstance(error, ChangeFailed)
+
+    def before_undo(self) -> None:  # noqa: B027
+        """Saves whatever a recovery must know if the undo is killed."""
 
     def interruptions(self) -> Sequence[asyncio.Event]:
         """The events that stop the steps as a cancellation does."""
@@ -226,7 +231,7 @@ async def _do_or_undo(run: ChangeRun) -> Ending:
     except Exception as error:
         if not run.is_committed and run.undoes_after(error):
             return await _undo(run, error)
-        if isinstance(error, run.reported_errors):
+        if run.reports(error):
             return Ending(error=error)
         raise
     return Ending()
@@ -237,8 +242,10 @@ async def _undo(run: ChangeRun, cause: Exception | None) -> Ending:
         run.progress("undoing the completed steps")
     try:
         await undo_steps(run)
-    except run.reported_errors as error:
-        return Ending(undone_for=cause, error=error)
+    except Exception as error:
+        if run.reports(error):
+            return Ending(undone_for=cause, error=error)
+        raise
     return Ending(undone_for=None if run.is_settled else cause)
 
 
@@ -275,6 +282,7 @@ async def do_steps(run: ChangeRun) -> None:
 
 async def undo_steps(run: ChangeRun) -> None:
     """Undoes all steps, the last one first, until an undo raises: the next one may not be safe without it."""
+    run.before_undo()
     run.sentences.clear()
     postponed: list[UndoPostponed] = []
     last_first = run.steps()[::-1]

@@ -90,8 +90,12 @@ class ProcedureVerb[R: Request, S: ProcedureState](Verb[R]):
     """
     suspends: bool = False
     """True if a termination signal leaves it to ``recover``, instead of undoing it."""
+    finishes_after_undo: bool = False
+    """True if its steps, or ``remaining``, cope with an undo that was killed. Otherwise only that undo can go on."""
 
     def describe_recovery(self, state: S, *, undo: bool) -> Remaining | str:
+        if state.is_undoing and not (undo or state.committed):
+            return "This change can only be undone, because its undo has already begun."
         if self.remaining is not None:
             return self.remaining(state, undo)
         steps = self.procedure(state)
@@ -115,7 +119,6 @@ class ProcedureRun(ChangeRun, Generic[S_co]):
     """What the steps of a procedure work with. Its methods raise ``BackendError``."""
 
     can_cancel = True
-    reported_errors = (BackendError, OSError)
     operation: Operation
     entry: OpenEntry
 
@@ -425,6 +428,13 @@ class ProcedureRun(ChangeRun, Generic[S_co]):
     def undoes_after(self, error: Exception) -> bool:
         """Even after a bug, the services must run again."""
         return not (self._suspension(error) or isinstance(error, Halted))
+
+    def reports(self, error: Exception) -> bool:
+        return isinstance(error, BackendError | OSError) or bool(self._suspension(error))
+
+    def before_undo(self) -> None:
+        if not self._verb.finishes_after_undo:
+            self.try_save(is_undoing=True)
 
     def interruptions(self) -> Sequence[asyncio.Event]:
         """One that suspends may be running the user's command, and ends by itself after that."""

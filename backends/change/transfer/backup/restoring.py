@@ -146,7 +146,10 @@ async def _resume(run: ProcedureRun[RestoreState]) -> None:
 
 
 async def _replace(number: int, target: RestoreTarget, run: ProcedureRun[RestoreState]) -> None:
-    """The node can repeat an interrupted swap. The old files are deleted only after it."""
+    """``swap`` replaces the files, and resumes where it was killed: see ``backends/nodes/volumes/script.py``.
+
+    ``commit`` then removes the staging directory, which is the only proof of the swap until ``swapped`` is saved.
+    """
     data = await _data(run, target)
     if number > run.state.swapped:
         await wait_for_exit(run, run.state.users)  # someone may have started one

@@ -19,6 +19,7 @@ BACKUP = ProcedureVerb(
     draft=backup_plan.draft,
     procedure=saving.procedure,
     remaining=saving.remaining,
+    finishes_after_undo=True,
 )
 RESTORE = ProcedureVerb(
     request=Restore,
@@ -30,4 +31,5 @@ RESTORE = ProcedureVerb(
     draft=restore_plan.draft,
     procedure=restoring.procedure,
     remaining=restoring.remaining,
+    finishes_after_undo=True,
 )

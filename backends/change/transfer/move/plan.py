@@ -343,4 +343,5 @@ MOVE = ProcedureVerb(
     draft=draft,
     procedure=run.procedure,
     remaining=run.remaining,
+    finishes_after_undo=True,
 )

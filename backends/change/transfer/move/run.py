@@ -34,6 +34,7 @@ def procedure(state: MoveState) -> ProcedureSteps[MoveState]:
     must_recheck = state.phase == MovePhase.SWITCHING and not state.committed
     copies: list[NodeData] = []
     return [
+        Step("checking that no new writes would be lost", _require_no_abandoned_copy),
         Step("stopping the users of the data", _stop, is_done=is_copied, undo=_start_on_source),
         Step(
             "copying and verifying",
@@ -50,8 +51,11 @@ def procedure(state: MoveState) -> ProcedureSteps[MoveState]:
     ]
 
 
-async def _stop(run: ProcedureRun[MoveState]) -> None:
+async def _require_no_abandoned_copy(run: ProcedureRun[MoveState]) -> None:
     assert not run.state.has_abandoned_copy, "remaining refuses to finish such a move"
+
+
+async def _stop(run: ProcedureRun[MoveState]) -> None:
     await reach(run.cluster, run.state.nodes, run.state.spare_image)
     await stop(run, run.state.users)
 

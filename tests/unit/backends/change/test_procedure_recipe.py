@@ -14,7 +14,7 @@ from backends.change.overrides.applying import surged
 from backends.change.run.executor import Step
 from backends.change.transfer import verbs as transfer_verbs
 from tests.unit.backends.change import small_swarm
-from tests.unit.backends.change.small_swarm import HOME, OLD
+from tests.unit.backends.change.small_swarm import HOME, OLD, kill
 
 swarm = small_swarm.swarm
 PAGE = Path(__file__).parents[4] / "docs/dev/extending.md"
@@ -42,13 +42,25 @@ def use_steps(bouncing, *steps):
 
 
 @pytest.mark.parametrize("undo", [False, True])
-@pytest.mark.parametrize("point", range(1, 7))
-async def test_the_example_survives_a_kill_after_each_write_and_save(swarm, bouncing, point, undo):
+async def test_the_example_survives_a_kill_at_each_point(swarm, bouncing, undo):
     await swarm.create_db()
-    events = count(1)
-    await swarm.kill("bounce db", lambda: next(events) == point)
-    assert (await swarm.recover(undo=undo)).ok
-    assert (swarm.nodes(), swarm.data(), swarm.spec()["Labels"], swarm.records()) == ([HOME], OLD, {}, [])
+    for point in count(1):
+        events = count(1)
+        swarm.when(lambda events=events, point=point: next(events) == point, kill)
+        if await swarm.run("bounce db") is not None:
+            break
+        assert (await swarm.recover(undo=undo)).ok
+        assert (swarm.nodes(), swarm.data(), swarm.spec()["Labels"], swarm.records()) == ([HOME], OLD, {}, [])
+    assert point > 6
+
+
+async def test_a_procedure_whose_undo_was_killed_is_not_finished(swarm, bouncing):
+    await swarm.create_db()
+    await swarm.kill("bounce db", lambda: swarm.saved.get("has_stopped"))
+    swarm.when("starting db", kill)
+    assert await swarm.recover(undo=True) is None
+    assert "can only be undone" in await swarm.recovery(undo=False)
+    assert (await swarm.recover(undo=True)).ok
 
 
 async def test_recover_lists_the_steps_that_are_left(swarm, bouncing):

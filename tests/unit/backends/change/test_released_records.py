@@ -137,7 +137,7 @@ class Released:
         self._work, self._unfinished = swarm.folder / "work", swarm.folder / "unfinished"
         monkeypatch.setattr("backends.util.processes._process_table", lambda: state.PROCESS_TABLE)
         monkeypatch.setattr(demo_host, "_respond", functools.partial(self._respond, demo_host._respond))
-        # A drain locks services for one step only. A recovery leaves those dead locks, which block nothing.
+        # A drain locks services for one step only. Without its record, those dead locks stay, and block nothing.
         is_draining = any(_own_labels(node["Spec"]) & {"maintenance"} for node in self.world.nodes.values())
         self._locks_of_a_step = swarm.locks() & {"service db", "service web"} if is_draining else set()
         self._work.mkdir()
@@ -146,6 +146,7 @@ class Released:
 
     def write_record(self):
         """Only the working directory in it is replaced."""
+        self._locks_of_a_step = set()
         self._unfinished.mkdir(0o700)
         ((name, content),) = state.as_bytes(self._point["unfinished"]).items()
         (self._unfinished / name).write_bytes(content.replace(state.FOLDER.encode(), bytes(self._work)))
