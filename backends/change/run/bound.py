@@ -72,10 +72,6 @@ class Prepared:
         return self.plan.compiled
 
     @property
-    def takes_over(self) -> bool:
-        return self.compiled.stack is not None and self.compiled.stack.takes_over
-
-    @property
     def changes(self) -> bool:
         """True if the planned docker command would send any API call that changes something."""
         return bool(self.compiled.writes or self.compiled.housekeeping)
