@@ -7,6 +7,6 @@ A deploy has these stages:
 3. ``rotation`` chooses the versions of secrets and configs. Requests that change nothing are dropped, and
    ``stack.order`` sorts the rest by dependency.
 4. ``stack.history`` plans the revision, and ``preflight`` checks the nodes.
-5. ``run.stack_run`` takes the lock, sends the requests and saves the revision. It releases the lock before the rollout
-   ends; ``Changer.follow`` then stores the result in the revision.
+5. ``run.deploy`` takes the lock, sends the requests and saves the revision. It releases the lock before the rollout
+   ends; ``run.following`` then stores the result in the revision.
 """
