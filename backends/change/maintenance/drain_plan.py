@@ -187,7 +187,8 @@ def summary(request: NodeDrain, snapshot: Snapshot, compiled: Compiled | None) -
         main.append(f"First moves {listing(moved)}: the data is copied, and the service pinned to its new node.")
     plain_drain = drain([snapshot.nodes[state.node]], snapshot)
     facts = [fact for fact in plain_drain.facts() if fact[0] != "addresses"]
-    facts += guard_facts(volumes_to_drain(snapshot.tasks.values(), [state.node], snapshot), "dnet-tui activate")
+    staying = (task for task in snapshot.tasks.values() if task.service_id not in state.moves)
+    facts += guard_facts(volumes_to_drain(staying, [state.node], snapshot), "dnet-tui activate")
     facts += planning.waiting_facts(state.rows, snapshot)
     return PlanSummary(f"Drain {state.name}", tuple(main), action="Drain", rows=state.rows, facts=tuple(facts))
 

@@ -194,3 +194,16 @@ async def test_no_progress_is_shown_until_the_written_service_has_been_seen(monk
     run.cluster.snapshot.services = {"s": Service(id="s", name="web", version=version)}
     await ProcedureRun._watch(run, (Watch("s", False, frozenset(), version=7, name="web"),))
     assert run.progress.called == is_shown
+
+
+@pytest.mark.parametrize(("choice", "is_guarded"), [("wait", True), ("move", False)])
+async def test_a_drain_promises_no_lasting_guard_for_data_that_moves(swarm, choice, is_guarded):
+    facts = (await swarm.plan(f"drain --local-data {choice} {HOME}")).plan.facts
+    assert any("until dnet-tui activate" in text for _, text in facts) == is_guarded
+
+
+@pytest.mark.parametrize(("is_cut_short", "end"), [(True, "yet."), (False, "after 30 s.")])
+def test_a_wait_that_a_shutdown_cuts_short_is_no_timeout(is_cut_short, end):
+    run = Mock(time_limit=30)
+    run.operation.running.skip_waiting.is_set.return_value = is_cut_short
+    assert ProcedureRun._timeout_text(run, Watch("s", name="web")) == f"web is not healthy {end}"
