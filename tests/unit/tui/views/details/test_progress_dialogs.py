@@ -8,6 +8,7 @@ from backends.change.maintenance.draining import DrainState
 from backends.change.maintenance.rolling_state import MaintainState, NodeStep, QueuedNode
 from backends.change.run.journal import ChangeStatus
 from backends.change.run.report import ChangeResult
+from backends.change.steps import Compiled
 from tui.actions.keys.keymap import Keymap
 from tui.actions.registry import ACTIONS
 from tui.screens.change.maintenance import MaintenanceDialog
@@ -23,7 +24,7 @@ def text_of(dialog: TransferDialog) -> str:
 def test_a_drain_names_the_key_that_returns_the_node() -> None:
     # GIVEN a result that advises a command
     state = DrainState(node="w1", name="w1", availability="active")
-    dialog = TransferDialog(Mock(keymap=Keymap(ACTIONS)), Mock(compiled=Mock(procedure=state)))
+    dialog = TransferDialog(Mock(keymap=Keymap(ACTIONS)), Mock(compiled=Compiled(Mock(), (), procedure=state)))
     dialog.show_result(
         ChangeResult(ChangeStatus.DONE, "w1 is drained", Mock(warnings=()), hint="Run dnet-tui activate")
     )
@@ -37,7 +38,7 @@ def test_a_long_result_of_a_node_is_wrapped() -> None:
     name = "swarm-production-worker-{}.eu-central-1.compute.internal".format
     queue = tuple(QueuedNode(id=n, name=name(n), availability="active", result=result * (n == "1")) for n in "12")
     state = MaintainState(queue=queue, at=1, step=NodeStep.RUNNING, command="true")
-    text = text_of(MaintenanceDialog(Mock(), Mock(compiled=Mock(procedure=state))))
+    text = text_of(MaintenanceDialog(Mock(), Mock(compiled=Compiled(Mock(), (), procedure=state))))
     # THEN the result is whole, and the current step is still shown
     assert result in text
     assert NodeStep.RUNNING in text
