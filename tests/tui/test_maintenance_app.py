@@ -7,7 +7,7 @@ import contextlib
 
 import pytest
 
-from backends.change.maintenance import rolling
+from backends.change.maintenance import rolling_checks
 from backends.change.run.planned import PlannedChange
 from backends.demo.clock import Schedule
 from backends.demo.launch import DemoCluster, DemoTransport
@@ -54,7 +54,7 @@ async def test_a_maintenance_can_be_paused_hidden_and_cancelled(monkeypatch, is_
     async def is_ready(_):
         await paused.wait()
 
-    monkeypatch.setattr(rolling._Maintenance, "_is_ready", is_ready)
+    monkeypatch.setattr(rolling_checks, "require_ready", is_ready)
     apply = PlannedChange.execute
 
     async def apply_late(*args, **options):

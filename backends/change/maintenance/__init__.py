@@ -6,5 +6,6 @@ service with local data is *confined* to its nodes instead, so that its next tas
 
 ``extra_replicas`` says who may and who should get a surge, from what ``request_signs`` has read. ``methods`` chooses
 each service's ``Handling``. ``rows``, ``wording`` and ``plan_warnings`` describe it, ``planning`` predicts it, and
-``steps`` does it. ``returning`` brings the node back.
+``emptying`` does it. ``returning`` brings the node back. ``draining``, ``activating``, ``rebalancing`` and ``rolling``
+list the steps of the four commands, and ``results`` words how they end.
 """

@@ -8,7 +8,8 @@ from dataclasses import dataclass
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect, changed_fields
-from backends.change.maintenance import planning, returning, steps
+from backends.change.maintenance import planning, results, returning, steps
+from backends.change.maintenance.node_mark import is_marked, taken_out_by, unmarked
 from backends.change.maintenance.requests import NodeActivate, NodeDrain
 from backends.change.maintenance.stalling import keeps_slots, stalled_replicas
 from backends.change.names import node_named
@@ -20,7 +21,6 @@ from backends.change.run.executor import Step
 from backends.change.run.procedure import ProcedureRun, ProcedureSteps, ProcedureVerb, Remaining
 from backends.change.steps import ApiCall, Compiled, Recorder, segment
 from backends.model import Kind, Node, Service, Snapshot
-from backends.model.base import MAINTENANCE_LABEL
 from backends.nodes.cluster_api import Cluster
 from backends.state.balance import crowding_note
 from backends.state.relations import relations
@@ -51,9 +51,8 @@ async def draft(request: NodeActivate, inspector: Inspector, cluster: Cluster, e
 async def _activation_steps(request: NodeActivate, node: Node, inspector: Inspector) -> list[ApiCall]:
     recorder = Recorder(inspector.engine)
     current = await inspector.read(f"/nodes/{segment(node.id)}")
-    if node.availability != "active" or MAINTENANCE_LABEL in node.labels:
-        labels = {key: value for key, value in node.labels.items() if key != MAINTENANCE_LABEL}
-        recorder.update("node", current, {**current["Spec"], "Availability": "active", "Labels": labels}, node.name)
+    if node.availability != "active" or is_marked(node):
+        recorder.update("node", current, {**unmarked(current["Spec"]), "Availability": "active"}, node.name)
     prediction = await predicted(recorder.compiled(request), inspector)
     return [*prediction.steps]
 
@@ -97,7 +96,7 @@ def summary(request: NodeActivate, snapshot: Snapshot, compiled: Compiled | None
     node = snapshot.nodes[state.node]
     main = (allows, *_restoring_lines(node, snapshot, compiled), *_restart_lines(node, snapshot))
     cautions = []
-    if user := planning.taken_out_by(node):
+    if user := taken_out_by(node):
         cautions.append(f"{user} has taken {node.name} out of service, and may still be working on it.")
     return PlanSummary(title, main, action="Activate", cautions=tuple(cautions))
 
@@ -133,12 +132,7 @@ async def _activate(run: ProcedureRun[ActivateState]) -> str:
     started = await returning.bring_back(run, run.state.node, "active")
     snapshot = await steps.read_swarm(run.cluster)
     node = steps.node_in(snapshot, run.state.node)
-    text = f"{node.name} is active"
-    if node.state != "ready":
-        text += f", but {node.state}"
-    if started:
-        text += f". Running again: {listing(started, 8)}"
-    return text + crowding_note(snapshot)
+    return results.activated(node, started) + crowding_note(snapshot)
 
 
 ACTIVATE = ProcedureVerb(

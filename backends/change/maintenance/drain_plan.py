@@ -10,10 +10,12 @@ from msgspec.structs import replace as changed
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import refuse
 from backends.change.cli.flags import Source
+from backends.change.effects import Action, PredictedEffect
 from backends.change.guarding.planning import guard_facts, volumes_to_drain, with_unguarded
 from backends.change.maintenance import draining, methods, planning
 from backends.change.maintenance.draining import DrainState, drafted_move
 from backends.change.maintenance.handling import Handling, Method
+from backends.change.maintenance.node_mark import require_none_out
 from backends.change.maintenance.plan_warnings import emptying_warnings
 from backends.change.maintenance.request_signs import read_signs
 from backends.change.maintenance.requests import NodeActivate, NodeDrain
@@ -22,9 +24,10 @@ from backends.change.plan_summary import PlanSummary, ServiceRow, Undo
 from backends.change.predict.capacity import with_new_tasks
 from backends.change.predict.drain import drain, emptied
 from backends.change.predict.inspector import Inspector
-from backends.change.run.procedure import ProcedureVerb
+from backends.change.run.procedure import ProcedureVerb, Remaining
 from backends.change.service.pinning import names_node
 from backends.change.steps import ApiCall, Compiled
+from backends.change.transfer.move.plan import MOVE
 from backends.change.transfer.move.state import MoveState
 from backends.model import Kind, Node, Service, Snapshot
 from backends.nodes.cluster_api import Cluster
@@ -52,7 +55,7 @@ class _DataMoves:
 async def draft(request: NodeDrain, inspector: Inspector, cluster: Cluster, env: CommandEnvironment) -> Compiled:
     snapshot = await planning.read_for_plan(inspector, cluster)
     node = snapshot.nodes[node_named(snapshot, request.name, "NODE")]
-    planning.require_none_out(snapshot)
+    require_none_out(snapshot)
     choices = planning.choices_of(request, snapshot)
     if node.availability == "drain":
         return Compiled(request, ())
@@ -186,11 +189,29 @@ def summary(request: NodeDrain, snapshot: Snapshot, compiled: Compiled | None) -
     if moved := [snapshot.services[id].name for id in state.moves]:
         main.append(f"First moves {listing(moved)}: the data is copied, and the service pinned to its new node.")
     plain_drain = drain([snapshot.nodes[state.node]], snapshot)
-    facts = [fact for fact in plain_drain.facts() if fact[0] != "addresses"]
+    facts = list(plain_drain.facts(with_addresses=False))
     staying = (task for task in snapshot.tasks.values() if task.service_id not in state.moves)
     facts += guard_facts(volumes_to_drain(staying, [state.node], snapshot), "dnet-tui activate")
     facts += planning.waiting_facts(state.rows, snapshot)
     return PlanSummary(f"Drain {state.name}", tuple(main), action="Drain", rows=state.rows, facts=tuple(facts))
+
+
+def remaining(state: DrainState, undo: bool) -> Remaining | str:
+    """An unfinished move is finished or undone first."""
+    move = Remaining(())
+    if state.part:
+        described = MOVE.describe_recovery(MoveState.from_record(state.part), undo=undo)
+        if isinstance(described, str):
+            return described
+        move = described
+    if not undo:
+        own = [f"Drains {state.name} as planned, and removes the extra replicas."]
+    else:
+        own = [f"Returns {state.name} to service, and removes the extra replicas."]
+        if state.moves:
+            own.append("A service that has already moved with its data stays pinned to its new node.")
+    stop = PredictedEffect(Action.STOP, "task", node=state.name, certain=False)
+    return Remaining((*move.lines, *own), (*move.effects, stop), move.losses)
 
 
 DRAIN = ProcedureVerb(
@@ -202,6 +223,6 @@ DRAIN = ProcedureVerb(
     state=DrainState,
     draft=draft,
     procedure=draining.procedure,
-    remaining=draining.remaining,
+    remaining=remaining,
     finishes_after_undo=True,
 )

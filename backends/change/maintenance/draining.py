@@ -7,12 +7,11 @@ from functools import partial
 
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, refuse
-from backends.change.effects import Action, PredictedEffect
-from backends.change.maintenance import returning, steps
+from backends.change.maintenance import emptying, results, returning, steps
 from backends.change.plan_summary import ServiceRow
 from backends.change.predict.inspector import Inspector, engine_in_time
 from backends.change.run.executor import Step, UndoOrder
-from backends.change.run.procedure import ProcedureRun, ProcedureSteps, Remaining
+from backends.change.run.procedure import ProcedureRun, ProcedureSteps
 from backends.change.steps import Compiled
 from backends.change.transfer.move.plan import MOVE
 from backends.change.transfer.move.state import MoveState
@@ -21,7 +20,6 @@ from backends.nodes.cluster_api import Cluster
 from backends.state.relations import relations
 from backends.util.errors import BackendError
 from backends.util.quoting import command_line
-from backends.util.wording import listing
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -80,21 +78,18 @@ async def _move_all(moved: list[str], run: ProcedureRun[DrainState]) -> None:
 
 
 async def _empty(run: ProcedureRun[DrainState]) -> None:
-    await steps.empty(run, run.state.node)
+    await emptying.empty(run, run.state.node)
 
 
 async def _conclude(moved: list[str], run: ProcedureRun[DrainState]) -> str:
     state = run.state
     await steps.set_availability(run, state.node, "drain", is_out=False)
     snapshot = await steps.read_swarm(run.cluster)
-    sentences = [f"{state.name} is drained"]
-    if down := [other.name for id, other in snapshot.nodes.items() if id in state.ready and other.state != "ready"]:
-        sentences.append(f"Went down meanwhile: {listing(down, 8)}")
-    if waiting := [service.name for service in returning.waiting_for(snapshot.nodes[state.node], snapshot)]:
-        sentences.append(f"Waiting for it: {listing(waiting, 8)}")
+    went_down = [node.name for id, node in snapshot.nodes.items() if id in state.ready and node.state != "ready"]
+    waiting = [service.name for service in returning.waiting_for(snapshot.nodes[state.node], snapshot)]
     if waiting or any(service.is_confined for service in snapshot.services.values()):
-        run.hint = f"To return {state.name}, run {command_line('dnet-tui activate', state.name)}"
-    return ". ".join((*sentences, *moved))
+        run.hint = results.how_to_return(state.name)
+    return results.drained(state.name, went_down, waiting, moved)
 
 
 async def _undo_move(run: ProcedureRun[DrainState]) -> str | None:
@@ -107,16 +102,4 @@ async def _undo_move(run: ProcedureRun[DrainState]) -> str | None:
 async def _bring_back(run: ProcedureRun[DrainState]) -> str:
     state = run.state
     await returning.bring_back(run, state.node, state.availability)
-    text = f"{state.name} is {'active' if state.availability == 'active' else 'paused'} again."
-    if state.expected or state.moves:
-        text += " Tasks that have left it stay where they are."
-    return text
-
-
-def remaining(state: DrainState, undo: bool) -> Remaining | str:
-    if state.part and isinstance(refusal := MOVE.describe_recovery(MoveState.from_record(state.part), undo=undo), str):
-        return refusal
-    effects = (PredictedEffect(Action.STOP, "task", node=state.name, certain=False),)
-    if undo:
-        return Remaining((f"Returns {state.name} to service, and removes the extra replicas.",), effects)
-    return Remaining((f"Drains {state.name} as planned, and removes the extra replicas.",), effects)
+    return results.drain_undone(state.name, state.availability, tasks_may_have_left=bool(state.expected or state.moves))

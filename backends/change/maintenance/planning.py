@@ -23,13 +23,11 @@ from backends.change.prediction import predicted
 from backends.change.request import Request
 from backends.change.steps import ApiCall, Recorder, segment
 from backends.model import Node, Service, Snapshot
-from backends.model.base import MAINTENANCE_LABEL
 from backends.model.spec import Spec
 from backends.nodes.cluster_api import Cluster
 from backends.state.data.advice import can_leave_data
 from backends.state.evaluation import services_health
 from backends.state.relations import relations
-from backends.util.quoting import command_line
 from backends.util.wording import listing
 
 #: Leaves the choice to the plan.
@@ -44,23 +42,6 @@ async def read_for_plan(inspector: Inspector, cluster: Cluster, *, with_data: bo
     snapshot = await read_swarm(cluster, with_data=with_data)
     inspector.snapshot = replace(snapshot, swarm=fetched.swarm or snapshot.swarm)
     return inspector.snapshot
-
-
-def require_none_out(snapshot: Snapshot, own: str = "") -> None:
-    """Raises ``BadCommand`` if a node is out for another change than the one with the record ``own``."""
-    marked = [node for node in snapshot.nodes.values() if MAINTENANCE_LABEL in node.labels]
-    for node in marked:
-        if own and node.labels[MAINTENANCE_LABEL].endswith(own):
-            continue
-        activate = command_line("dnet-tui activate", node.name)
-        hint = f"wait for that; if it was interrupted, run dnet-tui recover as that user, or {activate}"
-        raise refuse(f"{taken_out_by(node) or 'Someone'} has taken {node.name} out of service", "", hint)
-
-
-def taken_out_by(node: Node) -> str:
-    """Returns the user in the node's maintenance label, if any. The ID of a record follows it there."""
-    user, _, _record_id = node.labels.get(MAINTENANCE_LABEL, "").rpartition(" ")
-    return user
 
 
 def failing_services(snapshot: Snapshot) -> tuple[str, ...]:

@@ -13,8 +13,9 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import did_you_mean, refuse
 from backends.change.cli.flags import Source
 from backends.change.effects import Action, PredictedEffect
-from backends.change.maintenance import planning, steps
+from backends.change.maintenance import planning, steps, surging
 from backends.change.maintenance.extra_replicas import surge_obstacle
+from backends.change.maintenance.node_mark import require_none_out
 from backends.change.maintenance.obstacles import AnyObstacle, Obstacle
 from backends.change.maintenance.plan_warnings import missing_health_checks
 from backends.change.maintenance.requests import Rebalance
@@ -116,7 +117,7 @@ def _named(name: str, snapshot: Snapshot) -> list[Service]:
 
 async def draft(request: Rebalance, inspector: Inspector, cluster: Cluster, env: CommandEnvironment) -> Compiled:
     snapshot = await planning.read_for_plan(inspector, cluster)
-    planning.require_none_out(snapshot)
+    require_none_out(snapshot)
     services = snapshot.services
     if request.names:
         services = {service.id: service for name in request.names for service in _named(name, snapshot)}
@@ -184,16 +185,16 @@ def procedure(state: RebalanceState) -> ProcedureSteps[RebalanceState]:
 
 
 async def _shift_replicas(run: ProcedureRun[RebalanceState]) -> None:
-    await steps.scale_back(run, run.state.written)
+    await surging.scale_back(run, run.state.written)
     planned = run.state.extras
     snapshot = await steps.read_swarm(run.cluster, with_data=True)
     shifts = _shifts((service for id, service in snapshot.services.items() if id in planned), snapshot)
     possible = (shift for shift in shifts if not shift.obstacle)
     extras = {shift.service.id: min(len(shift.leaving), planned[shift.service.id]) for shift in possible}
-    await steps.surge(run, extras, snapshot, singly=True)
+    await surging.surge(run, extras, snapshot, singly=True)
     await steps.require_healthy(run, extras, snapshot)
     await run.locks.confirm()
-    await steps.scale_back(run, extras)
+    await surging.scale_back(run, extras)
     await steps.require_healthy(run, extras, snapshot)
 
 
@@ -206,7 +207,7 @@ async def _require_even(run: ProcedureRun[RebalanceState]) -> str:
 
 
 async def _scale_back(run: ProcedureRun[RebalanceState]) -> str:
-    await steps.scale_back(run, run.state.written)
+    await surging.scale_back(run, run.state.written)
     return "Every service has its own replica count."
 
 

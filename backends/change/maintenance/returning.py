@@ -13,6 +13,7 @@ from msgspec.structs import replace as changed
 from backends.change.guarding import placing as guards
 from backends.change.guarding.planning import volumes_to_drain
 from backends.change.maintenance.dependents import has_crashed, possible_dependents
+from backends.change.maintenance.node_mark import is_marked
 from backends.change.maintenance.stalling import keeps_slots, stalled_replicas
 from backends.change.maintenance.steps import (
     POLL,
@@ -21,9 +22,9 @@ from backends.change.maintenance.steps import (
     node_in,
     raise_with_causes,
     read_swarm,
-    scale_back,
     set_availability,
 )
+from backends.change.maintenance.surging import scale_back
 from backends.change.overrides.applying import surged
 from backends.change.overrides.interference import started_elsewhere
 from backends.change.overrides.override import OverrideKind, extra_of, own_spec, temporary_limit
@@ -31,7 +32,6 @@ from backends.change.predict.tasks import will_restart
 from backends.change.run.procedure import ProcedureRun
 from backends.change.run.watch import NodeWatch
 from backends.model import Mode, Node, Service, Snapshot
-from backends.model.base import MAINTENANCE_LABEL
 from backends.model.spec import forced, replicas
 from backends.state.constraints import matching_nodes
 from backends.state.data.advice import can_leave_data
@@ -82,7 +82,7 @@ def stalled_for(node: Node, snapshot: Snapshot) -> list[Service]:
         if not any(task.is_active for task in tasks) or service.is_confined:
             return False
         fitting = [each.id for each in placement(service, after).fitting]
-        return node.id in fitting and not (fitting[1:] and local_data(service, snapshot))
+        return node.id in fitting and not (len(fitting) > 1 and local_data(service, snapshot))
 
     return list(filter(is_stalled, snapshot.services.values()))
 
@@ -103,8 +103,9 @@ async def hold_waiting(run: ProcedureRun[EmptyingState], node_id: str) -> None:
 def has_leftovers(node: Node, snapshot: Snapshot) -> bool:
     """Whether activating a node takes more than setting its availability."""
     confined_here = (each for each in snapshot.services.values() if each.is_confined)
-    is_marked = MAINTENANCE_LABEL in node.labels or any(matches(service, node) for service in confined_here)
-    return is_marked or bool(stalled_for(node, snapshot))
+    return (
+        is_marked(node) or any(matches(service, node) for service in confined_here) or bool(stalled_for(node, snapshot))
+    )
 
 
 async def bring_back(
@@ -256,7 +257,7 @@ async def _withdraw_scaled_up(
     """
     surplus = {}
     for service in waiting:
-        spec = (await run.service(service.id)).get("Spec")
+        spec = await run.spec(service.id)
         tasks = await run.tasks(service.id)
         if not spec or not (limit := temporary_limit(spec)):
             continue

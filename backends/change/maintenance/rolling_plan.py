@@ -14,8 +14,10 @@ from backends.change.effects import Action, PredictedEffect, RiskLevel
 from backends.change.guarding.planning import guard_facts, volumes_to_drain
 from backends.change.maintenance import methods, planning, rolling, standalone
 from backends.change.maintenance.handling import Handling, Method
+from backends.change.maintenance.node_mark import require_none_out
 from backends.change.maintenance.overlays import check_overlays
 from backends.change.maintenance.plan_warnings import emptying_warnings
+from backends.change.maintenance.rebooting import runs_on
 from backends.change.maintenance.request_signs import read_signs
 from backends.change.maintenance.requests import Maintain
 from backends.change.maintenance.rolling_state import MaintainState, NodeStep, QueuedNode, Reboot
@@ -71,7 +73,7 @@ async def draft(request: Maintain, inspector: Inspector, cluster: Cluster, env: 
     snapshot = await planning.read_for_plan(inspector, cluster)
     requested = _nodes_of(request, snapshot)
     choices = planning.choices_of(request, snapshot)
-    planning.require_none_out(snapshot)
+    require_none_out(snapshot)
     spare_image = _spare_image(snapshot)
     targets = [each for each in await _reach_as_root(cluster, requested, spare_image) if _has_work(each, work)]
     if not targets:
@@ -81,7 +83,7 @@ async def draft(request: Maintain, inspector: Inspector, cluster: Cluster, env: 
         _require_can_reboot(target, work)
     nodes = [target.node for target in targets]
     node_ids = tuple(node.id for node in nodes)
-    own_node = rolling.runs_on(cluster)
+    own_node = runs_on(cluster)
     _require_secret_survives(work, node_ids, own_node, snapshot)
 
     signs = await read_signs(node_ids, choices, inspector, cluster)
@@ -139,7 +141,7 @@ def _nodes_of(request: Maintain, snapshot: Snapshot) -> list[Node]:
     if request.options.flag("all") == bool(request.names):
         raise refuse("Name the nodes to maintain, or use --all", "NODE", "use one of the two")
     named = {node_named(snapshot, name, "NODE") for name in request.names}
-    for id in named:
+    for id in sorted(named, key=snapshot.node_name):
         node = snapshot.nodes[id]
         if node.state != "ready":
             raise refuse(f"{node.name} is {node.state}", "NODE", "bring it back first, or leave it out")

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from enum import StrEnum
-from typing import Self
+from dataclasses import dataclass, replace
+from enum import Enum, StrEnum, auto
+from typing import Any, Self
 
 from backends.change.maintenance.steps import EmptyingState
 from backends.change.plan_summary import ServiceRow
+from backends.change.run.procedure import ProcedureRun
 
 
 class NodeStep(StrEnum):
@@ -19,6 +20,15 @@ class NodeStep(StrEnum):
     REBOOTING = "rebooting"
     ACTIVATING = "activating"
     CHECKING = "checking"
+
+
+class NodeProgress(Enum):
+    """What has succeeded on the current node when its maintenance is undone."""
+
+    NOTHING = auto()
+    COMMAND = auto()
+    UNCHECKED = auto()
+    """All of the work, but not the checks."""
 
 
 class Reboot(StrEnum):
@@ -70,6 +80,14 @@ class MaintainState(EmptyingState):
     def node(self) -> QueuedNode:
         return self.queue[min(self.at, len(self.queue) - 1)]
 
+    @property
+    def previous_node(self) -> QueuedNode | None:
+        return self.queue[self.at - 1] if self.at else None
+
+    def queue_with(self, node: QueuedNode) -> tuple[QueuedNode, ...]:
+        """Returns the queue with ``node`` in place of the current one."""
+        return (*self.queue[: self.at], node, *self.queue[self.at + 1 :])
+
     def needs(self, step: NodeStep) -> bool:
         """The step of the reboot also cleans up after the command."""
         if step is NodeStep.RUNNING:
@@ -84,6 +102,18 @@ class MaintainState(EmptyingState):
     @property
     def left(self) -> list[str]:
         return [node.name for node in self.queue[self.at :]]
+
+
+type MaintainRun = ProcedureRun[MaintainState]
+
+
+def enter(run: MaintainRun, step: NodeStep, **fields: Any) -> None:
+    """Saves that a step begins, together with ``fields``."""
+    node = replace(run.state, **fields).node
+    phase = {NodeStep.WAITING: "about to start on", NodeStep.RUNNING: f"{step} on"}.get(step, step)
+    run.save(step=step, phase=f"{phase} {node.name}", **fields)
+    if step not in (NodeStep.WAITING, NodeStep.REBOOTING):  # there may be no reboot
+        run.progress(step)
 
 
 class MaintenanceProgress(str):

@@ -198,7 +198,7 @@ class Drain:
         if not self.tasks_listed:
             yield "Tasks are not loaded yet: it is unknown which ones move."
 
-    def facts(self) -> Iterator[tuple[str, str]]:
+    def facts(self, *, with_addresses: bool = True) -> Iterator[tuple[str, str]]:
         """Yields (label, text) rows for the dialog that confirms a node drain.
 
         The rows say whether there is enough memory and enough IP addresses for the tasks that move, which standalone
@@ -209,7 +209,7 @@ class Drain:
                 yield "memory", f"{_gib(self.memory)} needed; {_gib(self.free)} free on eligible nodes"
             elif self.tasks_listed:
                 yield "memory", "no reservations: memory needs are unknown"
-            if not self.full_networks:
+            if with_addresses and not self.full_networks:
                 yield "addresses", "enough free on every network"
         if self.standalone:
             yield "stays", f"{listing(self.standalone)}: standalone, keeps running"

@@ -255,7 +255,7 @@ async def test_a_replica_that_swarm_would_not_restart_runs_again_afterwards(swar
 async def test_it_is_not_started_if_it_has_finished_or_is_still_stopping(swarm, monkeypatch, state):
     task = await drained_without_restart(swarm, monkeypatch)
     swarm.world(lambda _: task["Status"].update(State=state))
-    monkeypatch.setattr(steps, "_RECONCILE_TIMEOUT", 0.0)
+    monkeypatch.setattr(steps, "RECONCILE_TIMEOUT", 0.0)
     result = await swarm.run(f"dnet-tui activate {HOME}")
     assert ("its old task has not stopped" in result.text) == (state == "running")
     assert swarm.world(lambda world: [each["ID"] for each in world.tasks_of(task["ServiceID"])]) == [task["ID"]]

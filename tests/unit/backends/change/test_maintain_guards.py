@@ -6,7 +6,11 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from backends.change.maintenance import overlays, rolling, standalone
+from backends.change.maintenance import (
+    overlays,
+    rolling_access,
+    standalone,
+)
 from backends.change.run import shutdown
 from backends.change.run.journal import ChangeStatus
 from backends.change.run.procedure import ProcedureRun
@@ -315,7 +319,7 @@ async def test_a_node_that_is_not_back_stays_drained(swarm, hosts, fault, monkey
 )
 async def test_a_long_wait_for_a_node_names_its_cause_once(swarm, hosts, fault, cause, monkeypatch):
     def break_down():
-        swarm.clock.leap = rolling._EXPLAIN_AFTER
+        swarm.clock.leap = rolling_access._EXPLAIN_AFTER
         if fault == "down":
             swarm.set_node(HOME, "down")
         else:
@@ -351,7 +355,7 @@ async def test_a_refused_reboot_is_not_waited_for(swarm, hosts):
 
 async def test_a_reboot_that_is_not_repeated_is_not_waited_for(swarm, hosts, monkeypatch):
     hosts.ignores_reboot = True
-    monkeypatch.setattr("backends.change.maintenance.rolling._RESPONSE_TIMEOUT", 0.0)
+    monkeypatch.setattr("backends.change.maintenance.rolling_access.RESPONSE_TIMEOUT", 0.0)
     swarm.when(f"{HOME} answered reboot", lambda: swarm.set_node(HOME, Availability="active"))
     await swarm.kill(f"{REBOOT} {HOME}", "undoing")
     swarm.when("waiting for the reboot", kill)
@@ -395,7 +399,7 @@ async def test_a_recovery_without_the_relay_service_changes_nothing(swarm, hosts
 
 async def test_a_node_that_loses_its_root_access_returns_to_service(swarm, hosts, monkeypatch):
     swarm.when("draining", lambda: hosts.deny_root(monkeypatch))
-    monkeypatch.setattr("backends.change.maintenance.rolling._RESPONSE_TIMEOUT", 0.0)
+    monkeypatch.setattr("backends.change.maintenance.rolling_access.RESPONSE_TIMEOUT", 0.0)
     assert "sudo needs a password" in (await swarm.run(f"{PATCH} {HOME}")).text
     assert swarm.availability() == "active"
 
@@ -467,7 +471,7 @@ async def test_a_node_whose_overlay_does_not_pass_takes_no_tasks(swarm, hosts, f
 
 async def test_no_task_is_drained_to_a_node_whose_overlay_has_broken(swarm, hosts, monkeypatch):
     await swarm.create("web", "-p 80:80", on=OTHER)
-    monkeypatch.setattr("backends.change.maintenance.rolling._OVERLAY_TIMEOUT", 0.0)
+    monkeypatch.setattr("backends.change.maintenance.rolling_checks._OVERLAY_TIMEOUT", 0.0)
     swarm.when(at(swarm, "draining", 1), lambda: swarm.world.network_faults.append(dropped(HOME, "", OTHER, 4789)))
     assert "takes no new tasks until you run" in (await swarm.run(BOTH)).text
     assert (hosts.asked("run"), swarm.availability()) == ([HOME], "pause")
@@ -491,7 +495,7 @@ async def test_without_a_command_or_reboot_the_host_and_its_containers_are_left_
 
 async def test_an_undo_does_not_wait_for_a_reboot_that_is_long_past(swarm, hosts, monkeypatch):
     await swarm.kill(f"{REBOOT} {HOME}", f"{HOME} answered reboot")
-    monkeypatch.setattr("backends.change.maintenance.rolling._RESPONSE_TIMEOUT", 0.0)
+    monkeypatch.setattr("backends.change.maintenance.rolling_access.RESPONSE_TIMEOUT", 0.0)
     hosts.deny_root(monkeypatch)
     result = await swarm.recover(undo=True)
     assert (result.ok, result.outcome.warnings, swarm.availability()) == (True, (), "active")

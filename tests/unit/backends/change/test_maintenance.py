@@ -12,7 +12,13 @@ import pytest
 
 from backends.change.effects import RiskLevel
 from backends.change.line import parse_line
-from backends.change.maintenance import rolling, rolling_plan, steps
+from backends.change.maintenance import (
+    emptying,
+    rolling_access,
+    rolling_checks,
+    rolling_plan,
+    steps,
+)
 from backends.change.maintenance.overlays import OverlayCheck, OverlayFault
 from backends.change.maintenance.rolling_state import MaintainState, MaintenanceProgress, NodeStep, QueuedNode
 from backends.change.overrides.applying import confined, surged
@@ -312,7 +318,7 @@ async def test_a_recovery_does_not_reboot_a_node_that_is_back_in_service(swarm):
 async def test_a_node_that_ignores_the_reboot_stays_drained(swarm, monkeypatch):
     requests = []
     monkeypatch.setattr(demo_host, "_reboot", lambda *_: requests.append(1))
-    monkeypatch.setattr(rolling, "_RESPONSE_TIMEOUT", 0.0)
+    monkeypatch.setattr(rolling_access, "RESPONSE_TIMEOUT", 0.0)
     assert "its boot ID stays the same" in (await swarm.run(MAINTAIN)).text
     assert (len(requests), await swarm.nodes("db")) == (3, {})
 
@@ -393,7 +399,8 @@ async def test_a_maintenance_lists_all_tasks_only_where_it_needs_them(swarm, mon
         return await read(cluster, **options)
 
     # WHEN a node is maintained THEN its command and reboot list no tasks, and its drain lists them once
-    monkeypatch.setattr(steps, "read_swarm", read_swarm)
+    for module in (steps, emptying):
+        monkeypatch.setattr(module, "read_swarm", read_swarm)
     assert (await swarm.run(MAINTAIN)).ok
     assert [listings[step] for step in (NodeStep.DRAINING, NodeStep.RUNNING, NodeStep.REBOOTING)] == [1, 0, 0]
 
@@ -405,7 +412,7 @@ async def test_broken_overlays_stop_the_maintenance(swarm, monkeypatch):
         reboot(world, host)
 
     monkeypatch.setattr(demo_host, "_reboot", reboot)
-    monkeypatch.setattr(rolling, "_OVERLAY_TIMEOUT", 0.0)
+    monkeypatch.setattr(rolling_checks, "_OVERLAY_TIMEOUT", 0.0)
     result = await swarm.run(f"{MAINTAIN} {OTHER}")
     # THEN the node stays marked, and the next one is untouched
     assert f"carries no traffic between {HOME} and {OTHER}" in result.text

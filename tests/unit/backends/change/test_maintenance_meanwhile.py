@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from backends.change.maintenance import rolling, steps
+from backends.change.maintenance import emptying, rolling, rolling_command
 from backends.change.predict.inspector import Inspector
 from backends.change.run.journal import ChangeStatus
 from backends.nodes.volumes.guard import guards
@@ -69,7 +69,7 @@ async def test_a_deploy_during_the_command_fails_the_maintenance_and_keeps_the_d
     if is_pinned:  # but not in the file
         await swarm.docker(f"service update -d --constraint-add node.hostname=={HOME} db")
 
-    with after(lambda: deploy_until_noticed(swarm, file), (rolling._Maintenance, "run_command")):
+    with after(lambda: deploy_until_noticed(swarm, file), (rolling_command, "run_command")):
         result = await swarm.run(MAINTAIN)
 
     assert result.status is ChangeStatus.FAILING
@@ -82,7 +82,7 @@ async def test_a_database_that_left_while_no_process_held_it_is_reported(swarm):
         raise Killed
 
     file = await swarm.spec("db")
-    with after(kill, (steps, "empty")), pytest.raises(Killed):
+    with after(kill, (emptying, "empty")), pytest.raises(Killed):
         await swarm.run(DRAIN)
     await deploy(swarm, file)
     await until_on(swarm, OTHER)
@@ -98,10 +98,10 @@ async def test_a_recovery_holds_the_waiting_database_again(swarm):
         raise Killed
 
     file = await swarm.spec("db")
-    with after(kill, (rolling._Maintenance, "drain")), pytest.raises(Killed):
+    with after(kill, (rolling, "_drain")), pytest.raises(Killed):
         await swarm.run(MAINTAIN)
 
-    with after(lambda: deploy(swarm, file), (rolling._Maintenance, "run_command")):
+    with after(lambda: deploy(swarm, file), (rolling_command, "run_command")):
         await swarm.recover(undo=False)
 
     assert await swarm.nodes("db") == {HOME: 1}
@@ -114,7 +114,7 @@ async def test_a_deploy_during_the_drain_keeps_the_command_from_running(swarm):
         await deploy_until_noticed(swarm, file)
         assert (await swarm.spec("db"))["UpdateConfig"]["Order"] == "stop-first"
 
-    with after(interfere, (steps, "empty")):
+    with after(interfere, (emptying, "empty")):
         result = await swarm.run(MAINTAIN)
 
     assert "another change interfered" in result.message
@@ -128,7 +128,7 @@ async def test_a_replica_that_a_deploy_starts_beside_another_waits_again(swarm):
             await asyncio.sleep(0.01)
     file = await swarm.spec("db")
 
-    with after(lambda: deploy_until_noticed(swarm, file), (rolling._Maintenance, "run_command")):
+    with after(lambda: deploy_until_noticed(swarm, file), (rolling_command, "run_command")):
         result = await swarm.run(MAINTAIN)
 
     assert f"sent a waiting replica to {OTHER}, beside another" in result.message

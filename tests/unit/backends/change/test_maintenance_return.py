@@ -9,7 +9,7 @@ import itertools
 import pytest
 from msgspec import structs
 
-from backends.change.maintenance import rolling, steps
+from backends.change.maintenance import emptying, rolling_checks
 from backends.change.maintenance.stalling import stalled_replicas
 from backends.change.overrides.applying import confined
 from backends.change.overrides.override import own_spec
@@ -197,7 +197,7 @@ async def test_a_standalone_container_with_a_restart_policy_runs_afterwards(swar
 
 
 async def test_a_container_that_does_not_return_stops_the_maintenance(swarm, containers, monkeypatch):
-    monkeypatch.setattr(rolling, "_CONTAINER_TIMEOUT", 0.0)
+    monkeypatch.setattr(rolling_checks, "_CONTAINER_TIMEOUT", 0.0)
     containers["proxy"]["refusals"] = 99
     result = await swarm.run(f"{MAINTAIN} {OTHER}")
     assert not result.ok
@@ -226,7 +226,7 @@ async def with_app(swarm, monkeypatch, failure, flags="--network back"):
 
 @pytest.mark.parametrize("failure", [1, None], ids=["crashes", "never healthy"])
 async def test_a_drain_completes_although_an_app_needs_what_waits(swarm, monkeypatch, failure):
-    monkeypatch.setattr(steps, "_HEALTH_TIMEOUT", 0.0)
+    monkeypatch.setattr(emptying, "_HEALTH_TIMEOUT", 0.0)
     await with_app(swarm, monkeypatch, failure)
     before = await swarm.spec("app")
     assert "Services that need store will be down too, possibly app." in await warnings(swarm)
@@ -238,7 +238,7 @@ async def test_a_drain_completes_although_an_app_needs_what_waits(swarm, monkeyp
 
 @pytest.mark.parametrize(("failure", "flags"), [(128, "--network back"), (1, "")], ids=["cannot start", "no network"])
 async def test_a_failure_that_a_waiting_service_cannot_cause_undoes_the_drain(swarm, monkeypatch, failure, flags):
-    monkeypatch.setattr(steps, "_HEALTH_TIMEOUT", float("inf"))
+    monkeypatch.setattr(emptying, "_HEALTH_TIMEOUT", float("inf"))
     await with_app(swarm, monkeypatch, failure, flags)
     result = await swarm.run(f"{DRAIN} --service app=drain")
     assert f"{HOME} is active again" in result.text
@@ -314,7 +314,7 @@ def meanwhile(swarm, line):
         if lines:
             await swarm.docker(lines.pop())
 
-    return after(interfere, (steps, "require_healthy"))
+    return after(interfere, (emptying, "require_healthy"))
 
 
 async def test_extra_replicas_that_someone_removes_are_added_again(swarm):
@@ -344,7 +344,7 @@ async def test_a_writable_mount_that_is_added_ends_the_surge_at_once(swarm, monk
         await swarm.docker("service update -d --mount-add type=bind,src=/srv/files,dst=/files web")
         await asyncio.Event().wait()  # the extra replica is still starting
 
-    monkeypatch.setattr(steps, "require_healthy", add_mount)
+    monkeypatch.setattr(emptying, "require_healthy", add_mount)
     result = await asyncio.wait_for(swarm.run(DRAIN), 120)
     assert "web was changed meanwhile" in result.text
     assert swarm.messages.index("scaling web back") < swarm.messages.index("undoing the completed steps")
