@@ -27,7 +27,15 @@ from tests.results import read_results
 REPOSITORY = Path(__file__).parents[2]
 HARMLESS = Path(__file__).with_name("harmless.toml")
 _PACKAGE = "backends/change"
-MODULES = ("transfer/**/*.py", "maintenance/**/*.py", "guarding/**/*.py", "run/procedure.py", "run/executor.py")
+MODULES = (
+    "transfer/**/*.py",
+    "maintenance/**/*.py",
+    "guarding/**/*.py",
+    "overrides/*.py",
+    "run/procedure.py",
+    "run/executor.py",
+    "run/keeper.py",
+)
 _TESTS = ["tests/unit/backends/change", "tests/unit/tui", "tests/tui"]
 #: A few tests kill most mutants, and each further test file takes time to import.
 _STAGES = (slice(4), slice(4, 30), slice(30, None))

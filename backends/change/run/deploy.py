@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from dataclasses import replace
 from typing import Self
 
@@ -55,8 +55,11 @@ class DeployRun(CommandRun):
         """Set if a proxy forbids the lock, and so revisions too."""
 
     def steps(self) -> Sequence[Step[Self]]:
+        return self.deploy_steps(undo=DeployRun.roll_back_if_asked)
+
+    def deploy_steps(self, undo: Callable[[Self], Awaitable[None]]) -> Sequence[Step[Self]]:
         return [
-            Step("updating the services in the order of depends_on", DeployRun.send_in_order, undo=type(self).revert),
+            Step("updating the services in the order of depends_on", DeployRun.send_in_order, undo=undo),
             Step("recording the revision and unlocking the stack", DeployRun.record_revision),
             Step("noting what was sent", DeployRun.note_outcome),
             Step("waiting for the services", DeployRun.wait),
@@ -165,7 +168,7 @@ class DeployRun(CommandRun):
     def rolls_back(self) -> bool:
         return super().rolls_back and not self.stack.takes_over
 
-    async def revert(self) -> None:
+    async def roll_back_if_asked(self) -> None:
         failed = self.result
         assert failed is not None
         if not (self.rolls_back and self.options.waits and self.outcome.done):

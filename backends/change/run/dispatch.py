@@ -30,7 +30,7 @@ def single_change(planner: Planner, prepared: Prepared) -> PlannedChange:
 
 def start_single(change: PlannedChange, observer: Observer) -> ChangeRun:
     ((planner, prepared),) = change.parts
-    options = SendOptions(override=prepared.plan.fatal, wait_forever=change.wait_forever)
+    options = SendOptions(override=prepared.plan.fatal, wait_forever=observer.waits_forever)
     return run_of(planner, prepared, observer, options)
 
 

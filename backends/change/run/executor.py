@@ -42,6 +42,8 @@ class Observer:
     """The engine has accepted the change, so that a form may close."""
     waiting: AcceptedCallback
     """The change waits for something, and may still be undone."""
+    waits_forever: bool = False
+    """True to go on watching a command while the engine is out of reach, as the UI does."""
 
     @classmethod
     def of(cls, progress: ProgressCallback, accepted: AcceptedCallback | None = None) -> Observer:

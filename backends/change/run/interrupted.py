@@ -1,4 +1,4 @@
-"""Finds the interrupted changes, asks the engine which of their steps took effect, and says what is left to do."""
+"""Finds the interrupted changes, and says what is left to do."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ from backends.change.line import parse_line
 from backends.change.plan_summary import AtomicSequence, PlanSummary
 from backends.change.procedure_state import ProcedureState
 from backends.change.request import Request
-from backends.change.run.identity import digest, fingerprint, inspected_identity
 from backends.change.run.planner import Planner
+from backends.change.run.probing import probed
 from backends.change.run.procedure import ProcedureVerb
 from backends.change.run.unfinished import (
     CONVERGE,
@@ -31,27 +31,9 @@ from backends.change.run.unfinished import (
     folder_of,
 )
 from backends.change.stack.requests import StackDeploy, StackRemove
-from backends.change.steps import inspect
 from backends.change.verbs import verb_of
 from backends.model import Snapshot
-from backends.model.spec import Spec, nested
-from backends.model.wire import rfc3339
-from backends.util.errors import BackendError
 from backends.util.wording import listing, plural
-
-#: Timeout in seconds for querying the state of a step.
-_PROBE_TIMEOUT = 10.0
-#: A create request can take effect at most this many seconds after it was sent; the managers give up after 20.
-#: If the engine's clock is further ahead than this, our own object looks like someone else's, and an undo keeps it.
-_IN_FLIGHT = 30.0
-#: For each container action: the field of ``State`` that shows whether it took effect, and the expected value.
-_CONTAINER_STATES = {
-    "start": ("Running", True),
-    "stop": ("Running", False),
-    "pause": ("Paused", True),
-    "unpause": ("Paused", False),
-}
-_INSPECTED = ("services", "nodes", "networks", "secrets", "configs", "containers", "volumes", "images")
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,9 +63,11 @@ class Unfinished:
         if self.record.procedure:
             return f"it was {steps[0].what}."
         left = listing([*dict.fromkeys(step.what for step in steps if step.state is not StepState.DONE)], 4)
-        unknown = sum(step.state in (StepState.SENT, StepState.UNDOING) for step in steps)
-        count = f"{sum(step.state is StepState.DONE for step in steps)} of {plural(len(steps), 'step')} done"
-        return f"{count}{f', {unknown} with an unknown result' if unknown else ''}; remaining: {left}."
+        done = [step for step in steps if step.state is StepState.DONE]
+        text = f"{len(done)} of {plural(len(steps), 'step')} done"
+        if unknown := [step for step in steps if step.state in (StepState.SENT, StepState.UNDOING)]:
+            text += f", {len(unknown)} with an unknown result"
+        return f"{text}; remaining: {left}."
 
     def commands(self, *, undo: bool) -> tuple[list[RecoveryCommand], list[str]]:
         """Returns the docker commands that finish an interrupted change or, with ``undo``, revert it.
@@ -92,17 +76,9 @@ class Unfinished:
         """
         if self.record.procedure:
             return [], []
-        steps = list(enumerate(self.record.steps))
-        if undo:
-            started = ((at, step) for at, step in reversed(steps) if step.state is not StepState.PENDING)
-            commands = [RecoveryCommand("" if step.foreign else step.undo, step, (at,)) for at, step in started]
-        else:
-            left = ((at, step) for at, step in steps if step.state is not StepState.DONE and not is_name_reused(step))
-            groups = (list(members) for _, members in groupby(left, lambda pair: pair[1].group))
-            commands = [
-                RecoveryCommand(g[0][1].line, g[0][1], tuple(at for at, s in g if s.action != CONVERGE)) for g in groups
-            ]
-        return [c for c in commands if c.line], [c.step.what for c in commands if not c.line]
+        commands = _undoing_commands(self.record) if undo else _finishing_commands(self.record)
+        possible = [command for command in commands if command.line]
+        return possible, [command.step.what for command in commands if not command.line]
 
     def request(self, *, undo: bool) -> Recovery | str:
         """Returns a request that finishes this interrupted change, or that reverts it if ``undo`` is true.
@@ -129,7 +105,8 @@ class Unfinished:
         title = self.record.title
         cautions = [f"Cannot be undone: {listing(impossible, 8)}."] if impossible else []
         cautions += [note] if note else []
-        if undo and (lost := [c.step.name for c in commands if c.step.collection in ("secrets", "configs")]):
+        lost = [command.step.name for command in commands if command.step.collection in ("secrets", "configs")]
+        if undo and lost:
             cautions.append(f"The content of {listing(lost, 8)} is lost.")
         if not undo and any(isinstance(part, StackDeploy) for part in parts):
             cautions.append("The compose file and its variables are read again, with their current content.")
@@ -162,6 +139,29 @@ class Unfinished:
         return replace(recovery, procedure=state, effects=left.effects)
 
 
+def _undoing_commands(record: ChangeRecord) -> list[RecoveryCommand]:
+    """Returns one for each step that has begun, the last first. What someone else has changed since gets no line."""
+    commands = []
+    for position, step in reversed(list(enumerate(record.steps))):
+        if step.state is not StepState.PENDING:
+            commands.append(RecoveryCommand("" if step.foreign else step.undo, step, (position,)))
+    return commands
+
+
+def _finishing_commands(record: ChangeRecord) -> list[RecoveryCommand]:
+    """Returns one for each group that has steps left."""
+    steps = record.steps
+    left = [position for position, step in enumerate(steps) if step.state is not StepState.DONE]
+    left = [position for position in left if not is_name_reused(steps[position])]
+    commands = []
+    for _, group in groupby(left, lambda position: steps[position].group):
+        positions = list(group)
+        first = steps[positions[0]]
+        writes = tuple(position for position in positions if steps[position].action != CONVERGE)
+        commands.append(RecoveryCommand(first.line, first, writes))
+    return commands
+
+
 def is_name_reused(step: SavedStep) -> bool:
     """Returns whether ``step`` would remove the wrong volume or image, because its name has been reused.
 
@@ -180,6 +180,15 @@ class Recovery(AtomicSequence):
     procedure: ProcedureState | None = None
     effects: tuple[PredictedEffect, ...] = ()
 
+    @property
+    def nodes(self) -> tuple[str, ...]:
+        """IDs of the nodes that it must reach before it is planned."""
+        return self.procedure.nodes if self.procedure else ()
+
+    @property
+    def spare_image(self) -> str:
+        return self.procedure.spare_image if self.procedure else ""
+
 
 async def find_unfinished(planner: Planner) -> tuple[list[Unfinished], list[Path]]:
     """Finds the multi-step changes to this cluster that were interrupted halfway.
@@ -192,7 +201,7 @@ async def find_unfinished(planner: Planner) -> tuple[list[Unfinished], list[Path
     records, unreadable = abandoned(folder_of(planner.journal))
     changes = []
     for record in (record for record in records if record.belongs_to(planner.cluster.snapshot)):
-        states = await asyncio.gather(*(_probed(planner, step) for step in record.steps))
+        states = await asyncio.gather(*(probed(planner, step) for step in record.steps))
         if record.takes_over:  # a container that still runs may be about to stop
             states = [old if old.action == "stop" else new for old, new in zip(record.steps, states, strict=True)]
         change = Unfinished(record, replace(record, steps=tuple(states)))
@@ -211,72 +220,6 @@ def discard(planner: Planner, change: Unfinished) -> None:
     """
     with Operation(change.record, folder_of(planner.journal), resumes=change.stored) as operation:
         operation.discard()
-
-
-async def inspect_target(planner: Planner, step: SavedStep, reference: str) -> Spec | None:
-    """Inspects the Docker object with the ID or name ``reference``; returns ``None`` if it does not exist.
-
-    The object's type and node are taken from ``step``.
-    """
-    own = step.node in ("", planner.cluster.snapshot.node_id)
-    engine = planner.engine if own else await planner.cluster.engine_at(step.node)
-    return await inspect(engine, step.collection, reference)
-
-
-async def _probed(planner: Planner, step: SavedStep) -> SavedStep:
-    """Asks the engine whether one API call of an interrupted change took effect.
-
-    ``step`` is the saved record of that call. Returns the record with its state updated.
-    """
-    in_flight = step.state in (StepState.SENT, StepState.UNDOING)
-    # The response with the ID was lost, or the name may belong to another volume or image by now.
-    unidentified = (step.action, step.state) == ("create", StepState.DONE) and not (step.id or step.identity)
-    by_identity = step.action == "remove" and step.state is not StepState.DONE and bool(step.identity)
-    if not (in_flight or unidentified or by_identity) or step.collection not in _INSPECTED or not step.name:
-        return step
-    creates = unidentified or (step.action, step.state) in (("create", StepState.SENT), ("remove", StepState.UNDOING))
-    try:
-        async with asyncio.timeout(_PROBE_TIMEOUT):
-            current = await inspect_target(planner, step, step.name if creates else step.id or step.name)
-    except BackendError, TimeoutError:
-        return step
-    step = replace(step, foreign=False)
-    if step.action in ("create", "remove"):
-        if current is not None and creates:
-            if not _is_our_creation(step, current):
-                return replace(step, foreign=True)
-            id = str(current.get("ID") or current.get("Id") or "")
-            step = replace(step, id=id, identity=inspected_identity(step.collection, current))
-        elif current is not None and step.identity not in ("", inspected_identity(step.collection, current)):
-            return replace(step, foreign=True)
-        done = (current is None) == (step.action == "remove")
-    elif step.action == "update" and step.collection != "containers" and current is not None:
-        written = fingerprint(step.collection, current)
-        if digest(current.get("Spec")) == step.before or (step.state is StepState.UNDOING and written == step.reverted):
-            done = False
-        elif written == step.after:
-            done = True
-        else:
-            return replace(step, foreign=True)
-    elif (step.action, step.collection) == ("disconnect", "containers"):
-        done = nested(current, "NetworkSettings", "Networks", step.identity.partition("/")[2]) is None
-    elif step.action in _CONTAINER_STATES:
-        field, value = _CONTAINER_STATES[step.action]
-        done = current is not None and nested(current, "State", field) is value
-    else:
-        return step
-    return replace(step, state=StepState.DONE if done else StepState.PENDING)
-
-
-def _is_our_creation(step: SavedStep, current: Spec) -> bool:
-    """Returns whether our interrupted command, rather than someone else, created a Docker object.
-
-    ``current`` is the object's inspect JSON.
-    """
-    created = rfc3339.parse(str(current.get("CreatedAt") or current.get("Created") or ""))
-    expected = step.reverted if step.state is StepState.UNDOING else step.after
-    in_time = created is not None and created <= step.time + _IN_FLIGHT
-    return in_time and fingerprint(step.collection, current) == expected
 
 
 def discard_superseded(request: Request, folder: Path | None, snapshot: Snapshot) -> None:

@@ -22,7 +22,7 @@ from backends.change.overrides.interference import (
     reimposed,
 )
 from backends.change.overrides.one_writer import single_writer
-from backends.change.overrides.override import OverrideKind, extra_of, has_override, without
+from backends.change.overrides.override import Override, OverrideKind, extra_of, has_override, override_of, without
 from backends.change.run.shutdown import uninterrupted
 from backends.change.steps import Recorder, inspect
 from backends.model import Snapshot, Task
@@ -71,7 +71,7 @@ class OverrideKeeper:
         self._fail = fail
         self._kept: dict[str, Spec] = {}
         self._must_end: set[str] = set()
-        """IDs of the services whose last spec from us has an override that must not outlast the procedure."""
+        """IDs of the services to which this run has given an override that must not outlast it."""
         self._lock = asyncio.Lock()
         self.written: set[str] = set()
         """IDs of the services that may have been updated."""
@@ -178,10 +178,10 @@ class OverrideKeeper:
             keeps_placement = earlier is not None and not is_restricted(earlier)
             if is_restricted(spec) or keeps_placement:
                 self._kept[id] = spec
-            if _must_end(spec):
-                self._must_end.add(id)
-            else:
+            if not _must_end(spec):
                 self._must_end.discard(id)
+            elif _short_lived(spec) != _short_lived(current["Spec"]):  # otherwise they may be another procedure's
+                self._must_end.add(id)
 
         await uninterrupted(write())
 
@@ -235,6 +235,10 @@ def _require_safe_surge(id: str, name: str, snapshot: Snapshot) -> None:
 def _must_end(spec: Spec) -> bool:
     """A confinement may stay, until its node is activated."""
     return has_override(spec, OverrideKind.HOLD) or extra_of(spec) > 0
+
+
+def _short_lived(spec: Spec) -> tuple[Override | None, ...]:
+    return override_of(spec, OverrideKind.HOLD), override_of(spec, OverrideKind.SURGE)
 
 
 async def _retried[T](attempt: Callable[[], Awaitable[T]]) -> T:

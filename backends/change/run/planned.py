@@ -24,11 +24,9 @@ class PlannedChange:
     """The combined plan, which is only shown. The parts are what is sent."""
     start: Callable[[PlannedChange, Observer], ChangeRun]
     all_or_none: bool = False
-    """True if a failure, or a recovery, changes more than the commands that are shown."""
+    """True if it must not be left half done, as with an all-or-nothing batch or a recovery."""
     can_cancel: bool = False
     """True if the user can stop it while it runs, which undoes it."""
-    wait_forever: bool = False
-    """True to go on watching a single command while the engine is out of reach."""
 
     @property
     def always_asks(self) -> bool:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import copy
 from collections.abc import AsyncGenerator, AsyncIterable, Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Generic, Self, TypeVar
@@ -138,7 +137,6 @@ class ProcedureRun(ChangeRun, Generic[S_co]):
         record = operation.record.id
         entry = replace(prepared.entry, objects=objects, procedure=True, record=record, restarts=state.restarts)
         super().__init__(prepared.compiled.request, observer, operation, OpenEntry(journal, entry))
-        operation.running.suspends = verb.suspends
         self.prepared = prepared
         self.cluster = cluster
         self.clock = clock
@@ -315,14 +313,19 @@ class ProcedureRun(ChangeRun, Generic[S_co]):
         return message
 
     def _part[P: ProcedureState](self, verb: ProcedureVerb[Any, P], state: P) -> ProcedureRun[P]:
-        """Returns a run that shares this one's record, locks, overrides, failures and warnings."""
-        part: ProcedureRun[Any] = copy.copy(self)
-        part._verb = verb
-        part._state = state
+        """Returns a run with its own state, whose writes and problems count as this one's."""
+        part = ProcedureRun(
+            verb, state, self.prepared, self.observer, self.operation, self.cluster, self._journal, self.clock
+        )
         part._parent = self
-        part.observed = {}
-        part.sentences = []
-        part.resources = contextlib.AsyncExitStack()
+        part.locks = self.locks
+        part.overrides = self.overrides
+        part.interfered = self.interfered
+        part.failures = self.failures
+        part.causes = self.causes
+        part._warnings = self._warnings
+        part._updated_nodes = self._updated_nodes
+        part._unanswered = self._unanswered
         return part
 
     # Waiting
@@ -399,6 +402,7 @@ class ProcedureRun(ChangeRun, Generic[S_co]):
 
     async def begin(self) -> None:
         self._started = self.clock.monotonic()
+        self.operation.running.suspends = self._verb.suspends
         self._lifetime.push_async_callback(_stop, asyncio.ensure_future(self.overrides.watch()))
         self._lifetime.enter_context(offering(self.cluster, self._state.spare_image, self._state.nodes))
         if self.prepared.snapshot.is_manager:

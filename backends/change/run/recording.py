@@ -80,74 +80,86 @@ def _steps(prepared: Prepared, part: int, first: int) -> Iterator[SavedStep]:
     if prepared.compiled.procedure is not None:
         yield SavedStep(part=part, group=first, what=prepared.plan.title, line=redacted_line(request))
         return
-    # ``service rm a b`` is equivalent to one command per name.
-    separable = 1 < len(writes) == len(request.subjects) == len(request.arguments)
-    separable = separable and request.is_docker and verb_of(request).words[0] != "stack"
     for number, write in enumerate(writes):
         step = replace(step_of(write, prepared), part=part, group=first, line=_stored(request))
         if len(writes) == 1:
             step = replace(step, undo=_stored(prepared.plan.undo.request) or _reverse(step))
-        elif separable:
-            single = type(request).read((request.arguments[number],), request.options)
-            single = replace(single, pin_data=request.pin_data)
-            targets = tuple(target for target in prepared.compiled.targets if target.id == step.id)
-            undo = verb_of(single).undo(single, Compiled(single, (write,), (), targets), prepared.snapshot).request
-            step = replace(step, group=first + number, line=_stored(single), undo=_stored(undo) or _reverse(step))
+        elif _is_separable(prepared):
+            step = replace(_as_own_command(step, number, prepared), group=first + number)
         elif step.action == "start" and (name := request.options.text("name")):
             step = replace(step, what=f"start container {name}", name=name, line=_line("start", name))
         else:
             step = replace(step, undo=_stored(write.undo) or _reverse(step))
-        if step.node in prepared.snapshot.nodes:
-            host = _line("-H", f"ssh://{prepared.snapshot.node_name(step.node)}")
-            line = step.line.replace("docker", host, 1) if request.is_docker else step.line
-            step = replace(step, line=line, undo=step.undo.replace("docker", host, 1))
-        yield step
+        yield _with_host(step, prepared)
+
+
+def _is_separable(prepared: Prepared) -> bool:
+    """Whether a command such as ``service rm a b`` is equivalent to one command per name."""
+    request = prepared.plan.request
+    has_write_per_name = len(prepared.compiled.writes) == len(request.subjects) == len(request.arguments)
+    return has_write_per_name and request.is_docker and verb_of(request).words[0] != "stack"
+
+
+def _as_own_command(step: SavedStep, number: int, prepared: Prepared) -> SavedStep:
+    request = prepared.plan.request
+    single = type(request).read((request.arguments[number],), request.options)
+    single = replace(single, pin_data=request.pin_data)
+    targets = tuple(target for target in prepared.compiled.targets if target.id == step.id)
+    compiled = Compiled(single, (prepared.compiled.writes[number],), (), targets)
+    undo = verb_of(single).undo(single, compiled, prepared.snapshot).request
+    return replace(step, line=_stored(single), undo=_stored(undo) or _reverse(step))
+
+
+def _with_host(step: SavedStep, prepared: Prepared) -> SavedStep:
+    """Adds ``-H`` to the docker commands of a step that runs on a certain node."""
+    if step.node not in prepared.snapshot.nodes:
+        return step
+    host = _line("-H", f"ssh://{prepared.snapshot.node_name(step.node)}")
+    line = step.line.replace("docker", host, 1) if prepared.plan.request.is_docker else step.line
+    return replace(step, line=line, undo=step.undo.replace("docker", host, 1))
 
 
 def step_of(write: ApiCall, prepared: Prepared) -> SavedStep:
-    """Returns the ``SavedStep`` that represents the API request ``write`` in the crash recovery file.
-
-    ``prepared`` is the planned docker command that sends the request.
-    """
-    path = write.parsed
-    collection = path.collection
-    name = path.name
-    action = path.action
-    params = path.params
-    noun = collection.removesuffix("s")
-    id = ""
-    before = ""
-    targets = prepared.compiled.targets
-    if write.is_pull:
-        action = "pull"
-        name = params.get("fromImage", "")
-    elif action == "create":
-        name = str(nested(write.body, "Name") or params.get("name", ""))
-    elif action == "update" and (target := next((t for t in targets if t.kind == noun and name in ("", t.id)), None)):
-        name = target.name
-        id = target.id
-        before = digest(target.before)
-    elif write.undo is not None:
-        id = name
-        name = write.undo.subjects[0]
-    elif noun in _KINDS:
-        id = prepared.bound.get((Kind(noun), name), "")
-        if not id and (existing := getattr(prepared.snapshot, collection).get(name)) is not None:
-            id = name
-            name = existing.name
+    """Returns the saved form of one of the writes of ``prepared``, without its commands."""
     node = prepared.snapshot.node_id if write.undo else prepared.entry.node
     where = f" on {prepared.snapshot.node_name(node)}" if node else ""
-    what = f"{action} {noun} {name}".strip() + where
-    identity = planned_identity(prepared.snapshot, collection, name) if action == "remove" else ""
+    collection = write.parsed.collection
+    action = "pull" if write.is_pull else write.parsed.action
+    step = SavedStep(part=0, group=0, line="", what="", node=node, action=action, collection=collection)
     if isinstance(write.undo, NetworkConnect):  # an undo recreates the network, with another ID
         id = str(nested(write.body, "Container"))
-        name = write.undo.container
-        collection = "containers"
-        identity = f"{id}/{write.undo.network}"
-        what = f"disconnect {name} from {write.undo.network}{where}"
-    step = SavedStep(part=0, group=0, line="", what=what, node=node, action=action, collection=collection)
-    planned = fingerprint(collection, write.body) if collection == "services" and write.body else ""
-    return replace(step, name=name, id=id, identity=identity, before=before, planned=planned)
+        container = write.undo.container
+        network = write.undo.network
+        what = f"disconnect {container} from {network}{where}"
+        return replace(step, what=what, collection="containers", name=container, id=id, identity=f"{id}/{network}")
+    step = _with_object(step, write, prepared)
+    if action == "remove":
+        step = replace(step, identity=planned_identity(prepared.snapshot, collection, step.name))
+    if collection == "services" and write.body:
+        step = replace(step, planned=fingerprint(collection, write.body))
+    return replace(step, what=f"{action} {collection.removesuffix('s')} {step.name}".strip() + where)
+
+
+def _with_object(step: SavedStep, write: ApiCall, prepared: Prepared) -> SavedStep:
+    """Adds the name of the object and, if it exists, its ID. The write's path may have either."""
+    path = write.parsed
+    noun = path.collection.removesuffix("s")
+    if write.is_pull:
+        return replace(step, name=path.params.get("fromImage", ""))
+    if path.action == "create":
+        return replace(step, name=str(nested(write.body, "Name") or path.params.get("name", "")))
+    if path.action == "update":
+        for target in prepared.compiled.targets:
+            if target.kind == noun and path.name in ("", target.id):
+                return replace(step, name=target.name, id=target.id, before=digest(target.before))
+    if write.undo is not None:
+        return replace(step, name=write.undo.subjects[0], id=path.name)
+    if noun in _KINDS:
+        if id := prepared.bound.get((Kind(noun), path.name)):
+            return replace(step, name=path.name, id=id)
+        if existing := getattr(prepared.snapshot, path.collection).get(path.name):
+            return replace(step, name=existing.name, id=path.name)
+    return replace(step, name=path.name)
 
 
 class WriteRecorder:

@@ -17,13 +17,14 @@ from backends.change.request import Request
 from backends.change.run.bound import Prepared
 from backends.change.run.executor import ChangeFailed, ChangeRun, Ending, Observer, Step, refused
 from backends.change.run.identity import digest, fingerprint
-from backends.change.run.interrupted import Recovery, RecoveryCommand, inspect_target, is_name_reused
+from backends.change.run.interrupted import Recovery, RecoveryCommand, is_name_reused
 from backends.change.run.journal import ChangeStatus
 from backends.change.run.locks import remove_dead_locks
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.change.run.parts import TrackedPart, apply_concurrently, wait_for_network_removal
 from backends.change.run.planned import Part
 from backends.change.run.planner import Planner
+from backends.change.run.probing import inspect_target
 from backends.change.run.recording import step_of
 from backends.change.run.report import ChangeResult
 from backends.change.run.unfinished import (

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import NoReturn
+from typing import NoReturn, Self
 
 from backends.change.diagnostic import format_diagnostic
 from backends.change.run.bound import Prepared
 from backends.change.run.command import SendOptions
 from backends.change.run.deploy import DeployRun
-from backends.change.run.executor import ChangeFailed, Ending, Observer, refused
+from backends.change.run.executor import ChangeFailed, Ending, Observer, Step, refused
 from backends.change.run.interrupted import Unfinished
 from backends.change.run.journal import ChangeStatus
 from backends.change.run.planned import PlannedChange
@@ -37,6 +38,9 @@ class TakeoverRun(DeployRun):
         self.operation = operation
         self._is_reverted = False
 
+    def steps(self) -> Sequence[Step[Self]]:
+        return self.deploy_steps(undo=TakeoverRun._revert)
+
     async def begin(self) -> None:
         stopped = {write.parsed.name for write in self.prepared.compiled.writes if write.parsed.action == "stop"}
         try:
@@ -52,7 +56,7 @@ class TakeoverRun(DeployRun):
         self.result = refused(self.request, message)
         raise ChangeFailed(message)
 
-    async def revert(self) -> None:
+    async def _revert(self) -> None:
         """Runs what ``dnet-tui recover undo`` would."""
         failed = self.result
         assert failed is not None

@@ -303,10 +303,10 @@ class ChangeFlow:
     async def _prepare_with_nodes(self, change: _Change) -> PlannedChange | tuple[FlagError, ...]:
         """A procedure finds out while planning which nodes it needs. The user is asked once about each."""
         ui, asked = self._ui, set[tuple[type, str]]()
-        if isinstance(change.request, Recovery) and (state := change.request.procedure):
-            with offering(ui.cluster, state.spare_image, state.nodes):
+        if isinstance(recovery := change.request, Recovery) and recovery.nodes:
+            with offering(ui.cluster, recovery.spare_image, recovery.nodes):
                 # A recovery can start the services without the nodes.
-                if not await ui.prompts.reach(state.nodes, optional=True, changes=True, to="recover this change"):
+                if not await ui.prompts.reach(recovery.nodes, optional=True, changes=True, to="recover this change"):
                     raise PlanningCancelled
         while True:
             try:
@@ -519,8 +519,8 @@ class ChangeFlow:
                     if (await self._transfer(batch, sent, on_followed)).ok and change.then:
                         ui.change(change.then, targets=(), typed=change.then)
                     return
-                observer = Observer(on_status, on_accepted, on_followed)
-                end = await replace(batch, wait_forever=True).execute(observer)
+                observer = Observer(on_status, on_accepted, on_followed, waits_forever=True)
+                end = await batch.execute(observer)
                 waiting.cancel()
                 if end.overwritten and sent.superseded:
                     return

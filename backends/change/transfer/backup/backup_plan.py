@@ -13,6 +13,7 @@ from backends.change.cli.flag_error import refuse
 from backends.change.names import node_named
 from backends.change.plan_summary import PlanSummary
 from backends.change.predict.inspector import Inspector
+from backends.change.run.procedure import Remaining
 from backends.change.service.check import checked_service
 from backends.change.steps import Compiled
 from backends.change.transfer.anonymous import check_anonymous
@@ -37,6 +38,7 @@ from backends.change.transfer.users import (
     helper_step,
     planned_steps,
     read_depends_on,
+    restart_effects,
 )
 from backends.model import Service, Snapshot
 from backends.nodes.cluster_api import Cluster
@@ -219,3 +221,8 @@ def _facts(manifest: Manifest, users: DataUsers, snapshot: Snapshot) -> Iterator
 
 def _name(file: str) -> str:
     return "standard output" if file == PIPE else file
+
+
+def remaining(state: BackupState, undo: bool) -> Remaining:
+    starts = f"Starts {listing(state.users.names, 8)} again. " if state.users.names else ""
+    return Remaining((f"{starts}Removes any partial file; a backup cannot be resumed.",), restart_effects(state.users))

@@ -9,10 +9,12 @@ from dataclasses import replace
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.diagnostic import DiagnosticLevel
+from backends.change.effects import Action, PredictedEffect
 from backends.change.plan_summary import DeployAction, PlanSummary, ServiceChange, Undo
 from backends.change.predict.data.hazards import unmounted
 from backends.change.predict.inspector import Inspector
 from backends.change.prediction import predicted
+from backends.change.run.procedure import Remaining
 from backends.change.run.reaching import reach
 from backends.change.service.changes import changed_values, changes
 from backends.change.service.check import checked_service
@@ -40,6 +42,7 @@ from backends.change.transfer.users import (
     guarded_nodes,
     helper_step,
     planned_steps,
+    restart_effects,
     write_effects,
 )
 from backends.model import Service, Snapshot
@@ -336,3 +339,16 @@ def undo(request: Restore, compiled: Compiled, snapshot: Snapshot) -> Undo:
     state = compiled.state(RestoreState)
     replaces = state is not None and any(target.replaces for target in state.targets)
     return Undo.impossible("back up the present data first") if replaces else Undo()
+
+
+def remaining(state: RestoreState, undo: bool) -> Remaining | str:
+    effects = restart_effects(state.users)
+    starts = (f"Starts {listing(state.users.names, 8)}, if stopped.",) if state.users.names else ()
+    if undo:
+        removed = listing(["the partial copies", *(f"{kind[:-1]} {name}" for kind, name in state.created)], 8)
+        return Remaining((f"Removes {removed}. No data has been replaced.", *starts), effects)
+    if not state.committed:
+        return "No data has been replaced yet. Run dnet-tui recover undo, then restore again."
+    places = [target.place for target in state.targets if target.replaces]
+    effects += tuple(PredictedEffect(Action.REMOVE, place.kind, place.name, certain=False) for place in places)
+    return Remaining(("Puts the remaining verified copies in place of the present data.", *starts), effects)

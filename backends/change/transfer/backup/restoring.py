@@ -11,7 +11,6 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from functools import partial
 
-from backends.change.effects import Action, PredictedEffect
 from backends.change.guarding import placing as guards
 from backends.change.overrides.applying import held
 from backends.change.overrides.interference import reimposed
@@ -19,7 +18,7 @@ from backends.change.overrides.override import holder
 from backends.change.procedure_state import ProcedureState
 from backends.change.run.executor import Step, UndoOrder, UndoPostponed
 from backends.change.run.outcome import id_of
-from backends.change.run.procedure import ProcedureRun, ProcedureSteps, Remaining
+from backends.change.run.procedure import ProcedureRun, ProcedureSteps
 from backends.change.service.stopping import is_stopped, stopped
 from backends.change.stack import history
 from backends.change.stack.revisions import RevisionStatus
@@ -30,7 +29,7 @@ from backends.change.transfer.archive.tar import ArchiveReader
 from backends.change.transfer.downtime import check_stopped, hold, start_in_order, stop, wait_for_exit
 from backends.change.transfer.marking import mark_current
 from backends.change.transfer.requests import Restore
-from backends.change.transfer.users import DataUsers, Place, ServiceUser, restart_effects
+from backends.change.transfer.users import DataUsers, Place, ServiceUser
 from backends.model import Snapshot
 from backends.model.spec import Spec, as_object, nested
 from backends.nodes.volumes.data import NodeData
@@ -297,16 +296,3 @@ def _previous_spec(run: ProcedureRun[RestoreState], service: Spec, spec: Spec) -
     """A previous spec that runs was written by a deploy since, and must not start the service elsewhere."""
     previous = as_object(service["PreviousSpec"])
     return previous if is_stopped(previous) else reimposed(spec, previous, run.cluster.snapshot.nodes.values())
-
-
-def remaining(state: RestoreState, undo: bool) -> Remaining | str:
-    effects = restart_effects(state.users)
-    starts = (f"Starts {listing(state.users.names, 8)}, if stopped.",) if state.users.names else ()
-    if undo:
-        removed = listing(["the partial copies", *(f"{kind[:-1]} {name}" for kind, name in state.created)], 8)
-        return Remaining((f"Removes {removed}. No data has been replaced.", *starts), effects)
-    if not state.committed:
-        return "No data has been replaced yet. Run dnet-tui recover undo, then restore again."
-    places = [target.place for target in state.targets if target.replaces]
-    effects += tuple(PredictedEffect(Action.REMOVE, place.kind, place.name, certain=False) for place in places)
-    return Remaining(("Puts the remaining verified copies in place of the present data.", *starts), effects)

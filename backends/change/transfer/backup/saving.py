@@ -11,7 +11,7 @@ from msgspec import structs
 
 from backends.change.procedure_state import ProcedureState
 from backends.change.run.executor import Step, UndoOrder
-from backends.change.run.procedure import ProcedureRun, ProcedureSteps, Remaining
+from backends.change.run.procedure import ProcedureRun, ProcedureSteps
 from backends.change.transfer.archive.earlier import read_earlier
 from backends.change.transfer.archive.files import remove_partial, writing
 from backends.change.transfer.archive.manifest import Manifest
@@ -25,7 +25,6 @@ from backends.change.transfer.downtime import check_stopped, start_in_order, sto
 from backends.change.transfer.requests import Backup
 from backends.change.transfer.users import (
     DataUsers,
-    restart_effects,
 )
 from backends.model import Snapshot
 from backends.nodes.volumes.data import NodeData
@@ -135,8 +134,3 @@ async def _start_again(run: ProcedureRun[BackupState]) -> str:
 
 async def _give_up(run: ProcedureRun[BackupState]) -> str:
     return f"{await _start_again(run)} Run the backup again."
-
-
-def remaining(state: BackupState, undo: bool) -> Remaining:
-    starts = f"Starts {listing(state.users.names, 8)} again. " if state.users.names else ""
-    return Remaining((f"{starts}Removes any partial file; a backup cannot be resumed.",), restart_effects(state.users))

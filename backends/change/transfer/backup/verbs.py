@@ -18,7 +18,7 @@ BACKUP = ProcedureVerb(
     state=saving.BackupState,
     draft=backup_plan.draft,
     procedure=saving.procedure,
-    remaining=saving.remaining,
+    remaining=backup_plan.remaining,
     finishes_after_undo=True,
 )
 RESTORE = ProcedureVerb(
@@ -30,6 +30,6 @@ RESTORE = ProcedureVerb(
     state=restoring.RestoreState,
     draft=restore_plan.draft,
     procedure=restoring.procedure,
-    remaining=restoring.remaining,
+    remaining=restore_plan.remaining,
     finishes_after_undo=True,
 )

@@ -20,7 +20,7 @@ from backends.change.service.check import checked_service
 from backends.change.steps import ApiCall, Compiled
 from backends.change.transfer.anonymous import check_anonymous
 from backends.change.transfer.marking import mark_step
-from backends.change.transfer.move import run
+from backends.change.transfer.move import run, wording
 from backends.change.transfer.move.checks import check_destination
 from backends.change.transfer.move.scope import nodes_of, scope_of
 from backends.change.transfer.move.state import MovedStore, MoveState, OldPlacement, kind_of
@@ -342,6 +342,6 @@ MOVE = ProcedureVerb(
     state=MoveState,
     draft=draft,
     procedure=run.procedure,
-    remaining=run.remaining,
+    remaining=wording.remaining,
     finishes_after_undo=True,
 )

@@ -9,22 +9,21 @@ from __future__ import annotations
 import contextlib
 from functools import partial
 
-from backends.change.effects import Action, PredictedEffect
 from backends.change.guarding import placing as guards
 from backends.change.overrides.override import holder, released
 from backends.change.run.executor import Step, UndoOrder
-from backends.change.run.procedure import ProcedureRun, ProcedureSteps, Remaining
+from backends.change.run.procedure import ProcedureRun, ProcedureSteps
 from backends.change.run.reaching import reach
-from backends.change.service.pinning import compose_line, pin_of
+from backends.change.service.pinning import pin_of
 from backends.change.service.stopping import is_stopped
 from backends.change.transfer.downtime import check_stopped, hold, launch, release, start_in_order, stop
 from backends.change.transfer.marking import mark_current
-from backends.change.transfer.move.state import MovePhase, MoveState, kind_of
-from backends.change.transfer.users import DataUsers, restart_effects
+from backends.change.transfer.move import wording
+from backends.change.transfer.move.state import MovePhase, MoveState
+from backends.change.transfer.users import DataUsers
 from backends.model.spec import Spec
 from backends.nodes.volumes.data import NodeData
 from backends.util.errors import BackendError
-from backends.util.wording import listing, size
 
 
 def procedure(state: MoveState) -> ProcedureSteps[MoveState]:
@@ -99,8 +98,11 @@ async def _install(copies: list[NodeData], run: ProcedureRun[MoveState]) -> None
 
 async def _require_untouched(run: ProcedureRun[MoveState]) -> None:
     for user in run.state.movers:
-        spec, previous = map((await run.service(user.id)).get, ("Spec", "PreviousSpec"))
-        if any(each and not is_stopped(each) for each in (spec, previous if holder(previous) else None)):
+        service = await run.service(user.id)
+        previous = service.get("PreviousSpec", {})
+        runs = bool(service) and not is_stopped(service["Spec"])
+        has_run = bool(holder(previous)) and not is_stopped(previous)
+        if runs or has_run:
             run.try_save(phase=MovePhase.RETURNING, started=True)
             raise BackendError(f"{user.name} has been started since its data was copied.")
 
@@ -150,10 +152,7 @@ async def _conclude(run: ProcedureRun[MoveState]) -> str:
     await release(run, state.movers, state.moved)
     others = DataUsers(tuple(user for user in state.users.services if user not in state.movers))
     await start_in_order(run, others, state.depends_on)
-    text = f"{listing([*state.placements])} moved to {state.destination_name}"
-    if sources := sorted({run.cluster.snapshot.node_name(store.source) for store in state.copied}):
-        text += f" with {size(sum(store.size for store in state.copied))}; the old copy stays on {listing(sources)}"
-    return f"{text}. For the Compose file: {compose_line(state.pin)}"
+    return wording.moved(state, run.cluster.snapshot)
 
 
 # Undoing
@@ -165,23 +164,19 @@ async def _leave_destination(run: ProcedureRun[MoveState]) -> str | None:
     if not await _has_arrived(run):
         run.try_save(phase=MovePhase.RETURNING)
         return None
-    there = run.state.destination_name
-    run.warn(f"The move was finished instead of undone: the copy on {there} is in use, and may have new writes.")
+    run.warn(wording.finished_instead(run.state))
     run.is_settled = True
     return await _conclude(run)
 
 
 async def _warn_of_kept_copy(run: ProcedureRun[MoveState]) -> None:
-    there = run.state.destination_name
-    if run.state.started:
-        run.warn(f"Anything that was written on {there} is only in the copy there, which is kept.")
-    elif run.state.installed:
-        run.warn(f"What was already copied to {there} is kept; to move again, add --replace.")
+    if run.state.started or run.state.installed:
+        run.warn(wording.kept_copy(run.state))
 
 
 async def _start_on_source(run: ProcedureRun[MoveState]) -> str:
     await start_in_order(run, run.state.users, run.state.depends_on)
-    return _returned_text(run.state)
+    return wording.returned(run.state)
 
 
 async def _remove_partial_copy(run: ProcedureRun[MoveState]) -> None:
@@ -192,13 +187,8 @@ async def _remove_partial_copy(run: ProcedureRun[MoveState]) -> None:
             await guards.release(run.cluster, run.id, [state.destination], only=store.name)
             await target.abort(run.id, remove=not store.existed)
     except BackendError as error:
-        message = f"{_returned_text(state)} A partial copy may remain on {state.destination_name}: {error}"
+        message = f"{wording.returned(state)} A partial copy may remain on {state.destination_name}: {error}"
         raise BackendError(message, hint=error.hint) from error
-
-
-def _returned_text(state: MoveState) -> str:
-    verb = "are" if len(state.movers) > 1 else "is"
-    return f"{listing([*state.placements])} {verb} as before, on the original data."
 
 
 async def _switch_back(run: ProcedureRun[MoveState]) -> None:
@@ -209,34 +199,9 @@ async def _switch_back(run: ProcedureRun[MoveState]) -> None:
         old = state.placements[user.name]
         if holder(spec) and (released(spec) != old.restore(released(spec))):
             await hold(run, user, old.restore)
-    for source in {store.source for store in state.copied if state.installed}:
+    sources = {store.source for store in state.copied} if state.installed else set()
+    for source in sources:
         try:
             await mark_current(run, source, [store.name for store in state.copied if store.source == source])
         except BackendError as error:  # the services must start all the same
             run.warn(f"The original data may be shown as an old copy: {error}")
-
-
-def remaining(state: MoveState, undo: bool) -> Remaining | str:
-    names = listing([*state.placements])
-    there = state.destination_name
-    effects = restart_effects(state.users)
-    if undo:
-        copy = f"keeps the copy on {there}" if state.started else f"removes any partial copy from {there}"
-        lines = [f"Returns {names} to the original data, and {copy}."]
-        if state.phase == MovePhase.STARTING:
-            lines.append(f"If everything already runs on {there}, finishes the move instead, to keep its new writes.")
-        loss = f"Anything that was written on {there} stays behind in the copy there."
-        return Remaining(tuple(lines), effects, (loss,) if state.started else ())
-    if state.has_abandoned_copy:
-        return (
-            f"This change can only be undone: the copy on {there} may have writes that the original lacks. "
-            "The undo keeps both copies. To delete that one afterwards, move again with --replace."
-        )
-    if state.phase in (MovePhase.SWITCHING, MovePhase.STARTING):
-        return Remaining((f"Pins {names} to the verified copy on {there}, and waits until healthy.",), effects)
-    lost = [store.name for store in state.copied if store.replaces]
-    return Remaining(
-        (f"Stops {names}, copies the data to {there} again, and continues the move.",),
-        (*effects, *(PredictedEffect(Action.REMOVE, kind_of(name), name, node=there, replaced=True) for name in lost)),
-        tuple(f"What {name} now holds on {there} is deleted." for name in lost),
-    )

@@ -10,12 +10,15 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from backends.change.plan import ConfirmationLevel
 from backends.change.run.journal import ChangeStatus
 from backends.change.run.locks import StackLock
 from backends.change.run.procedure import ProcedureRun
+from backends.change.run.recovery import prepare_recovery
 from backends.change.run.unfinished import Operation
 from backends.change.service.convergence import ConvergenceState, Watch
 from backends.model import Service
+from backends.model.base import HELD_LABEL
 from backends.nodes.volumes.data import NodeData
 from tests.unit.backends.change import small_swarm
 from tests.unit.backends.change.scripted import NoWait
@@ -207,3 +210,25 @@ def test_a_wait_that_a_shutdown_cuts_short_is_no_timeout(is_cut_short, end):
     run = Mock(time_limit=30)
     run.operation.running.skip_waiting.is_set.return_value = is_cut_short
     assert ProcedureRun._timeout_text(run, Watch("s", name="web")) == f"web is not healthy {end}"
+
+
+@pytest.mark.parametrize(
+    ("undo", "line"), [(False, f"copies the data to {OTHER} again"), (True, "Returns db to the original")]
+)
+async def test_the_recovery_of_a_drain_names_its_unfinished_move(swarm, undo, line):
+    await swarm.kill(DRAIN, lambda: swarm.replicas() == 0)
+    planned = await prepare_recovery(swarm.changer, await swarm.recovery(undo=undo))
+    assert line in planned.whole.plan.main[0]
+    assert planned.whole.plan.verdict is ConfirmationLevel.ASK
+
+
+async def test_the_undo_of_a_drain_says_that_a_completed_move_stays(swarm):
+    await swarm.kill(DRAIN, lambda: swarm.availability() == "pause")
+    assert "stays pinned" in (await swarm.recovery(undo=True)).summary.main[-1]
+
+
+async def test_the_hold_of_another_procedure_is_no_leftover(swarm):
+    await swarm.do(f"drain --local-data wait {HOME}")
+    swarm.edit("db", lambda spec: spec["Labels"].update({HELD_LABEL: "Back up db"}))
+    await swarm.do(f"activate {HOME}")
+    assert swarm.spec()["Labels"] == {HELD_LABEL: "Back up db"}
