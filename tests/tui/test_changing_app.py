@@ -16,7 +16,7 @@ from textual.pilot import Pilot
 from backends.change.line import parse_line
 from backends.change.request import Request
 from backends.change.run import command
-from backends.change.run.journal import Journal, JournalEntry
+from backends.change.run.journal import ChangeStatus, Journal, JournalEntry, new_entry
 from backends.change.run.link_journal import LinkJournal
 from backends.change.run.outcome import Outcome, OutcomeState
 from backends.cluster.combined import EngineCluster
@@ -613,6 +613,25 @@ async def test_journal_entry_is_copied_undone_and_repeated(tmp_path: Path) -> No
         await s.until(lambda: s.replicas("webapp1") == 3, "the undo")
         # WHEN it is repeated
         await s.pilot.press("G", "R")
+        await s.until(lambda: s.replicas("webapp1") == 5, "the repeat")
+
+
+async def test_enter_in_the_journal_asks_before_it_repeats_a_harmless_change(tmp_path: Path) -> None:
+    path = tmp_path / "journal.jsonl"
+    async with stage(journal=path) as s:
+        # GIVEN a change that needs no confirmation
+        entry = new_entry(
+            parse_line("docker service scale -d webapp1=5"), "lab", time.time(), s.app.workspace.ctx.snapshot
+        )
+        Journal(path).append(entry.ended(ChangeStatus.DONE, ""))
+        await s.line("journal")
+        await s.see("docker service scale --detach webapp1=5")
+        await s.see("enter review")
+        # WHEN enter is pressed on it THEN only the answer sends it
+        await s.pilot.press("enter")
+        await s.see("Scale webapp1?")
+        assert s.replicas("webapp1") == 3
+        await s.pilot.press("y")
         await s.until(lambda: s.replicas("webapp1") == 5, "the repeat")
 
 

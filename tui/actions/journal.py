@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.actions.handlers import OpenHandler, page_action, program_command
+from tui.actions.handlers import OpenHandler, page_action, page_key, program_command
 from tui.actions.spec import ActionSpec
 from tui.actions.swarm import recover, recover_preview
 
@@ -28,8 +28,15 @@ JOURNAL: tuple[ActionSpec, ...] = (
         "repeat",
         "Repeats the change, with the same confirmation as before.",
         "R",
-        "enter",
         footer=1,
+        changes=True,
+    ),
+    page_key(
+        "journal.review",
+        "review",
+        "Shows the plan for repeating the change, and always asks before it sends anything.",
+        "enter",
+        footer=4,
         changes=True,
     ),
     page_action(

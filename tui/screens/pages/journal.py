@@ -6,12 +6,13 @@ The user can copy, repeat or undo each command.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any, Protocol
 
 from backends.change.cli.secrets import has_no_redactions
 from backends.change.request import Request
 from backends.change.run.journal import Journal, JournalEntry, cluster_ids
-from backends.model import Key, Snapshot
+from backends.model import Snapshot
 from backends.util import folders
 from tui.actions.changing import request_of
 from tui.actions.copy_line import cp_arguments
@@ -40,7 +41,11 @@ class JournalPage(ListPage):
         super().__init__(location, journal_table(self._all, "memory"))
         self._stamp: Any = None
         self._entries: Sequence[JournalEntry] = ()
-        self._page_actions |= {"activate": self._repeat, "journal-again": self._repeat, "journal-undo": self._undo}
+        self._page_actions |= {
+            "journal-again": self._repeat,
+            "journal-review": partial(self._repeat, confirm=True),
+            "journal-undo": self._undo,
+        }
 
     @property
     def _journal(self) -> Journal:
@@ -94,7 +99,7 @@ class JournalPage(ListPage):
             return None
         return entry
 
-    def _repeat(self) -> None:
+    def _repeat(self, *, confirm: bool = False) -> None:
         """Previews the docker command of the selected history entry, so that the user can run it again.
 
         A ``cp`` command, or one with redacted secrets, opens at the ``:`` prompt for editing instead.
@@ -107,7 +112,7 @@ class JournalPage(ListPage):
             ui.edit_command(f"cp {copied}")
             return
         if has_no_redactions(line):
-            self._run_if_same_cluster(entry, line, "repeat it", lambda: self._plan(entry, line, entry.keys))
+            self._run_if_same_cluster(entry, line, "repeat it", partial(self._plan, entry, line, confirm=confirm))
             return
 
         def edit() -> None:
@@ -127,7 +132,7 @@ class JournalPage(ListPage):
         elif not entry.undo:
             self.ui.hint(entry.lost or "this change cannot be undone")
         else:
-            self._run_if_same_cluster(entry, entry.undo, "undo it", lambda: self._plan(entry, entry.undo, entry.keys))
+            self._run_if_same_cluster(entry, entry.undo, "undo it", partial(self._plan, entry, entry.undo))
 
     def _run_if_same_cluster(self, entry: JournalEntry, line: str, what: str, go: Callable[[], None]) -> None:
         """Repeats or undoes a logged change by calling ``go()``, but only if the change was made in the current
@@ -165,17 +170,18 @@ class JournalPage(ListPage):
         else:
             ui.show_message(f"This change was made in {entry.context}: connect there to {what}.", bad=True)
 
-    def _plan(self, entry: JournalEntry, line: str, targets: Sequence[Key]) -> None:
-        """Asks the user to confirm a docker command that repeats or undoes a logged change.
+    def _plan(self, entry: JournalEntry, line: str, *, confirm: bool = False) -> None:
+        """Plans ``line``, a docker command that repeats or undoes a logged change, on the node of that change.
 
-        ``line`` is the text of the command. It runs on the same node as the original change.
+        With ``confirm``, the user is asked even if the command is harmless.
         """
         ui = self.ui
         request = request_of(line, ui.cluster.engine.api_version)
-        if entry.node not in ("", ui.cluster.snapshot.node_id) and isinstance(request, Request):
-            ui.parts.change_flow.request(request, targets, node=entry.node)
+        node = "" if entry.node == ui.cluster.snapshot.node_id else entry.node
+        if (node or confirm) and isinstance(request, Request):
+            ui.parts.change_flow.request(request, entry.keys, node=node, confirm=confirm)
         else:
-            ui.change(line, targets=targets, typed=line)
+            ui.change(line, targets=entry.keys, typed=line, dry=confirm)
 
 
 def _describe_cluster(snapshot: Snapshot) -> str:

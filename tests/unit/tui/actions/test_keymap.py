@@ -339,6 +339,11 @@ def test_first_release_actions_and_verbs_still_exist() -> None:
     assert [a.id for a in ACTIONS if a.id not in first and a.keys and not a.mode and not a.low_priority] == []
 
 
+def test_enter_changes_something_only_where_the_footer_says_so() -> None:
+    changing = [action for action in ACTIONS if action.changes and "enter" in action.keys and not action.mode]
+    assert [action.id for action in changing if action.keys[0] != "enter" or not action.footer] == []
+
+
 def test_a_users_key_wins_over_one_that_is_added_later() -> None:
     # GIVEN a user's own key for an action of the first release, which a later one has by default too
     keymap = Keymap(ACTIONS, {"logs": ["s"], "service.scale": ["f3"], "shell.node": ["f4"]})
