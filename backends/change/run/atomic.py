@@ -28,6 +28,9 @@ from backends.model import Key, Kind, Snapshot
 from backends.util.errors import BackendError
 from backends.util.wording import listing
 
+_UNPUBLISHING = "unpublishing the ports"
+_REPUBLISHING = "publishing the ports again"
+
 
 async def prepare_atomic(
     planner: Planner, request: AtomicSequence, *, expected: Collection[Key]
@@ -80,6 +83,7 @@ class AtomicRun(ChangeRun):
         self._results: dict[int, ChangeResult] = {}
         self._undone: list[str] = []
         self._not_undone: list[str] = []
+        self._republished: list[str] = []
         self._port_errors = ""
 
     def steps(self) -> Sequence[Step[Self]]:
@@ -91,15 +95,23 @@ class AtomicRun(ChangeRun):
             )
             for index in range(self.request.pauses, len(self._parts))
         ]
+        if not self.request.pauses:
+            return commands
         return [
-            Step("unpublishing ports", AtomicRun._pause, undo=partial(AtomicRun._restore_ports, undoes=True)),
+            Step(
+                _UNPUBLISHING, AtomicRun._pause, undo=partial(AtomicRun._restore_ports, undoes=True), is_announced=True
+            ),
             *commands,
-            Step("publishing the ports again", partial(AtomicRun._restore_ports, undoes=False)),
+            Step(_REPUBLISHING, partial(AtomicRun._restore_ports, undoes=False)),
         ]
+
+    def _observer_of(self, stage: str) -> Observer:
+        """Keeps ``stage`` in the progress, which the reports of the services would otherwise replace at once."""
+        return replace(self.observer.for_part(), progress=lambda text: self.progress(f"{stage}: {text}"))
 
     async def _pause(self) -> None:
         pauses = self._parts[: self.request.pauses]
-        results = await apply_concurrently(pauses, self.observer.for_part(), keep_going=False)
+        results = await apply_concurrently(pauses, self._observer_of(_UNPUBLISHING), keep_going=False)
         self._paused = sum(result.outcome.state is not OutcomeState.REFUSED for result in results)
         for part, result in zip(pauses, results, strict=False):
             if not _paused(part.prepared, result, self._planner.cluster.snapshot):
@@ -149,6 +161,9 @@ class AtomicRun(ChangeRun):
 
     async def _restore_ports(self, *, undoes: bool) -> None:
         """In the record, these commands are the last steps on success, and the undo of the first ones otherwise."""
+        if not self._paused:
+            return
+        self.progress(_REPUBLISHING)
         first = 0 if undoes else len(self._parts)
         planned: list[tuple[Request, TrackedPart]] = []
         problems: list[tuple[Request, str]] = []
@@ -158,9 +173,13 @@ class AtomicRun(ChangeRun):
                 problems.append((request, part))
             else:
                 planned.append((request, part))
-        results = await apply_concurrently([part for _, part in planned], self.observer.for_part(), keep_going=True)
+        results = await apply_concurrently(
+            [part for _, part in planned], self._observer_of(_REPUBLISHING), keep_going=True
+        )
         for (request, _), result in zip(planned, results, strict=True):
-            if not result.ok:
+            if result.ok:
+                self._republished += request.subjects
+            else:
                 problems.append((request, result.text))
         texts = (f"{why.rstrip('.')}; run {render(request)} to restore its ports." for request, why in problems)
         self._port_errors = " ".join(texts)
@@ -196,6 +215,8 @@ class AtomicRun(ChangeRun):
             texts.append(f"Undone: {listing(self._undone, 8)}.")
         if self._not_undone:
             texts.append(f"Not undone: {'; '.join(self._not_undone)}.")
+        if self._republished:
+            texts.append(f"The ports of {listing(self._republished, 8)} are published again.")
         return " ".join(filter(None, (*texts, self._port_errors)))
 
 

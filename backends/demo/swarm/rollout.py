@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from backends.demo.engine_json import Obj, copied, equivalent
 from backends.demo.http import HttpError
-from backends.demo.make.container import host_ports
 from backends.demo.swarm.orchestrator import Orchestrator
 from backends.demo.swarm.placement import meets_constraints
 
@@ -22,7 +21,7 @@ class Rollouts:
         self._failures: dict[str, int] = {}
 
     def update(self, service: Obj, spec: Obj, *, rollback: bool = False) -> None:
-        """Replaces a service's spec, and starts a rolling update if the task template changed.
+        """Replaces a service's spec, and starts a rolling update if the task template or the ports changed.
 
         Raises ``HttpError`` if the spec changes the service's name or mode, or publishes a port that is in use.
         """
@@ -35,7 +34,7 @@ class Rollouts:
         differs = not equivalent(template, service["Spec"]["TaskTemplate"]) and not (
             live and all(_only_placement_differs(task, template, self.world.nodes) for task in live)
         )
-        with_old_ports = live if host_ports(spec) != host_ports(service["Spec"]) else []
+        with_old_ports = live if _ports(spec) != _ports(service["Spec"]) else []
         with_old_ports = [t for t in with_old_ports if not _only_placement_differs(t, template, self.world.nodes)]
         attributes = self.orchestrator.store_spec(service, spec)
         self.world.changed("service", service)
@@ -157,6 +156,11 @@ class Rollouts:
         if status.get("State") in ("updating", "rollback_started"):
             operation = "rollback" if rollback else "update"
             self._status(service, status, "rollback_completed" if rollback else "completed", f"{operation} completed")
+
+
+def _ports(spec: Obj) -> list[Obj]:
+    ports = (spec.get("EndpointSpec") or {}).get("Ports") or ()
+    return [{"Protocol": "tcp", "PublishMode": "ingress"} | port for port in ports]
 
 
 def _is_outdated(task: Obj, template: Obj, nodes: dict[str, Obj]) -> bool:

@@ -115,7 +115,7 @@ RESULTS = {
     "batch-unanswered": (UPDATED, NOT_UPDATED),
     "batch-half": (UPDATED, NOT_UPDATED),
     "stack-half": (DEPLOYED, NOT_DEPLOYED),
-    "ingress-removed": (End({"web": WEB}, ingress="10.9.0.0/24"), End({"web": WEB})),
+    "ingress-removed": (End({"web": LEFT_WEB}, ingress="10.9.0.0/24"), End({"web": LEFT_WEB})),
     "takeover-stopped": (TAKEN_OVER, NOT_TAKEN_OVER),
     "takeover-deployed": (TAKEN_OVER, NOT_TAKEN_OVER),
 }
