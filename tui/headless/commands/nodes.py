@@ -22,11 +22,11 @@ class DrainCommand(NodeCommand):
     name = "drain"
     summary = "drain a node, and keep serving requests"
     notes = (
-        "A service with a published, routed or listening port gets extra replicas elsewhere first. They are removed "
-        "afterwards. Label a service dnet-tui.singleton=true if it must never run twice. Label it "
-        "dnet-tui.singleton=false to give it an extra replica although it has no port. A single replica that writes to "
-        "shared storage stops first; it may surge only if its update order is start-first. With --yes, services with "
-        "local data need --local-data or --service."
+        "A service with a published, routed or listening port first gets extra replicas elsewhere, if under half of "
+        "its replicas run there. They are removed afterwards. Label a service dnet-tui.singleton=false to apply the "
+        "same rule although it has no port. Label it dnet-tui.singleton=true if it must never run twice. A single "
+        "replica that writes to shared storage stops first; it may surge only if its update order is start-first. With "
+        "--yes, services with local data need --local-data or --service."
     )
 
 

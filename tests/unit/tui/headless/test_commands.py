@@ -73,3 +73,9 @@ def test_looking_is_no_change(line: str) -> None:
 def test_help_says_which_commands_act_on_a_whole_stack() -> None:
     (group,) = (text for text in main_help().split("\n\n") if "\n  restart " in text)
     assert "whole stack" in group.splitlines()[0]
+
+
+def test_drain_says_that_the_label_alone_adds_no_replica() -> None:
+    rule, _, label = COMMANDS["drain"].notes.partition("dnet-tui.singleton=false")
+    assert "if under half of its replicas" in rule
+    assert label.startswith(" to apply the same rule")
