@@ -11,7 +11,7 @@ from msgspec import structs
 
 from backends.model import Key, Kind, Snapshot
 from backends.model.load import ID_LENGTH, Load, NodeLoad
-from backends.state.findings import findings
+from backends.state.findings import Finding, findings
 from backends.util.wording import count_of
 from tests.tui.stage import FakeCluster, make_app, screen_text
 from tests.tui.test_app_start import shows, until
@@ -27,7 +27,7 @@ from tui.views.locations import Location
 from tui.views.overview.overview import overview
 from tui.views.tables.cells import text_column
 from tui.views.tables.custom_columns import with_columns
-from tui.views.tables.findings import FINDINGS
+from tui.views.tables.findings import FINDINGS, FindingRow
 from tui.views.tables.spec import TableSpec
 from tui.widgets.frame.header import header, tab_items
 from tui.widgets.frame.layout import layout, overview_areas
@@ -119,6 +119,16 @@ def test_the_selected_finding_continues_without_an_ellipsis(width: int) -> None:
 
 def test_no_finding_is_cut() -> None:
     assert "…" not in text_of(table_of(FINDINGS, 80))
+
+
+@pytest.mark.parametrize("days", [0, 3, 400])
+def test_a_lower_bound_fits_beside_a_long_name(days: int) -> None:
+    name = "customer-portal-production_backend"
+    finding = Finding("health", Key(Kind.SERVICE, "s"), name, "err", "failing", "", began_before=NOW - days * 86400)
+    row = FindingRow(key=finding.key, position=0, finding=finding)
+    text = text_of(table_of(structs.replace(FINDINGS, rows=lambda *_: [row]), 80))
+    assert re.search(rf"{name} +service +since before ", text)
+    assert "…" not in text
 
 
 @pytest.mark.parametrize("days", [0, 3, 400])

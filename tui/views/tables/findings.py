@@ -10,7 +10,7 @@ from functools import partial
 
 from backends.model import Changes, Key, Kind, Snapshot, Value
 from backends.state.findings import Finding, findings
-from tui.text.ago import age, clock, plural
+from tui.text.ago import clock, plural
 from tui.text.fit import wrap_line, wrapped
 from tui.text.span import Line
 from tui.text.symbols import health_state
@@ -70,17 +70,20 @@ def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> Itera
 def _since(row: FindingRow, ctx: RenderContext) -> Line:
     """Formats when a detected problem began, such as ``since 14:32``. Older problems show a date or a year.
 
-    If that is unknown, it gives a lower bound, such as ``for >2m``.
+    If that is unknown, it gives a lower bound, such as ``since before 14:32``.
     """
     f = row.finding
     if f.since is None:
         seen = ctx.first_seen(f)
         known = (f.began_before, seen if seen and (f.began_before or ctx.now - seen >= _WORTH_TELLING) else None)
-        elapsed = age(min(filter(None, known), default=None), ctx.now)
-        return ((elapsed and f"for >{elapsed}", "muted"),)
-    when = clock(f.since, ctx.now)
-    when = when[:5] if when[2:3] == ":" else when[:4] if when[:4].isdigit() else when[:6]
-    return ((f"since {when}" if when else "", "muted"),)
+        bound = min(filter(None, known), default=None)
+        return ((f"since before {_short_time(bound, ctx.now)}" if bound else "", "muted"),)
+    return ((f"since {_short_time(f.since, ctx.now)}", "muted"),)
+
+
+def _short_time(when: float, now: float) -> str:
+    text = clock(when, now)
+    return text[:5] if text[2:3] == ":" else text[:4] if text[:4].isdigit() else text[:6]
 
 
 def _under(row: FindingRow, ctx: RenderContext, cells: int, *, is_selected: bool = True) -> Sequence[Line]:
@@ -182,7 +185,7 @@ FINDINGS: TableSpec[FindingRow] = TableSpec(
         Column("state", "", 11, lambda r, ctx: health_state(r.finding.state), lambda r, ctx: r.position, keep=True),
         Column("name", "", 0, lambda r, ctx: ((r.finding.name, "strong bold"),), truncate="m", keep=True),
         Column("kind", "", 9, lambda r, ctx: ((r.finding.kind.value, "muted"),), drop_order=1),
-        Column("since", "", 12, _since, align="r", drop_order=2),
+        Column("since", "", 19, _since, align="r", drop_order=2),
     ),
     order=("state",),
     extra_lines=_under,
