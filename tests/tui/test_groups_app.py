@@ -12,9 +12,13 @@ from backends.model import STACK_LABEL, Container, Key, Kind, Network, Node, Ser
 from backends.model.load import Load, NodeLoad
 from tests.tui.stage import NOW, all_changed, cluster_of, live, make_app, screen_text
 from tests.tui.test_app_start import shows, until
+from tests.tui.test_layout_edges import text_of
 from tests.tui.test_states_pure import worker
 from tests.unit.tui.actions.support import MANAGER, by_id
+from tests.unit.tui.views.tables.tables_world import render_context
 from tui.views.locations import Location
+from tui.views.tables.registry import TABLES
+from tui.widgets.table_layout import TableLayout
 
 NAMES = ("blog_api", "blog_web", "shop_api", "shop_queue", "shop_web", "cron")
 SHOP = Key(Kind.STACK, "shop")
@@ -128,6 +132,21 @@ async def test_a_pinned_heading_without_a_row_in_view_does_not_look_empty():
         await pilot.press("j")
         assert rows(app)[0] == "  ▾ blog  scroll up for its 2 rows"
         assert names(app)[1] == "  ▾ shop"
+
+
+@pytest.mark.parametrize("below", [0, 20])
+def test_a_list_does_not_open_on_a_heading_without_rows(below):
+    snapshot = swarm("shop_b", "shop_c", "blog_z", *(f"shop_z{number}" for number in range(below)))
+    for height in range(4, 12):
+        table = TableLayout(TABLES["services"], Location("services"))
+        delta = table.model.set(render_context(snapshot))
+        table.resize(80, height, False)
+        table.changed(delta, (None, 0))
+        table.model.cursor = Key(Kind.SERVICE, "shop_queue")
+        table.reveal()
+        text = text_of(table)
+        assert "scroll up" not in text
+        assert "▌   queue" in text
 
 
 @pytest.mark.parametrize(("keys", "selected"), [((), "shop_queue"), (("colon",), "blog_api")])

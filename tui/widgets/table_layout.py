@@ -316,7 +316,23 @@ class TableLayout:
                 self.scroll.top = 0
             else:
                 self.scroll.reveal(start, end + 2)  # a list opens on a problem; more may follow
+                self._avoid_bare_heading(start, end)
             self.scroll.clamp(self.row_lines.lines)
+
+    def _avoid_bare_heading(self, start: int, end: int) -> None:
+        """Scrolls by a line if the pinned heading has no row in view. Lines ``start`` to ``end`` stay visible."""
+        scroll = self.scroll
+        scroll.clamp(self.row_lines.lines)
+        heading = self._pinned_heading()
+        if heading is None:
+            return
+        first, _ = self.row_lines.at(scroll.top + 1)
+        if first < len(self.model.order) and self.model.heading_of(self.model.order[first]) == heading:
+            return
+        if scroll.top < min(start, self.row_lines.lines - scroll.height):
+            scroll.top += 1
+        elif end < scroll.top + scroll.height:
+            scroll.top -= 1
 
     def _pinned_heading(self) -> Key | None:
         """Returns the heading that has scrolled away from the top row, and that is drawn over the first line."""
