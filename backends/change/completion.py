@@ -137,7 +137,7 @@ def _argument(verb: AnyVerb, parsed: Parsed, typed: str, context: CompletionCont
     number = len(arguments)
     if verb.max_args is not None and number >= verb.max_args:
         return _completion(typed, () if parsed.ended else _flags(verb, parsed.values, context))
-    source = verb.sources[min(number, len(verb.sources) - 1)] if verb.sources else Source.NONE
+    source = verb.source(number)
     if verb.name == "stack deploy" and not typed:
         return Completion(0, 0)  # filling in the first stack's name could deploy the file to the wrong stack
     if source is Source.CHOICES:

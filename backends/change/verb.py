@@ -194,6 +194,10 @@ class Verb[R: Request]:
         missing = self.argument(count) if count < self.min_args else ""
         return FlagError(message, missing, suggestion=self.usage)
 
+    def source(self, index: int) -> Source:
+        """Returns what the positional argument at ``index`` names. The last source applies to all further ones."""
+        return self.sources[min(index, len(self.sources) - 1)] if self.sources else Source.NONE
+
     def argument(self, index: int) -> str:
         """Returns the name that the usage line gives to the positional argument at ``index``, such as ``IMAGE``.
 

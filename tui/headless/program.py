@@ -27,11 +27,20 @@ from backends.model.access.relay_service import ViaSwarm
 from backends.model.api import Interest
 from backends.util import folders, own_container
 from backends.util.errors import BackendError, ReadOnly, TimedOut
+from backends.util.utf8 import HINT, encoding_problem
 from tui.config.guards import ContextSettings
 from tui.config.options import StartOptions, UsageError
 from tui.config.settings import Settings, load_user_config
 from tui.headless import plain
-from tui.headless.commands.spec import ConfiguredCommand, EngineCommand, SwarmCommand, WithHelper, WithTable, WithYes
+from tui.headless.commands.spec import (
+    ConfiguredCommand,
+    EngineCommand,
+    PlannedCommand,
+    SwarmCommand,
+    WithHelper,
+    WithTable,
+    WithYes,
+)
 from tui.headless.failure import report_failure
 from tui.headless.relay_service import script_policy
 from tui.headless.settle import ConnectedCluster, starts_links, watched_kinds
@@ -69,11 +78,12 @@ def run(options: StartOptions, args: ConfiguredCommand) -> int:
     except BackendError as error:
         return report_failure(args.name, options.args, f"dnet-tui: {clean(error.with_hint)}", 1)
     except UnicodeEncodeError as error:
+        # Only for the names that a command looks up, and for ``exec --tools``. A plan checks its own arguments.
         character = error.object[error.start]
-        if error.encoding != "utf-8" or not any(character in argument for argument in options.args):
+        is_argument = any(character in argument for argument in options.args)
+        if isinstance(args, PlannedCommand) or error.encoding != "utf-8" or not is_argument:
             raise
-        byte = os.fsencode(character).hex()
-        text = f"dnet-tui: an argument has the byte 0x{byte}, but Docker needs UTF-8; convert it, as with iconv"
+        text = f"dnet-tui: {encoding_problem('an argument', character)}; {HINT}"
         return report_failure(args.name, options.args, text, 1)
     except BrokenPipeError:
         return _PIPE

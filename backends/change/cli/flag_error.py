@@ -62,7 +62,7 @@ class FlagError:
     value_problem: str = ""
     """If the flag's value is invalid, the reason alone, without the flag's name."""
     is_refusal: bool = False
-    """True if the command is valid, but would lose data. A script then fails, instead of getting a usage error."""
+    """True if a valid command would lose data or cannot be sent. A script then fails, but not with a usage error."""
 
     def at(self, start: int, end: int) -> FlagError:
         """Returns a copy with the given offsets in the command line, unless the error already has a position."""

@@ -28,6 +28,7 @@ from backends.model.api import Json
 from backends.model.spec import Spec, as_object, assign, nested
 from backends.util.errors import BackendError, NotFound
 from backends.util.quoting import command_line
+from backends.util.utf8 import as_utf8
 
 CREATED = "{id}"
 """Placeholder for a new container's ID in queued API requests, such as ``/containers/{id}/start``. It is replaced with
@@ -290,6 +291,7 @@ async def create(request: ContainerCreate, recorder: Recorder, env: CommandEnvir
         message = f'invalid pull option: \'{pull}\': must be one of "always", "missing" or "never"'
         raise refuse(message, "pull", "missing, always or never")
     body = new_container(request, env)
+    body["HostConfig"]["ContainerIDFile"] = as_utf8(options.text("cidfile"))  # the engine only stores it
     typed = {text.partition("=")[0] for text in options.values("env")}
     proxies = {key: text for name, text in env.proxies().items() for key in (name, name.lower()) if key not in typed}
     if proxies:

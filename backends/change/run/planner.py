@@ -16,6 +16,7 @@ from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, FlagError, refuse
 from backends.change.cli.flag_error import did_you_mean as suggested
 from backends.change.cli.secrets import has_no_redactions
+from backends.change.encoding import encoding_errors
 from backends.change.names import find_container, find_node, unlisted_nodes
 from backends.change.network.users import seen_from
 from backends.change.network_survey import survey
@@ -274,6 +275,8 @@ class Planner:
         ``alongside`` holds other commands that the user entered together with this one. The preview assumes that those
         commands have already run.
         """
+        if errors := encoding_errors(request):
+            return errors
         env = env or self.environment
         load = verb_of(request).load
         try:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
+import json
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
@@ -169,7 +170,7 @@ def read(path: Path) -> ChangeRecord:
     Raises ``OSError``, ``ValueError`` or ``MsgspecError``.
     """
     with path.open("rb") as file:
-        record = msgspec.json.decode(file.read(), type=ChangeRecord)
+        record = msgspec.convert(json.load(file), ChangeRecord)
         if os.fstat(file.fileno()).st_uid != os.geteuid():
             raise ValueError("it belongs to another user")
     if (
@@ -179,6 +180,11 @@ def read(path: Path) -> ChangeRecord:
     ):
         raise ValueError("unknown format")
     return record
+
+
+def _encoded(record: ChangeRecord) -> str:
+    """Uses ``json``, because msgspec rejects a local path that is not UTF-8."""
+    return json.dumps(msgspec.to_builtins(record), separators=(",", ":"))
 
 
 def _lock(path: Path, mode: int) -> int:
@@ -280,7 +286,7 @@ class Operation:
         if self._path is not None:
             if self._descriptor is None:
                 self._descriptor = _lock(self._path, fcntl.LOCK_EX)
-            folders.write_private(self._path, msgspec.json.encode(record).decode(), durable=True)
+            folders.write_private(self._path, _encoded(record), durable=True)
         self.record = record
 
     def update(self, changed: dict[int, SavedStep], *, store: bool = True) -> None:
@@ -298,7 +304,7 @@ class Operation:
             self.running.finished.set()
         elif self._path is not None and self._descriptor is not None:
             with contextlib.suppress(OSError):
-                folders.write_private(self._path, msgspec.json.encode(self.record).decode())
+                folders.write_private(self._path, _encoded(self.record))
 
 
 @dataclass(frozen=True, slots=True)

@@ -28,6 +28,7 @@ from backends.model import STACK_LABEL
 from backends.model.own_configs import STATUS_LABEL
 from backends.model.spec import Spec, as_object, nested
 from backends.util.processes import operator
+from backends.util.utf8 import as_utf8
 
 #: The fields of a network that are needed to create it again. The swarm chooses the VXLAN ID.
 _NETWORK_FIELDS = ("Name", "Driver", "Scope", "Internal", "Attachable", "EnableIPv6", "IPAM", "Labels")
@@ -76,7 +77,7 @@ def _data(
             user=operator(),
             action=action,
             restores=restores,
-            command=command,
+            command=as_utf8(command),  # it may name any local file
             suspect=suspect,
             services=state.specs,
             networks=networks,

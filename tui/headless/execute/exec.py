@@ -14,6 +14,7 @@ from backends.model import Container
 from backends.model.api import ExecRequest, ExecSession
 from backends.operations.exec_results import exit_code_for, next_bytes
 from backends.util.errors import BackendError, Disconnected, TimedOut, Unreachable
+from backends.util.utf8 import HINT, encoding_problem
 from tui.config.options import UsageError
 from tui.headless import plain
 from tui.headless.commands.containers import ExecCommand, ProcessCommand
@@ -29,7 +30,8 @@ HUNG_UP = 129
 def build_request(args: ProcessCommand) -> ExecRequest:
     """Builds the exec request from the arguments and the local terminal's size.
 
-    Raises ``UsageError`` if a shell or ``-it`` is requested without a terminal.
+    Raises ``UsageError`` if a shell or ``-it`` is requested without a terminal, and ``BackendError`` if a value is
+    not UTF-8.
     """
     tty, interactive = args.tty, args.interactive
     if not args.positionals and not interactive:
@@ -42,7 +44,7 @@ def build_request(args: ProcessCommand) -> ExecRequest:
     env = tuple(_env(word) for word in args.env)
     if tty and not any(word.startswith("TERM=") for word in env):
         env = (*env, "TERM=xterm-256color")
-    return ExecRequest(
+    request = ExecRequest(
         command=args.positionals,
         tty=tty,
         stdin=interactive,
@@ -52,6 +54,21 @@ def build_request(args: ProcessCommand) -> ExecRequest:
         privileged=isinstance(args, ExecCommand) and args.privileged,
         size=window(1 if os.isatty(1) else 0),
     )
+    if not (isinstance(args, ExecCommand) and args.tools):  # the node's own programs may take any bytes
+        _require_utf8(request)
+    return request
+
+
+def _require_utf8(request: ExecRequest) -> None:
+    values = {
+        "--user": (request.user,),
+        "--workdir": (request.workdir,),
+        "--env": request.env,
+        "COMMAND": request.command,
+    }
+    for label, texts in values.items():
+        if problem := encoding_problem(label, "".join(texts)):
+            raise BackendError(f"{problem}; {HINT}.")
 
 
 def warn_of_unread_input(args: ProcessCommand) -> None:

@@ -7,6 +7,7 @@ import json
 import shutil
 import time
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -15,7 +16,7 @@ from backends.change.run.batch import prepare_all
 from backends.change.run.executor import Observer
 from backends.change.run.planned import PlannedChange
 from backends.change.run.recovery import prepare_recovery
-from backends.change.run.unfinished import StepState, abandoned, folder_of
+from backends.change.run.unfinished import ChangeRecord, Operation, SavedStep, StepState, abandoned, folder_of, read
 from backends.change.steps import ApiCall, ParsedPath
 from backends.model import Kind
 from tests.contract.test_changer_contract import ChangerHarness, harness
@@ -204,3 +205,11 @@ async def test_finish_of_a_stack_removal_keeps_a_later_deploy(harness: ChangerHa
 )
 def test_write_path_is_parsed(method: str, path: str, expected: tuple[str, str, str, dict[str, str]]) -> None:
     assert ApiCall(method, path).parsed == ParsedPath(*expected)
+
+
+def test_a_record_keeps_a_path_that_is_not_utf_8(tmp_path: Path) -> None:
+    step = SavedStep(part=0, what="", line="dnet-tui backup db \udcff.tar", group=0)
+    record = ChangeRecord(id="a", title="Back up db", folder="/\udcff", steps=(step,))
+    with Operation(record, tmp_path) as operation:
+        operation.save("saving", {"file": "\udcff.tar"})
+        assert read(tmp_path / "a.json") == operation.record

@@ -150,12 +150,39 @@ def test_do_prints_json_if_nothing_was_sent(line: str, code: int) -> None:
 
 
 @pytest.mark.parametrize(
-    "line", ["service update -d --env-add A=\udcff webapp1", "network create --label a=\udcff n", "service rm \udcff"]
+    ("line", "name"),
+    [
+        ("do --yes -- docker service update -d --env-add A=\udcff webapp1", "--env-add"),
+        ("do --yes -- docker run -d -e A=\udcff redis:7", "--env"),
+        ("do --yes -- docker run -d --security-opt label=\udcff redis:7", "--security-opt"),
+        ("do --yes -- docker service rm webapp1 \udcff", "the argument SERVICE"),
+        ("plan -- docker network create --label a=\udcff n", "--label"),
+        ("stop --yes \udcff", "the argument STACK"),
+        ("exec -e A=\udcff webapp1 -- id", "--env"),
+        ("run --yes webapp1 -- echo \udcff", "COMMAND"),
+        ("revisions \udcff", "an argument"),
+    ],
 )
-def test_an_argument_that_is_not_utf_8_is_an_error(line: str) -> None:
+def test_an_argument_that_is_not_utf_8_is_refused_first(line: str, name: str) -> None:
+    done = on_demo(line)
+    assert (done.returncode, done.stdout) == (1, "")
+    assert done.stderr.startswith(f"dnet-tui: {name} has the byte 0xff, but Docker needs UTF-8")
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "secret create key \udcff",
+        "run -d --env-file \udcff.env --cidfile \udcff.id --security-opt seccomp=\udcff redis:7",
+        "stack deploy -d -c \udcff.yaml fresh",
+    ],
+)
+def test_a_local_path_need_not_be_utf_8(line: str, tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    for name, text in {"": "{}", ".env": "A=1", ".yaml": "services: {web: {image: nginx}}"}.items():
+        Path(f"\udcff{name}").write_text(text)
     done = on_demo(f"do --yes -- docker {line}")
-    assert done.returncode == 1
-    assert "an argument has the byte 0xff, but Docker needs UTF-8" in done.stderr
+    assert done.returncode == 0, done.stderr
 
 
 def test_json_flag_of_a_container_command_is_not_ours() -> None:
