@@ -35,7 +35,6 @@ from tui.headless import plain
 from tui.headless.commands.spec import (
     ConfiguredCommand,
     EngineCommand,
-    PlannedCommand,
     SwarmCommand,
     WithHelper,
     WithTable,
@@ -81,7 +80,7 @@ def run(options: StartOptions, args: ConfiguredCommand) -> int:
         # Only for the names that a command looks up, and for ``exec --tools``. A plan checks its own arguments.
         character = error.object[error.start]
         is_argument = any(character in argument for argument in options.args)
-        if isinstance(args, PlannedCommand) or error.encoding != "utf-8" or not is_argument:
+        if error.encoding != "utf-8" or not is_argument:
             raise
         text = f"dnet-tui: {encoding_problem('an argument', character)}; {HINT}"
         return report_failure(args.name, options.args, text, 1)
