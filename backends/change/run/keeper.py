@@ -22,7 +22,7 @@ from backends.change.overrides.interference import (
     reimposed,
 )
 from backends.change.overrides.one_writer import single_writer
-from backends.change.overrides.override import Override, OverrideKind, extra_of, has_override, override_of, without
+from backends.change.overrides.override import OverrideKind, extra_of, has_override, override_of, without
 from backends.change.run.shutdown import uninterrupted
 from backends.change.steps import Recorder, inspect
 from backends.model import Snapshot, Task
@@ -70,8 +70,8 @@ class OverrideKeeper:
         self._warn = warn
         self._fail = fail
         self._kept: dict[str, Spec] = {}
-        self._must_end: set[str] = set()
-        """IDs of the services to which this run has given an override that must not outlast it."""
+        self._own: set[tuple[str, OverrideKind]] = set()
+        """The overrides that this run has placed and must remove, each with its service's ID."""
         self._lock = asyncio.Lock()
         self.written: set[str] = set()
         """IDs of the services that may have been updated."""
@@ -134,8 +134,12 @@ class OverrideKeeper:
 
     async def left_over(self) -> list[str]:
         """Returns the names of the services that this run has left held, or with extra replicas."""
-        services = [await self._inspect(id) for id in sorted(self._must_end)]
-        return [service["Spec"]["Name"] for service in services if service and _must_end(service["Spec"])]
+        names = set()
+        for id, kind in tuple(self._own):
+            service = await self._inspect(id)
+            if service and _must_end(service["Spec"], kind):
+                names.add(service["Spec"]["Name"])
+        return sorted(names)
 
     async def watch(self) -> None:
         """Runs until it is cancelled."""
@@ -178,12 +182,18 @@ class OverrideKeeper:
             keeps_placement = earlier is not None and not is_restricted(earlier)
             if is_restricted(spec) or keeps_placement:
                 self._kept[id] = spec
-            if not _must_end(spec):
-                self._must_end.discard(id)
-            elif _short_lived(spec) != _short_lived(current["Spec"]):  # otherwise they may be another procedure's
-                self._must_end.add(id)
+            self._note_own_overrides(current, spec)
 
         await uninterrupted(write())
+
+    def _note_own_overrides(self, current: Spec, written: Spec) -> None:
+        """An override that a write leaves as it was may be another procedure's."""
+        for kind in OverrideKind:
+            key = current["ID"], kind
+            if not _must_end(written, kind):
+                self._own.discard(key)
+            elif override_of(written, kind) != override_of(current["Spec"], kind):
+                self._own.add(key)
 
     async def _reimpose(self, ours: Spec, current: Spec) -> None:
         id = current["ID"]
@@ -232,13 +242,11 @@ def _require_safe_surge(id: str, name: str, snapshot: Snapshot) -> None:
         raise BackendError(f"{name} gets no extra replica, because it may not be safe to run twice.")
 
 
-def _must_end(spec: Spec) -> bool:
-    """A confinement may stay, until its node is activated."""
-    return has_override(spec, OverrideKind.HOLD) or extra_of(spec) > 0
-
-
-def _short_lived(spec: Spec) -> tuple[Override | None, ...]:
-    return override_of(spec, OverrideKind.HOLD), override_of(spec, OverrideKind.SURGE)
+def _must_end(spec: Spec, kind: OverrideKind) -> bool:
+    """A confinement may stay until its node is activated, and so may replicas that are withdrawn."""
+    if kind is OverrideKind.SURGE:
+        return extra_of(spec) > 0
+    return kind is OverrideKind.HOLD and has_override(spec, kind)
 
 
 async def _retried[T](attempt: Callable[[], Awaitable[T]]) -> T:
