@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from backends.change.maintenance import request_signs, returning
+from backends.change.maintenance import plan_warnings, request_signs, returning
 from backends.change.run.locks import StackLock
 from backends.change.run.procedure import ProcedureRun
 from backends.demo.make.task import add_task, set_state
@@ -340,6 +340,16 @@ async def test_a_node_is_not_drained_if_a_service_fails_after_its_move(swarm):
     assert swarm.availability() == "active"
 
 
+async def test_services_that_share_data_are_planned_to_move_once(swarm):
+    await swarm.create_db()
+    await swarm.create("twin", TABLES)
+    prepared = await swarm.plan(MOVING)
+    tasks = [(effect.action.name, effect.service) for effect in prepared.compiled.effects if effect.kind == "task"]
+    assert tasks == [("STOP", "db"), ("STOP", "twin"), ("START", "db"), ("START", "twin")]
+    assert (await swarm.run(prepared)).ok
+    assert swarm.nodes("db") == swarm.nodes("twin") == [OTHER]
+
+
 async def test_a_node_that_has_left_the_swarm_ends_the_drain(swarm):
     prepared = await swarm.plan(DRAIN)
     del swarm.world.nodes[swarm.world.hosts[HOME].node_id]
@@ -509,7 +519,7 @@ async def test_stalled_replicas_are_not_waited_for_once_swarm_has_removed_them()
     assert run.clock.now == started
 
 
-@pytest.mark.parametrize(("flags", "is_read"), [("", True), (TABLES, False), (SERVES, False)])
+@pytest.mark.parametrize(("flags", "is_read"), [("", True), (TABLES, False), (SERVES, False), ("--mode global", False)])
 async def test_a_node_is_asked_for_open_ports_only_if_they_decide_on_an_extra_replica(
     swarm, monkeypatch, flags, is_read
 ):
@@ -517,3 +527,17 @@ async def test_a_node_is_asked_for_open_ports_only_if_they_decide_on_an_extra_re
     await swarm.create("web", flags)
     await swarm.plan(DRAIN)
     assert read.called == is_read
+
+
+@pytest.mark.parametrize(("test", "warns"), [(["CMD", "true"], False), (["NONE"], True)])
+async def test_the_health_check_of_an_image_spares_the_warning(test, warns):
+    inspector = Mock(read=AsyncMock(side_effect=[{}, {"Config": {"Healthcheck": {"Test": test}}}]))
+    service = Service(id="s", name="web", image="nginx", ports=(Mock(),))
+    assert len(await plan_warnings.missing_health_checks([(service, "worker")], inspector)) == warns
+
+
+@pytest.mark.parametrize(("availability", "have_left"), [("pause", False), ("drain", True)])
+async def test_an_undo_says_whether_tasks_may_have_left(swarm, availability, have_left):
+    await swarm.create("web")
+    await swarm.kill(DRAIN, lambda: swarm.availability() == availability)
+    assert ("Tasks that have left it stay" in (await swarm.recover(undo=True)).text) is have_left

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -444,6 +444,7 @@ async def test_a_container_that_keeps_restarting_is_reported_without_its_secret(
     swarm.expire_waits()
     text = (await swarm.recover(undo=undo)).text
     assert (text.count("proxy has not started again"), "hunter2" in text) == (1, False)
+    assert "could not be checked" not in text
 
 
 def drop_large_packets(do, _, response):
@@ -489,8 +490,15 @@ async def test_an_overlay_without_a_peer_is_not_called_tested(swarm, hosts):
 async def test_without_a_command_or_reboot_the_host_and_its_containers_are_left_alone(swarm, hosts, monkeypatch):
     monkeypatch.setattr(standalone, "start_failed", start := AsyncMock(return_value=[]))
     swarm.container("proxy", restart="always")
+    swarm.when(at(swarm, "rebooting"), saved_as_rebooting := Mock())
     await swarm.do(f"maintain {HOME}")
-    assert (hosts.requests, start.called) == ([], False)
+    assert (hosts.requests, start.called, saved_as_rebooting.called) == ([], False, False)
+
+
+async def test_a_service_that_may_need_an_extra_replica_at_a_later_turn_says_so(swarm):
+    await swarm.create("web", "-p 80 --replicas 2")
+    (row,) = (await swarm.plan(f"maintain {HOME} {OTHER}")).compiled.procedure.rows
+    assert (row.after, row.choices[0]) == ("extra if needed", "auto")
 
 
 async def test_an_undo_does_not_wait_for_a_reboot_that_is_long_past(swarm, hosts, monkeypatch):

@@ -8,7 +8,7 @@ import pytest
 
 from backends.change.maintenance.stalling import keeps_slots
 from backends.change.overrides.applying import confined, held, starting
-from backends.change.overrides.interference import is_overwritten, overlaps, reimposed
+from backends.change.overrides.interference import harm, is_overwritten, overlaps, reimposed
 from backends.change.overrides.override import released, temporary_limit
 from backends.change.service.pinning import with_constraints
 from backends.change.service.stopping import stopped
@@ -82,6 +82,13 @@ def test_a_stopping_task_overlaps_only_with_one_that_was_started_against_the_hol
     new = Task(id="new", node_id=node, state="pending", desired_state="running")
     snapshot = Snapshot(nodes={each.id: each for each in NODES})
     assert len([*overlaps(stopped(ours) if is_stopped else ours, [old, new], snapshot)]) == count
+
+
+def test_a_service_without_data_is_not_said_to_have_written_on_the_wrong_node():
+    stray = Task(id="new", node_id="b", state="running", desired_state="running")
+    snapshot = Snapshot(nodes={node.id: node for node in NODES})
+    text = harm(held(OWN, "Backup", "a", NODES), OWN, [stray], snapshot)
+    assert text.endswith("Swarm sent it to b too early. Its placement was set back.")
 
 
 @pytest.mark.parametrize(
