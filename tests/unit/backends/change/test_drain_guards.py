@@ -13,6 +13,7 @@ from backends.change.run.locks import StackLock
 from backends.change.run.procedure import ProcedureRun
 from backends.demo.make.task import add_task, set_state
 from backends.model import Service, Task
+from backends.model.service import ONE_OFF_LABEL
 from tests.unit.backends.change import small_swarm
 from tests.unit.backends.change.scripted import NoWait
 from tests.unit.backends.change.small_swarm import HOME, NEW, NFS, OLD, OTHER, SHARED, TABLES, kill
@@ -22,6 +23,7 @@ swarm = small_swarm.swarm
 DRAIN, ACTIVATE = f"drain --local-data wait {HOME}", f"activate {HOME}"
 MOVING = f"drain --local-data move {HOME}"
 SERVES = "--label dnet-tui.singleton=false"
+ONE_OFF = f"--label {ONE_OFF_LABEL}=api"
 SLOW_WRITER = f"{SHARED} --stop-grace-period 5m"
 
 
@@ -519,7 +521,7 @@ async def test_stalled_replicas_are_not_waited_for_once_swarm_has_removed_them()
     assert run.clock.now == started
 
 
-@pytest.mark.parametrize(("flags", "is_read"), [("", True), (TABLES, False), (SERVES, False), ("--mode global", False)])
+@pytest.mark.parametrize(("flags", "is_read"), [("", True), (TABLES, False), (SERVES, False), (ONE_OFF, False)])
 async def test_a_node_is_asked_for_open_ports_only_if_they_decide_on_an_extra_replica(
     swarm, monkeypatch, flags, is_read
 ):

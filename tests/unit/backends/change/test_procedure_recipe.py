@@ -78,6 +78,15 @@ async def test_a_procedure_that_leaves_a_service_held_fails(swarm, bouncing):
     assert (result.ok, len(swarm.records())) == (False, 1)
 
 
+async def test_a_procedure_that_leaves_an_extra_replica_fails(swarm, bouncing):
+    async def add_replica(run):
+        await run.update_service(run.state.users.services[0].id, lambda spec: surged(spec, 1))
+
+    await swarm.create("web")
+    use_steps(bouncing, Step("adding a replica", add_replica))
+    assert "A temporary change of web was not removed" in (await swarm.run("bounce web")).text
+
+
 async def test_no_procedure_gives_a_database_an_extra_replica(swarm, bouncing):
     async def add_replica(run):
         await run.update_service(run.state.users.services[0].id, lambda spec: surged(spec, 1))
