@@ -106,6 +106,8 @@ async def _drain(run: MaintainRun) -> None:
         raise Interfered()
     if not run.state.restarts:
         return enter(run, NodeStep.ACTIVATING)
+    if run.state.node.is_relayed:
+        await access.retried(run, access.require_relay_stopped)
     _, status = await access.retried(run, access.reach_host)
     enter(run, NodeStep.RUNNING if run.state.command else NodeStep.REBOOTING, boot_id=status.boot_id, shown=0)
 

@@ -9,6 +9,7 @@ from backends.change.maintenance import steps
 from backends.change.maintenance.rolling_state import MaintainRun, NodeStep
 from backends.model import Kind, Node, Snapshot
 from backends.nodes.host import Host, HostStatus
+from backends.nodes.relay import leftovers
 from backends.util.errors import BackendError
 
 #: Seconds between attempts.
@@ -78,6 +79,16 @@ async def read_nodes(run: MaintainRun) -> Snapshot:
 
 async def read_node(run: MaintainRun) -> Node:
     return steps.node_in(await read_nodes(run), run.state.node.id)
+
+
+async def require_relay_stopped(run: MaintainRun) -> None:
+    """A drain stops the hidden relay task without waiting for it. A command sent through it then would be cut off."""
+    node = await read_node(run)
+    relays = await leftovers.find(run.cluster.engine)
+    tasks = await leftovers.tasks_of(run.cluster.engine, [each.id for each in relays if each.collection == "services"])
+    has_relay_task = any(task.node_id == node.id and not task.is_over for task in tasks)
+    if has_relay_task and node.availability == "drain":
+        raise NotYet("waiting for the relay task to stop")
 
 
 async def connect(run: MaintainRun) -> Host:

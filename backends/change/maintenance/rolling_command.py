@@ -36,7 +36,7 @@ async def run_command(run: MaintainRun) -> None:
         end = "was killed" if status.status is None else f"exited with {status.status}"
         output = f": {' | '.join(last_lines)}" if last_lines else ""
         hint = f"Its output is in /run/dnet-tui-{run.id}/output there."
-        raise BackendError(f"The command {end} on {name}{output}", hint=hint)
+        raise BackendError(f"The command {end} on {name}{output.removesuffix('.')}.", hint=hint)
     enter(run, NodeStep.REBOOTING)
 
 

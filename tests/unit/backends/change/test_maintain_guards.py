@@ -17,7 +17,9 @@ from backends.change.run.procedure import ProcedureRun
 from backends.change.run.reaching import RootNeeded
 from backends.demo import host as demo_host
 from backends.demo.network_faults import dropped
+from backends.model import Task
 from backends.nodes.probe.probes import NodeAccess
+from backends.nodes.relay import leftovers
 from tests.unit.backends.change import small_swarm
 from tests.unit.backends.change.small_swarm import HOME, MANAGER, OTHER, cancel, kill
 from tests.unit.backends.cluster.test_on_fake import until
@@ -379,6 +381,20 @@ async def test_a_relayed_node_takes_no_tasks_during_its_command_and_reboots_when
     availabilities = []
     assert await swarm.run(f"{PATCH} --reboot {HOME}") is None
     assert (availabilities, hosts.asked("reboot-later")) == (["pause"], [HOME])
+
+
+async def test_a_command_is_not_sent_through_a_relay_task_that_the_drain_is_stopping(swarm, hosts, monkeypatch):
+    def stop_relay():
+        requests_until_then.append(list(hosts.requests))
+        tasks.clear()
+
+    relay(swarm)
+    tasks = [Task(id="relay", node_id=swarm.world.hosts[HOME].node_id, state="running", desired_state="shutdown")]
+    monkeypatch.setattr(leftovers, "tasks_of", AsyncMock(return_value=tasks))
+    requests_until_then = []
+    swarm.when("waiting for the relay task to stop", stop_relay)
+    await swarm.do(f"{PATCH} {HOME}")
+    assert (requests_until_then, hosts.asked("run")) == ([[]], [HOME])
 
 
 async def test_a_relayed_node_is_left_alone_until_it_has_reported_after_its_reboot(swarm, hosts):
