@@ -127,7 +127,7 @@ def test_a_lower_bound_fits_beside_a_long_name(days: int) -> None:
     finding = Finding("health", Key(Kind.SERVICE, "s"), name, "err", "failing", "", began_before=NOW - days * 86400)
     row = FindingRow(key=finding.key, position=0, finding=finding)
     text = text_of(table_of(structs.replace(FINDINGS, rows=lambda *_: [row]), 80))
-    assert re.search(rf"{name} +service +since before ", text)
+    assert re.search(rf"{name} +service +began by ", text)
     assert "…" not in text
 
 

@@ -32,14 +32,7 @@ from tui.config.guards import ContextSettings
 from tui.config.options import StartOptions, UsageError
 from tui.config.settings import Settings, load_user_config
 from tui.headless import plain
-from tui.headless.commands.spec import (
-    ConfiguredCommand,
-    EngineCommand,
-    SwarmCommand,
-    WithHelper,
-    WithTable,
-    WithYes,
-)
+from tui.headless.commands.spec import ConfiguredCommand, EngineCommand, SwarmCommand, WithHelper, WithTable, WithYes
 from tui.headless.failure import report_failure
 from tui.headless.relay_service import script_policy
 from tui.headless.settle import ConnectedCluster, starts_links, watched_kinds

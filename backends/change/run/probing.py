@@ -7,10 +7,7 @@ from dataclasses import replace
 
 from backends.change.run.identity import digest, fingerprint, inspected_identity
 from backends.change.run.planner import Planner
-from backends.change.run.unfinished import (
-    SavedStep,
-    StepState,
-)
+from backends.change.run.unfinished import SavedStep, StepState
 from backends.change.steps import inspect
 from backends.model.spec import Spec, nested
 from backends.model.wire import rfc3339

@@ -70,14 +70,14 @@ def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> Itera
 def _since(row: FindingRow, ctx: RenderContext) -> Line:
     """Formats when a detected problem began, such as ``since 14:32``. Older problems show a date or a year.
 
-    If that is unknown, it gives a lower bound, such as ``since before 14:32``.
+    If that is unknown, it gives a lower bound, such as ``began by 14:32``.
     """
     f = row.finding
     if f.since is None:
         seen = ctx.first_seen(f)
         known = (f.began_before, seen if seen and (f.began_before or ctx.now - seen >= _WORTH_TELLING) else None)
         bound = min(filter(None, known), default=None)
-        return ((f"since before {_short_time(bound, ctx.now)}" if bound else "", "muted"),)
+        return ((f"began by {_short_time(bound, ctx.now)}" if bound else "", "muted"),)
     return ((f"since {_short_time(f.since, ctx.now)}", "muted"),)
 
 
@@ -185,7 +185,7 @@ FINDINGS: TableSpec[FindingRow] = TableSpec(
         Column("state", "", 11, lambda r, ctx: health_state(r.finding.state), lambda r, ctx: r.position, keep=True),
         Column("name", "", 0, lambda r, ctx: ((r.finding.name, "strong bold"),), truncate="m", keep=True),
         Column("kind", "", 9, lambda r, ctx: ((r.finding.kind.value, "muted"),), drop_order=1),
-        Column("since", "", 19, _since, align="r", drop_order=2),
+        Column("since", "", 15, _since, align="r", drop_order=2),
     ),
     order=("state",),
     extra_lines=_under,

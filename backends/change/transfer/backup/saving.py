@@ -23,9 +23,7 @@ from backends.change.transfer.backup.comparing import (
 )
 from backends.change.transfer.downtime import check_stopped, start_in_order, stop
 from backends.change.transfer.requests import Backup
-from backends.change.transfer.users import (
-    DataUsers,
-)
+from backends.change.transfer.users import DataUsers
 from backends.model import Snapshot
 from backends.nodes.volumes.data import NodeData
 from backends.util.wording import listing, size

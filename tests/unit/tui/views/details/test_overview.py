@@ -152,8 +152,8 @@ def test_a_number_stays_with_its_unit() -> None:
         assert any("10 min" in row for row in wrap("has failed 4 times in 10 min so far", cells))
 
 
-def _since_before(seconds: float) -> str:
-    return time.strftime("since before %H:%M", time.localtime(NOW - seconds))
+def _began_by(seconds: float) -> str:
+    return time.strftime("began by %H:%M", time.localtime(NOW - seconds))
 
 
 def test_failing_service_with_a_cut_history_shows_a_lower_bound() -> None:
@@ -167,17 +167,17 @@ def test_failing_service_with_a_cut_history_shows_a_lower_bound() -> None:
     row = next(row for row in FINDINGS.rows(snapshot, LOCATION) if row.finding.name == "shop_worker")
     # THEN the start stays unknown to scripts, and the list counts from the oldest failure
     assert row.finding.since is None
-    assert plain(FINDINGS.columns[-1].cell(row, render_context(snapshot))) == _since_before(430)
+    assert plain(FINDINGS.columns[-1].cell(row, render_context(snapshot))) == _began_by(430)
     # AND the bound does not shrink when Swarm drops that failure
     earlier = replace(render_context(snapshot), first_seen=lambda _: NOW - 1000)
-    assert plain(FINDINGS.columns[-1].cell(row, earlier)) == _since_before(1000)
+    assert plain(FINDINGS.columns[-1].cell(row, earlier)) == _began_by(1000)
 
 
 @pytest.mark.parametrize(
     ("seconds", "times", "is_shown"), [(0, 1, False), (59, 1, False), (130, 1, True), (130, 2, False)]
 )
 def test_a_problem_without_a_start_counts_from_its_alarm(seconds, times, is_shown) -> None:
-    text = _since_before(seconds) if is_shown else ""
+    text = _began_by(seconds) if is_shown else ""
     finding = Finding("health", Key(Kind.CONTAINER, "c"), "web", "err", "unhealthy", "")
     alarm = Alarm(rule="unhealthy", subject_id="c", key=finding.key, name="web", severity="err", reason="", since=0)
     alarms = Alarms(current={alarm.id: replace(alarm, since=NOW - seconds, times=times)} if seconds else {})
