@@ -122,7 +122,7 @@ async def test_heading_is_pinned_and_the_selected_row_keeps_its_line():
         assert names(app)[1].startswith("▌")
 
 
-async def test_a_pinned_heading_without_a_row_in_view_does_not_look_empty():
+async def test_a_heading_is_not_pinned_over_its_last_row():
     app = make_app(swarm(*(f"shop_z{number}" for number in range(40))))
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
@@ -130,12 +130,11 @@ async def test_a_pinned_heading_without_a_row_in_view_does_not_look_empty():
             await pilot.press("j")
         assert rows(app)[0] == "  ▾ blog  1 more row above"
         await pilot.press("j")
-        assert rows(app)[0] == "  ▾ blog  scroll up for its 2 rows"
-        assert names(app)[1] == "  ▾ shop"
+        assert names(app)[:2] == ["    web", "  ▾ shop"]
 
 
 @pytest.mark.parametrize("below", [0, 20])
-def test_a_list_does_not_open_on_a_heading_without_rows(below):
+def test_a_list_opens_on_a_heading_with_one_of_its_rows(below):
     snapshot = swarm("shop_b", "shop_c", "blog_z", *(f"shop_z{number}" for number in range(below)))
     for height in range(4, 12):
         table = TableLayout(TABLES["services"], Location("services"))
@@ -145,7 +144,8 @@ def test_a_list_does_not_open_on_a_heading_without_rows(below):
         table.model.cursor = Key(Kind.SERVICE, "shop_queue")
         table.reveal()
         text = text_of(table)
-        assert "scroll up" not in text
+        first, second = text.splitlines()[1:3]
+        assert ("▾" in first, "▾" in second) == (True, False)
         assert "▌   queue" in text
 
 

@@ -316,30 +316,35 @@ class TableLayout:
                 self.scroll.top = 0
             else:
                 self.scroll.reveal(start, end + 2)  # a list opens on a problem; more may follow
-                self._avoid_bare_heading(start, end)
+                self._avoid_lone_row(start, end)
             self.scroll.clamp(self.row_lines.lines)
 
-    def _avoid_bare_heading(self, start: int, end: int) -> None:
-        """Scrolls by a line if the pinned heading has no row in view. Lines ``start`` to ``end`` stay visible."""
+    def _avoid_lone_row(self, start: int, end: int) -> None:
+        """Scrolls by a line if the top row lacks its heading. Lines ``start`` to ``end`` stay visible."""
         scroll = self.scroll
         scroll.clamp(self.row_lines.lines)
-        heading = self._pinned_heading()
-        if heading is None:
-            return
-        first, _ = self.row_lines.at(scroll.top + 1)
-        if first < len(self.model.order) and self.model.heading_of(self.model.order[first]) == heading:
+        if self._heading_at(scroll.top) is None or self._pinned_heading() is not None:
             return
         if scroll.top < min(start, self.row_lines.lines - scroll.height):
             scroll.top += 1
         elif end < scroll.top + scroll.height:
             scroll.top -= 1
 
+    def _heading_at(self, line: int) -> Key | None:
+        """Returns the heading of the row at ``line``, if it is in a group."""
+        index, _ = self.row_lines.at(line)
+        return self.model.heading_of(self.model.order[index]) if 0 <= index < len(self.model.order) else None
+
     def _pinned_heading(self) -> Key | None:
-        """Returns the heading that has scrolled away from the top row, and that is drawn over the first line."""
+        """Returns the heading that has scrolled away from the top row, and that is drawn over the first line.
+
+        A heading never covers the last line of its group, which would then look empty.
+        """
         model, (index, line) = self.model, self.row_lines.at(self.scroll.top)
         if not 0 <= index < len(model.order) or (model.order[index] == model.cursor and line == 0):
             return None
-        return model.heading_of(model.order[index])
+        heading = self._heading_at(self.scroll.top)
+        return heading if heading == self._heading_at(self.scroll.top + 1) else None
 
     def row_at(self, y: int) -> Key | None:
         """Returns the identifier of the row at screen line ``y``, or ``None`` if that line shows no row."""
@@ -581,12 +586,8 @@ class TableLayout:
                 lines.append(((bar, (shift[1:], ""), *line), base))
             out += lines[first_line - self.row_lines.start(index) :] if not out else lines
         if out and (heading := self._pinned_heading()):
-            top, group = self.visible().start, model.groups[heading]
-            count = top - model.index(heading)
-            if count < group.stop - group.start:
-                above = f"  {plural(count, 'more row')} above"
-            else:  # with none of its rows in view, the group would look empty
-                above = f"  scroll up for its {plural(count, 'row')}"
+            count = self.visible().start - model.index(heading)
+            above = f"  {plural(count, 'more row')} above"
             out[0] = (
                 cut_line((*self._block(heading, clock).plain_line, (above, "muted")), self.width - rows.RIGHT),
                 "",
