@@ -27,7 +27,7 @@ from tui.views.tables.spec import Column, TableSpec
 
 #: Minimum width at which a problem gets a second sentence.
 _ROOMY = 100
-#: Seconds for which a problem must have been seen before that is shown as its duration.
+#: Seconds for which a problem must have been seen before that is shown as a bound of its start.
 _WORTH_TELLING = 60.0
 
 
@@ -70,15 +70,17 @@ def _affected(snapshot: Snapshot, location: Location, changes: Changes) -> Itera
 def _since(row: FindingRow, ctx: RenderContext) -> Line:
     """Formats when a detected problem began, such as ``since 14:32``. Older problems show a date or a year.
 
-    If that is unknown, it gives a lower bound, such as ``began by 14:32``.
+    If that is unknown, it gives a bound, such as ``began by 14:32``, or says that there is none.
     """
     f = row.finding
-    if f.since is None:
-        seen = ctx.first_seen(f)
-        known = (f.began_before, seen if seen and (f.began_before or ctx.now - seen >= _WORTH_TELLING) else None)
-        bound = min(filter(None, known), default=None)
-        return ((f"began by {_short_time(bound, ctx.now)}" if bound else "", "muted"),)
-    return ((f"since {_short_time(f.since, ctx.now)}", "muted"),)
+    if f.since is not None:
+        return ((f"since {_short_time(f.since, ctx.now)}", "muted"),)
+    bounds = [f.began_before] if f.began_before else []
+    seen = ctx.first_seen(f)
+    if seen and (bounds or ctx.now - seen >= _WORTH_TELLING):
+        bounds.append(seen)
+    text = f"began by {_short_time(min(bounds), ctx.now)}" if bounds else "start unknown"
+    return ((text, "muted"),)
 
 
 def _short_time(when: float, now: float) -> str:
