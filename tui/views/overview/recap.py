@@ -23,6 +23,8 @@ from tui.views.scope import in_scope
 if TYPE_CHECKING:
     from backends.history.timeline.incident import Incident, Timeline
 
+_HOUR = 3600
+
 
 def _as_of(incident: Incident, time: str) -> Incident:
     """Rewords an ongoing incident in the past tense: ``web is down`` becomes ``web was down (ongoing at 14:32)``.
@@ -76,24 +78,29 @@ class Recap(Struct, frozen=True):
         timeline = self.timeline
         if self.since_visit:
             return ((f"Since you last looked, {moment(timeline.since, now, seconds=False)}", ""),)
-        length = duration(round(timeline.until - timeline.since))
+        seconds = round(timeline.until - timeline.since)
+        if seconds > _HOUR:  # the period grows with each reading, and its minutes would crowd out the counts
+            seconds = round(seconds / _HOUR) * _HOUR
+        length = duration(seconds)
         return ((f"Last {length}, until {moment(timeline.until, now, seconds=False)}", ""),)
 
     def counts(self, shown: int, key: str, cells: int) -> Line:
         """Returns the text for the right end of the pane's title bar, such as ``3 of 7 incidents`` and a key hint.
 
         ``shown`` is the number of incidents in the pane. ``key`` is the key that opens the timeline. The text is
-        shortened if it exceeds ``cells``.
+        shortened if it exceeds ``cells``. If no source with gaps can be named, the count reads ``7+``.
         """
         total = len(self.incidents)
         part = "" if shown >= total else f"{shown} of "
         sources = sorted({gap.source for gap in self.timeline.gaps}, key=lambda source: (source != EVENTS, source))
         hint = hints.keys((key, "timeline") if key else (":timeline", "details"))
-        first = [f"{sources[0]} etc."] if len(sources) > 1 else []
-        notes = [f"; gaps in {names}" for names in (listing(sources), *first, "data")] if sources else [""]
-        notes += ["; gaps"] * bool(sources)
-        shortest = f"{part}{total}{'+' * bool(sources)}"
-        texts = (*(f"{part}{plural(total, 'incident')}{note}" for note in notes), f"{shortest} incidents")
+        count = f"{part}{plural(total, 'incident')}"
+        if sources:
+            shortest = f"{part}{total}+"
+            first = f"{sources[0]}…" if len(sources) > 1 else sources[0]
+            texts = [f"{count}; gaps in {listing(sources)}", f"{count}; gaps in {first}", f"{shortest} incidents"]
+        else:
+            shortest, texts = f"{part}{total}", [count]
         text = next((text for text in texts if len(text) + 3 + line_width(hint) <= cells), shortest)
         return ((f"{text}   " if total else "", ""), *hint)
 

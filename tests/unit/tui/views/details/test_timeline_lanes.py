@@ -236,14 +236,19 @@ def test_a_newer_version_and_an_unwritable_folder_are_left_alone(tmp_path: Path)
 @pytest.mark.parametrize(
     ("cells", "text"),
     [
-        (51, "3 of 10 incidents; gaps in events etc."),
-        (41, "3 of 10 incidents; gaps"),
+        (49, "3 of 10 incidents; gaps in events…"),  # the room at 80 columns
+        (46, "3 of 10+ incidents"),
         (31, "3 of 10+ incidents"),
         (30, "3 of 10+"),
     ],
 )
 def test_the_recap_shortens_its_count_to_leave_room_for_the_title(cells: int, text: str) -> None:
     assert plain(Recap(replace(NIGHT, incidents=(DEPLOY,) * 10), True).counts(3, "h", cells)) == f"{text}   h timeline"
+
+
+def test_the_recap_gives_its_period_in_whole_hours() -> None:
+    recap = Recap(replace(NIGHT, since=NIGHT.until - 12 * 3600 - 90), False)
+    assert plain(recap.title(NOW)).startswith("Last 12 h, until ")
 
 
 @pytest.mark.parametrize("words", range(1, 22))
