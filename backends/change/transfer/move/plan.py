@@ -1,4 +1,4 @@
-"""Measures, checks and describes a move."""
+"""Measures, checks and describes a move, and decides how an interrupted one can be recovered."""
 
 from __future__ import annotations
 
@@ -9,21 +9,22 @@ from dataclasses import replace
 from backends.change.cli.environment import CommandEnvironment
 from backends.change.cli.flag_error import BadCommand, did_you_mean, refuse
 from backends.change.cli.flags import OptionSet, Source
+from backends.change.effects import Action, PredictedEffect
 from backends.change.names import find_service, node_named
 from backends.change.overrides.override import released
 from backends.change.plan_summary import PlanSummary, Undo
 from backends.change.predict.inspector import Inspector
-from backends.change.run.procedure import ProcedureVerb
+from backends.change.run.procedure import ProcedureVerb, Remaining
 from backends.change.run.reaching import reach
 from backends.change.service import pinning
 from backends.change.service.check import checked_service
 from backends.change.steps import ApiCall, Compiled
 from backends.change.transfer.anonymous import check_anonymous
 from backends.change.transfer.marking import mark_step
-from backends.change.transfer.move import run, wording
+from backends.change.transfer.move import run
 from backends.change.transfer.move.checks import check_destination
 from backends.change.transfer.move.scope import nodes_of, scope_of
-from backends.change.transfer.move.state import MovedStore, MoveState, OldPlacement, kind_of
+from backends.change.transfer.move.state import MovedStore, MovePhase, MoveState, OldPlacement, kind_of
 from backends.change.transfer.requests import Move
 from backends.change.transfer.users import (
     DataUsers,
@@ -34,6 +35,7 @@ from backends.change.transfer.users import (
     helper_step,
     planned_steps,
     read_depends_on,
+    restart_effects,
     return_problem,
     write_effects,
 )
@@ -333,6 +335,32 @@ def _undo(request: Move, compiled: Compiled, snapshot: Snapshot) -> Undo:
     return Undo(Move(name=request.name, destination=snapshot.node_name(sources.pop()), options=options))
 
 
+def remaining(state: MoveState, undo: bool) -> Remaining | str:
+    names = listing([*state.placements])
+    there = state.destination_name
+    effects = restart_effects(state.users)
+    if undo:
+        copy = f"keeps the copy on {there}" if state.started else f"removes any partial copy from {there}"
+        lines = [f"Returns {names} to the original data, and {copy}."]
+        if state.phase == MovePhase.STARTING:
+            lines.append(f"If everything already runs on {there}, finishes the move instead, to keep its new writes.")
+        loss = f"Anything that was written on {there} stays behind in the copy there."
+        return Remaining(tuple(lines), effects, (loss,) if state.started else ())
+    if state.has_abandoned_copy:
+        return (
+            f"This change can only be undone: the copy on {there} may have writes that the original lacks. "
+            "The undo keeps both copies. To delete that one afterwards, move again with --replace."
+        )
+    if state.phase in (MovePhase.SWITCHING, MovePhase.STARTING):
+        return Remaining((f"Pins {names} to the verified copy on {there}, and waits until healthy.",), effects)
+    lost = [store.name for store in state.copied if store.replaces]
+    return Remaining(
+        (f"Stops {names}, copies the data to {there} again, and continues the move.",),
+        (*effects, *(PredictedEffect(Action.REMOVE, kind_of(name), name, node=there, replaced=True) for name in lost)),
+        tuple(f"What {name} now holds on {there} is deleted." for name in lost),
+    )
+
+
 MOVE = ProcedureVerb(
     Move,
     plan=summary,
@@ -342,6 +370,6 @@ MOVE = ProcedureVerb(
     state=MoveState,
     draft=draft,
     procedure=run.procedure,
-    remaining=wording.remaining,
+    remaining=remaining,
     finishes_after_undo=True,
 )

@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from backends.change.run.procedure import ProcedureRun
+from backends.change.transfer.move.plan import remaining
 from backends.change.transfer.move.state import MovePhase
-from backends.change.transfer.move.wording import remaining
 from backends.demo import container_ops
 from backends.demo.make.task import add_task, set_state
 from backends.nodes.volumes.data import NodeData
