@@ -122,7 +122,7 @@ class Part:
 
         The code contains all modules in ``self.modules``, and calls ``main`` in the last of them.
         """
-        modules = [(f"backends.on_node.{name}", _file(f"{name}.py").decode()) for name in self.modules.split()]
+        modules = [(f"backends.on_node.{name}", script_file(f"{name}.py").decode()) for name in self.modules.split()]
         return _LOAD % ([("backends", ""), ("backends.on_node", ""), *modules], modules[-1][0])
 
 
@@ -137,14 +137,15 @@ PROBE = Part(
 )
 
 
-def _file(name: str) -> bytes:
+def script_file(name: str) -> bytes:
+    """Reads a file of ``backends.on_node`` by its path, because ``importlib.resources`` is slow to import."""
     return (Path(__file__).parents[1] / "on_node" / name).read_bytes()
 
 
 @functools.cache
 def _packed(part: Part) -> bytes:
     python = binascii.b2a_base64(zlib.compress(part.python().encode(), 9), newline=False)
-    awk = _file(part.awk).replace(b"\\", b"\\\\").replace(b"\n", b"\\n") + b"\n" if part.awk else b""
+    awk = script_file(part.awk).replace(b"\\", b"\\\\").replace(b"\n", b"\\n") + b"\n" if part.awk else b""
     return b'import binascii, zlib; exec(zlib.decompress(binascii.a2b_base64("%s")))\n%s' % (python, awk)
 
 

@@ -15,11 +15,10 @@ import contextlib
 import json
 import zlib
 from collections.abc import AsyncGenerator
-from importlib.resources import files
 
 from backends.model import Node
 from backends.model.relay import HELPER
-from backends.nodes.node_program import PYTHONS, SHELL_LINE
+from backends.nodes.node_program import PYTHONS, SHELL_LINE, script_file
 from backends.nodes.probe import helper
 from backends.nodes.probe.one_shot import LIFETIME, START_TIMEOUT
 from backends.nodes.relay import leftovers, planning, specs
@@ -53,7 +52,7 @@ def command(run: RelayRun, input: bytes) -> tuple[str, ...]:
         "input": input.decode(),
     }
     text = base64.b64encode(zlib.compress(json.dumps(job).encode())).decode()
-    program = files("backends.on_node").joinpath("one_shot.py").read_text(encoding="utf-8")
+    program = script_file("one_shot.py").decode()
     return specs.command(
         _SCRIPT, program, *(text[at : at + _ARGUMENT_SIZE] for at in range(0, len(text), _ARGUMENT_SIZE))
     )
