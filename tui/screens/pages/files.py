@@ -145,7 +145,8 @@ class FilesPage(ListPage):
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         if (location.scope, location.argument) != (self.location.scope, self.location.argument) or self._folder is None:
-            self._folder, self._problem, self._content, self.ctx = None, "", None, None
+            self._folder, self._problem, self._content = None, "", None
+            self.forget_table()
             self._read(location)
         super().open(location, ctx)
 

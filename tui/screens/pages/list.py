@@ -346,6 +346,10 @@ class ListPage(Page):
         self._apply_list_filter(location.filter, is_new=location.cursor is None)
         self.show_all()
 
+    def forget_table(self) -> None:
+        """Makes the next ``open`` start a new table, without the selection and marks of this one."""
+        self.ctx = None
+
     def unload(self) -> None:
         if not (self.marked or self.table.marks_lost):
             self.ctx = self._filter = self.shown = self.shown_key = None

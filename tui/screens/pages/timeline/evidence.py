@@ -66,7 +66,8 @@ class IncidentPage(ListPage):
 
     def open(self, location: Location, ctx: RenderContext) -> None:
         if location.argument != self.location.argument:
-            self._row = self.ctx = None  # starts a new table
+            self._row = None
+            self.forget_table()
         self.location = location
         self._find_incident()
         super().open(location, ctx)
