@@ -134,8 +134,10 @@ def image_doubt(compiled: Compiled) -> str:
     """Returns a clause that says why a stack may not run the right images; empty if there is no such reason."""
     if compiled.outdated:
         return f"an old image still runs in {listing(compiled.outdated)}"
+    if len(compiled.unverified) > 1:
+        return f"the images of {listing(sorted(compiled.unverified))} were not checked"
     if compiled.unverified:
-        return f"the image of {listing(sorted(compiled.unverified))} was not checked"
+        return f"the image of {compiled.unverified[0]} was not checked"
     if tags := sorted(image for image in compiled.unresolved if "@" not in image):
         return f"{listing(tags)} could not be compared with a registry"
     return ""

@@ -348,3 +348,16 @@ async def test_a_deploy_that_keeps_a_digest_says_that_it_is_unchecked(scene):
     scene.write(A, MODE="new")
     result = await scene.shop.apply(await scene.plan())
     assert (result.ok, "the image of s_web was not checked" in result.message) == (True, True)
+
+
+@needs_compose
+async def test_an_unchanged_deploy_during_an_outage_says_one_cause_and_one_result(scene):
+    scene.write(A, names=("api", "web"))
+    assert (await scene.shop.apply(await scene.plan())).ok
+    scene.failure = DOWN
+    plan = (await scene.plan()).plan
+    assert plan.message == (
+        "s has the file's settings, but the images of s_api and s_web were not checked; nothing changes."
+    )
+    (warning,) = plan.all_warnings
+    assert "a.test cannot be reached" in warning
