@@ -13,7 +13,7 @@ from types import MappingProxyType
 from backends.change.check_values import CAPABILITIES, SIGNALS
 from backends.change.cli.file_types import YamlFileType
 from backends.change.cli.flags import Flag, Source
-from backends.change.names import find_network
+from backends.change.names import check_data_name, find_network
 from backends.change.network.check import is_valid_name
 from backends.change.network.subnets import free_subnets, pools, used_subnets
 from backends.model import EMPTY, Network, Node, Service, Snapshot
@@ -35,7 +35,7 @@ class Candidate:
     more: bool = False
     """True if the candidate is only the start of a value, such as ``spread=``, and the user must type the rest."""
     creates: str = ""
-    """If not empty, choosing this candidate creates a network with this name. ``text`` ends with the same name."""
+    """If not empty, choosing this candidate creates an object with this name. ``text`` ends with the same name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,6 +109,18 @@ def new_network(typed: str, context: CompletionContext) -> tuple[Candidate, ...]
     if not snapshot.is_manager or not is_valid_name(typed) or find_network(snapshot, typed) is not None:
         return ()
     return (Candidate(typed, "new overlay network", creates=typed),)
+
+
+def new_data(source: Source, typed: str, context: CompletionContext) -> tuple[Candidate, ...]:
+    """Returns a candidate that creates the secret or config that ``typed`` ends with, if it does not exist."""
+    if source not in (Source.SECRET, Source.CONFIG):
+        return ()
+    key, _, name = typed.rpartition(",")[2].rpartition("=")
+    if key not in ("source", "src") and name != typed:
+        return ()
+    if not name or any(check_data_name(name, "")) or any(name == known.text for known in candidates(source, context)):
+        return ()
+    return (Candidate(typed, f"new {source}", creates=name),)
 
 
 def _network(network: Network) -> str:

@@ -24,7 +24,7 @@ from backends.change.cli.pflags import Parsed, read_partial_flags
 from backends.change.cli.value_types import ULIMIT_NAMES
 from backends.change.cli.words import Word, line_words
 from backends.change.line import docker_words
-from backends.change.service.mounts import MOUNT_KEYS, MOUNT_TYPES
+from backends.change.service.mounts import MOUNT_KEYS, MOUNT_TYPES, PROPAGATIONS
 from backends.change.service.references import NETWORK
 from backends.change.verbs import NOUNS, AnyVerb, verb_named, verbs_of
 from backends.model import Node, Service, Snapshot
@@ -56,7 +56,7 @@ _FIELDS: Mapping[str, Mapping[str, tuple[str, ...] | Source]] = MappingProxyType
             **dict.fromkeys(MOUNT_KEYS, ()),
             "source": Source.VOLUME,
             "readonly": _SWITCH,
-            "bind-propagation": ("rprivate", "private", "rshared", "shared", "rslave", "slave"),
+            "bind-propagation": PROPAGATIONS,
             "bind-recursive": ("enabled", "disabled", "writable", "readonly"),
             "bind-create-src": _SWITCH,
             "volume-nocopy": _SWITCH,

@@ -51,11 +51,12 @@ async def test_any_of_nine_variables_changes_with_eight_keys(number: int) -> Non
 @pytest.mark.parametrize(
     ("query", "keys", "flags"),
     [
-        ("env", "a X = 1 enter", "--env-add X=1"),
+        ("env", "plus X = 1 enter", "--env-add X=1"),
         ("env", "down ctrl+d ctrl+s", "--env-rm DATABASE_OPTION_1"),
         ("env", "1 x escape 2 right y enter", "--env-add DATABASE_OPTION_0=x --env-add DATABASE_OPTION_1=a=by"),
-        ("labels", "a K = v enter", "--label-add K=v"),
-        *(("mounts", f"a {' '.join(m)} enter", f"--mount-add {m}") for m in ("dst=/d,readonly", "dst=/d,ro")),
+        ("labels", "a p p = v enter", "--label-add app=v"),
+        ("ports", "1 2 3 4 : 8 0 enter", "--publish-add 1234:80"),
+        *(("mounts", f"{' '.join(m)} enter", f"--mount-add {m}") for m in ("dst=/d,readonly", "dst=/d,ro")),
         ("memory", "6 4 M enter", "--limit-memory 64M"),
         ("workdir", "/ a enter", "--workdir /a"),
         ("edit", "ctrl+f m e m enter 6 4 M ctrl+s", "--limit-memory 64M"),
@@ -82,7 +83,7 @@ async def test_enter_asks_even_before_a_harmless_change() -> None:
         await s.pilot.press("ctrl+p", *"labels", "enter")
         await s.see("no changes")
         assert "^s" not in screen_text(s.app)
-        await s.pilot.press("a", *"k=v")
+        await s.pilot.press(*"k=v")
         await s.see("enter reviews the update; esc to change more first")
         await s.pilot.press("enter")
         await s.until(lambda: s.app.workspace.dialog.has_keys, "the confirmation")
@@ -137,12 +138,12 @@ THEIRS = {**STORED, "TaskTemplate": {"ContainerSpec": {"Image": "shop/web:1", "E
 EDITS = [
     ("1 x escape", "--env-add DATABASE_OPTION_0=x"),
     ("down ctrl+d", "--env-rm DATABASE_OPTION_1"),
-    ("a N = 1 escape", "--env-add N=1"),
+    ("N = 1 escape", "--env-add N=1"),
 ]
 
 
 @pytest.mark.parametrize(
-    ("keys", "flags"), [*EDITS, ("3 x", "--env-add DATABASE_OPTION_2=x"), ("a L I S T = 1", "--env-add LIST=1")]
+    ("keys", "flags"), [*EDITS, ("3 x", "--env-add DATABASE_OPTION_2=x"), ("L I S T = 1", "--env-add LIST=1")]
 )
 async def test_a_stored_draft_does_not_revert_later_changes(tmp_path, keys, flags):
     async with environment_editor(tmp_path, SPEC) as (_, pilot, _):

@@ -23,7 +23,7 @@ async def test_a_list_opens_from_the_essentials_and_the_filter_survives_the_edit
         await s.see("Update     no changes")
         await s.pilot.press(*["tab"] * 5)
         await s.see("enter opens the list")
-        await s.pilot.press("enter", *"aX=1", "escape", "escape")
+        await s.pilot.press("enter", *"X=1", "escape", "escape")
         await s.see("enter opens the list")
         await s.pilot.press("ctrl+s")
         await s.see("details and command")

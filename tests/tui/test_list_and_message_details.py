@@ -191,7 +191,7 @@ def test_a_long_value_does_not_hide_its_error(value, cells) -> None:
     assert form.go("replicas")
     form.set("replicas", [value])
     # WHEN the form is drawn THEN the reason is visible
-    assert "invalid syntax" in " ".join(joined(field_rows(form, cells, roomy=False).lines).split())
+    assert "is not a valid number" in " ".join(joined(field_rows(form, cells, roomy=False).lines).split())
     # AND without the focus, its only row is more than an ellipsis
     assert form.go("name")
     (row,) = (row for row in joined(field_rows(form, cells, roomy=False).lines).splitlines() if "✗" in row)

@@ -131,19 +131,18 @@ def _parts(
     texts, at = form.rows_of(field), form.group.fields.index(field)
     digits = {place: str(digit) for digit, place in enumerate(form.numbered, 1)}
     saved = {field.syntax.join([value]) for value in form.saved.get(field.name, ()) if form.by_rows(field)}
-    is_secret = field.flag is not None and field.flag.secret
     wraps = roomy or form.page > 0 or form.by_rows(field) or len(form.group.fields) <= _FEW_FIELDS
     for number, text in enumerate(texts):
         focused = active and number == form.row
         label = field.label + ("*" if field.required else "") if number == 0 else ""
         changed = bool(text) and text not in saved if saved else number == 0 and form.changed(field.name)
-        digit = digits.get((at, number), "" if text else "+") if form.one_section and form.by_rows(field) else ""
+        digit = digits.get((at, number), " " if text else "+") if form.one_section and form.by_rows(field) else ""
         shown = line(
             (sym("marked") if changed else " ", "accent"),
             *fit(((label, "strong bold" if active else "muted"),), size.label - 2 * len(digit)),
             (digit and f"{digit} ", "strong bold" if form.picking else "faint"),
         )
-        visible = text if is_secret else redacted_text(secrets.text(text))
+        visible = text if field.is_masked else redacted_text(secrets.text(text))
         value, *rest = _input_rows(form, field, visible, focused, size.value, _WRAPPED_ROWS if wraps or focused else 1)
         rows = [line(shown, value, "  ", () if number else cut_line(hint, size.hint))]
         rows += [line(" " * (1 + size.label), piece) for piece in rest]
@@ -202,11 +201,11 @@ def _input_rows(form: Form, field: Field, text: str, focused: bool, cells: int, 
     style = f"{'strong' if text else 'faint'} {tint}"
     if field.spec.read_only_reason:
         style, default = "muted", ""
-    elif field.input_type in (InputType.SWITCH, InputType.CHOICE):
+    elif field.has_options:
         if field.input_type is InputType.SWITCH:
-            text, default = {"true": "on", "false": "off"}.get(text, ""), "on" if default == "true" else "off"
+            text, default = {"true": "on", "false": "off"}.get(text, text), "on" if default == "true" else "off"
         style = f"{('strong bold' if text else 'bold') if focused else 'strong' if text else 'muted'} {tint}"
-    elif field.flag is not None and field.flag.secret:
+    elif field.is_masked:
         return [line(bar, (fit(sym("ok") * _DOTS if text else "", cells), tint))]
     elif focused and (form.picking or form.sending):
         style, default = "strong bold on_sel", ""
@@ -238,8 +237,10 @@ def _hint(form: Form, field: Field, active: bool, rows: int) -> Line:
             return (('", " adds another', "muted"),)
     if field.input_type is InputType.LIST and count > 1 and rows == 1:
         return ((f"{count} values", "muted"),)
-    if active and field.input_type is InputType.TEXT and field.flag is not None and field.flag.type.hint and not count:
-        return ((field.flag.type.hint, "faint"),)
+    if active and field.input_type is InputType.TEXT and field.value_hint and not count:
+        return ((field.value_hint, "faint"),)
+    if active and field.spec.syntax and not count:
+        return ((field.spec.syntax, "faint"),)
     return ()
 
 
@@ -292,8 +293,12 @@ def _below(form: Form, field: Field, active: bool, size: _Size, roomy: bool) -> 
     if active and not findings and field.input_type is InputType.LIST and any(map(_TWO_IN_ONE, values)):
         rows += _text(size, "this counts as one value; separate values with a comma and a space", "muted", 2)
     if active and form.one_section and form.by_rows(field) and not form.edit.text and field.flag is not None:
-        how = f"press {form.keys.shown('values.add')}" if form.picking else "type"
-        rows += _text(size, f"{how} to add ({field.flag.type.hint or field.spec.extra_help or field.help})", "muted", 2)
+        rows += _text(size, f"type to add ({field.value_hint or field.spec.extra_help or field.help})", "muted", 2)
+    if form.replaced is not None and form.replaced[0] == field.name:
+        restore = form.keys.shown("form.as-read")
+        rows += _text(size, f"{sym('look')} typing replaced the earlier value; {restore} restores it", "warn", 2)
+    elif active and field.is_masked and form.edit.selected:
+        rows += _text(size, "typing replaces the whole value", "muted", 1)
     if active and form.enters_list and form.suggestions is None:
         rows += _text(size, f"{form.keys.shown('form.enter')} opens the list to add, change or delete", "muted", 1)
     if form.by_rows(field):
@@ -362,8 +367,8 @@ def help_rows(form: Form, field: Field, cells: int, indent: int = 0) -> list[Lin
         facts += [f"default {flag.default}" if flag.default else "", f"API {flag.since}" if flag.since else ""]
         texts.append((f"{flag.display_name}  {', '.join(filter(None, facts))}", "strong"))
         texts.append((f"{flag.help}.", ""))
-        if flag.type.hint and field.input_type is not InputType.SWITCH and flag.type.name != "strings":
-            texts.append((f"Value: {flag.type.hint}.", "muted"))
+        if field.value_hint and field.input_type is not InputType.SWITCH and flag.type.name != "strings":
+            texts.append((f"Value: {field.value_hint}.", "muted"))
     elif not about:
         texts.append((form.spec.verb.usage, "strong"))
     if about:
@@ -414,8 +419,9 @@ def one_section_notes(form: Form, cells: int) -> list[Line]:
     """Says what typing does, and which changes outside the section would be submitted with it."""
     note = "Typing replaces the marked text; an arrow key keeps it." if form.edit.selected else ""
     if form.picking:
-        note = "Press a row's number to change its value." if form.numbered else ""
-    elif form.field is None or form.field.input_type in (InputType.SWITCH, InputType.CHOICE):
+        how = "a row's number" if form.numbered else form.keys.shown("values.change")
+        note = f"Type to add a value; press {how} to change one." if form.edit.text else ""
+    elif form.field is None or form.field.has_options:
         note = ""
     others = [f.label for f in all_fields(form.spec).values() if form.changed(f.name) and f not in form.group.fields]
     also = wrapped(f"Also changed: {listing(others)}.", cells - 1, "warn", indent=1) if others else []
@@ -511,8 +517,9 @@ def _state(form: Form) -> Line:
     if errors:
         if not errors[0].flag:
             return bad(errors[0].message)
-        where = next((g.title for g in (form.group, *form.groups) if errors[0].flag in {x.name for x in g.fields}), "")
-        text = f"{sym('fail')} {plural(len(errors), 'error')}{f' in {where}' if where else ''}"
+        sections = list(dict.fromkeys(_section_with(form, error.flag) for error in errors if error.flag))
+        where = listing(sections) if len(sections) <= 2 else plural(len(sections), "section")
+        text = f"{sym('fail')} {plural(len(errors), 'error')} in {where}"
         return line(
             (text, "err"), ("   ", ""), (form.keys.shown("form.error"), "strong bold"), (" go to error", "muted")
         )
@@ -530,6 +537,12 @@ def _state(form: Form) -> Line:
     if form.spec.edits and not form.touched:
         return (("no changes", "muted"),)
     return ()
+
+
+def _section_with(form: Form, name: str) -> str:
+    """Returns the title of a section that shows a field, preferably the current one."""
+    groups = (form.group, *groups_of(form.spec))
+    return next((group.title for group in groups if any(field.name == name for field in group.fields)), name)
 
 
 def find_rows(form: Form, cells: int) -> tuple[list[Line], int]:
@@ -550,5 +563,6 @@ def find_rows(form: Form, cells: int) -> tuple[list[Line], int]:
             row = line(row, *fit(((text, style),), size), " ")
         row = fit(line(row, (page, "muted")), cells)
         rows.append(tuple((t, f"{s} on_sel") for t, s in row) if selected else row)
-    rows += [BLANK, *wrapped(matches[at].help if matches else "No field matches.", cells, indent=1)]
+    about = (matches[at].help or matches[at].spec.extra_help) if matches else "No field matches."
+    rows += [BLANK, *wrapped(about, cells, indent=1)]
     return rows, 2 + at

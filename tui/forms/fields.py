@@ -7,13 +7,14 @@ itself contain commas.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum
 from functools import lru_cache
 
 from backends.change.cli.flags import Flag, Section, Source
 from backends.change.cli.value_types import DOMAIN, ENV, HOST, IP, LABEL, NODE_LABEL
+from backends.change.spellings import command_spelling, docker_spelling
 from tui.forms.spec import FieldSpec, FormSpec
 from tui.text.line_edit import LineEdit
 
@@ -175,6 +176,25 @@ class Field:
     def help(self) -> str:
         """The ``docker --help`` description of this field's flag; empty if the field has no flag."""
         return self.flag.help if self.flag is not None else ""
+
+    @property
+    def value_hint(self) -> str:
+        """Shows how to write a value."""
+        return self.spec.syntax or (self.flag.type.hint if self.flag is not None else "")
+
+    @property
+    def is_masked(self) -> bool:
+        return self.flag is not None and self.flag.secret
+
+    @property
+    def has_options(self) -> bool:
+        return self.input_type in (InputType.SWITCH, InputType.CHOICE)
+
+    def spelled(self, text: str, environ: Mapping[str, str]) -> str:
+        """Returns a typed value as the docker CLI spells it. Raises ``BadValue`` if the CLI cannot express it."""
+        if self.input_type is InputType.WORDS:
+            return command_spelling(text)
+        return text if self.flag is None else docker_spelling(self.flag, text, environ)
 
     def preselected(self, text: str) -> LineEdit:
         """Returns an input in which typing replaces the value, but keeps the ``KEY=`` and quotes of a list's row."""

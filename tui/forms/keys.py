@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from types import MappingProxyType
 
-from tui.forms.fields import InputType
 from tui.forms.model import Form
+from tui.text.line_edit import is_printable
 
 
 def modes(form: Form) -> tuple[str, ...]:
@@ -101,22 +101,20 @@ def type_key(form: Form, key: str, character: str | None) -> bool:
     field = form.field
     if field is None:
         return False
-    if form.picking and character and character.isprintable():
-        place = dict(zip("123456789", form.numbered, strict=False)).get(character)
-        if place is not None:
-            form.focus(*place)
-            form.type(form.edit)
-        return place is not None
-    if field.input_type in (InputType.SWITCH, InputType.CHOICE):
-        if key in ("left", "right", "space"):
-            form.choose(-1 if key == "left" else 1)
-        elif key in ("backspace", "delete"):
-            form.set(field.name, ())
-        elif character and character.isalnum():
-            form.choose(letter=character)
-        else:
-            return False
+    is_text = character is not None and is_printable(character)
+    if form.picking and (place := dict(zip("123456789", form.numbered, strict=False)).get(character or "")):
+        form.focus(*place)
+        form.type(form.edit)
         return True
+    if field.has_options and (key in ("left", "right") or (key == "space" and not form.edit.text)):
+        form.choose(-1 if key == "left" else 1)
+        return True
+    is_unseen = form.edit.selected if field.is_masked else field.has_options and not form.edit.text
+    if key in ("backspace", "delete", "ctrl+u") and is_unseen and not form.read_only_reason:
+        form.set(field.name, ())
+        return True
+    if is_text and (form.picking or character != ","):
+        form.start_value()
     changed = form.edit.key(key, character)
     if changed is None:
         return False

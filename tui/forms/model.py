@@ -11,8 +11,9 @@ import stat
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from backends.change.candidates import Candidate, CompletionContext, candidates
+from backends.change.candidates import Candidate, CompletionContext, candidates, new_data
 from backends.change.cli.environment import CommandEnvironment
+from backends.change.cli.flag_error import BadValue
 from backends.change.cli.flags import Source
 from backends.change.completion import value_candidates
 from backends.change.diagnostic import Diagnostic, DiagnosticLevel
@@ -22,7 +23,9 @@ from backends.model.snapshot import EMPTY
 from tui.actions.keys.form_keys import FORM_KEYS
 from tui.actions.keys.modes import ModeKeys
 from tui.actions.line.paths import is_local_engine, paths
-from tui.forms.fields import Field, FieldGroup, InputType, ListItem, all_fields, groups_of, section_of
+from tui.forms.choices import typed_choice
+from tui.forms.fields import SEPARATOR, Field, FieldGroup, InputType, ListItem, all_fields, groups_of, section_of
+from tui.forms.search import matching_fields
 from tui.forms.spec import FieldOffer, FormData, FormSpec, FormView, Original, Values
 from tui.forms.validation import Validation, field_name, validate
 from tui.forms.values import cleaned, values_of
@@ -103,6 +106,10 @@ class Form:
         self.edit = LineEdit()
         self._span = 0
         """How many comma-separated values the user has typed in the focused row of a list field; 0 before typing."""
+        self._starts_value = False
+        """True until the first key in a list that still has its initial values. Typing then adds a value."""
+        self.replaced: tuple[str, tuple[str, ...]] | None = None
+        """The name and earlier value of a masked field that the user has typed over."""
         self.suggestions: Suggestions | None = None
         self._suggest: bool | None = None
         """When to show suggestions: ``True`` even for an empty field, ``False`` only after typing, ``None`` never."""
@@ -127,6 +134,7 @@ class Form:
         self._defaults = {name: texts for name, texts in spec.defaults(ctx.snapshot).items() if name not in spec.hidden}
         self._raw: dict[str, tuple[str, ...]] = dict(self._defaults)
         self._undo: list[dict[str, tuple[str, ...]]] = []
+        self._spelled: tuple[object, Values] = (None, {})
         self._validation: tuple[object, Validation] | None = None
         if spec.first and not self.ready:  # focus that field now, so that the user can type while data loads
             self.go(spec.first)
@@ -140,8 +148,21 @@ class Form:
 
     @property
     def values(self) -> dict[str, tuple[str, ...]]:
-        """The field values, excluding empty ones."""
-        return cleaned(self._raw)
+        """The field values as the docker CLI spells them, excluding empty ones."""
+        key = (dict(self._raw), self.fetched)
+        if self._spelled[0] != key:
+            typed = cleaned(self._raw)
+            self._spelled = (key, {name: tuple(self._spell(name, text) for text in typed[name]) for name in typed})
+        return dict(self._spelled[1])
+
+    def _spell(self, name: str, text: str) -> str:
+        field = all_fields(self.spec).get(name)
+        if field is None or text in self.initial_values.get(name, ()):
+            return text
+        try:
+            return field.spelled(text, self.environment.environ) or text
+        except BadValue:
+            return text  # validation reports it
 
     @property
     def saved(self) -> Values:
@@ -177,7 +198,7 @@ class Form:
         if undo and self._raw:
             self._undo.append(dict(self._raw))
         self._raw = cleaned({name: tuple(texts) for name, texts in values.items()})
-        self.refused = None
+        self.refused = self.replaced = None
         self._enter()
 
     def fill_request(self, request: Request) -> None:
@@ -221,6 +242,8 @@ class Form:
         if not any(values):
             del self._raw[name]
         self._forget_refusal(name)
+        if self.replaced is not None and self.replaced[0] == name:
+            self.replaced = None
         field = self.field
         if field is not None and field.name == name:
             self._enter(-1)
@@ -232,7 +255,10 @@ class Form:
         """
         field = self.field
         old = (self.saved or self._defaults).get(field.name, ()) if field is not None else ()
-        if field is not None and self.values.get(field.name, ()) != tuple(old) and (self.spec.edits or not self._undo):
+        differs = field is not None and self.values.get(field.name, ()) != tuple(old)
+        if self.replaced is not None:
+            self.set(*self.replaced)
+        elif field is not None and differs and (self.spec.edits or not self._undo):
             self.set(field.name, old)
         elif self._undo:
             self._raw = self._undo.pop()
@@ -383,13 +409,28 @@ class Form:
 
     @property
     def numbered(self) -> list[tuple[int, int]]:
-        """The (field index, row) of the values that the digits 1 to 9 open."""
-        lists = [(at, field) for at, field in enumerate(self.group.fields) if self.one_section and self.by_rows(field)]
-        return [(at, row) for at, field in lists for row in range(len(self._raw.get(field.name, ())))][:9]
+        """The (field index, row) of the variables that the digits 1 to 9 open.
+
+        Other lists have no numbers, because their values can start with a digit.
+        """
+        field = self.field
+        if field is None or field.source is not Source.ENVIRONMENT or not (self.one_section and self.by_rows(field)):
+            return []
+        return [(self.at, row) for row in range(len(self._raw.get(field.name, ())))][:9]
 
     def add_row(self) -> None:
         self.focus(self.at, -1)
-        self.picking = False
+        self.picking = self._starts_value = False
+
+    def start_value(self) -> None:
+        """Prepares for typed or pasted text: in a list that the user has only just reached, it is a new value."""
+        field = self.field
+        if field is None or not (self.picking or self._starts_value):
+            return
+        if self.by_rows(field):
+            self.add_row()
+        else:
+            self.type(self.edit.insert(SEPARATOR), open_list=False)
 
     def delete_row(self) -> None:
         if self.field is not None and self.field.name in self._raw:
@@ -432,6 +473,7 @@ class Form:
             return
         if rows and field is not None and 0 <= self.row + by < len(self.rows_of(field)):
             self._enter(self.row + (max(1, self._span) if by > 0 else by))
+            self._starts_value = False
             return
         self._leave()
         self.at = (self.at + by) % (len(self.group.fields) + 1)
@@ -474,7 +516,7 @@ class Form:
         If the field shows one value per row, ``row`` says which row to edit; -1 is the last.
         """
         self.close_list()
-        self._span, self.picking = 0, False
+        self._span, self.picking, self._starts_value = 0, False, False
         self.at = min(self.at, len(self.group.fields))
         field = self.field
         if field is None:
@@ -482,10 +524,21 @@ class Form:
             return
         rows = self.rows_of(field)
         self.row = len(rows) - 1 if row < 0 else min(row, len(rows) - 1)
-        self.edit = LineEdit(rows[0]) if field.input_type is InputType.LINES else LineEdit.of(rows[self.row])
-        if self.one_section:
-            self.edit = field.preselected(rows[self.row])
-            self.picking = self.by_rows(field) and bool(rows[self.row] or not any(rows))
+        text = rows[self.row]
+        is_prefilled = bool(text) and self._raw.get(field.name) == self.initial_values.get(field.name)
+        if field.has_options:
+            self.edit = LineEdit()  # holds only what is typed to select an option
+        elif self.one_section:
+            self.edit = field.preselected(text)
+            self.picking = self.by_rows(field) and bool(text or not any(rows))
+        elif field.input_type is InputType.LINES:
+            self.edit = LineEdit(text)
+        elif field.input_type is InputType.LIST:
+            self.edit, self._starts_value = LineEdit.of(text), is_prefilled
+        elif is_prefilled or field.is_masked:
+            self.edit = LineEdit.selecting(text)
+        else:
+            self.edit = LineEdit.of(text)
 
     # Typing
 
@@ -494,12 +547,18 @@ class Form:
         if field is None or self.read_only_reason or (len(edit.text) > MAX_FIELD_LENGTH and not field.spec.lines):
             return
         moved_only = edit.text == self.edit.text
-        self.edit, self.picking = edit, False
+        if field.is_masked and self.edit.selected and not moved_only:
+            self.replaced = self.replaced or (field.name, (self.edit.text,))
+        self.edit, self.picking, self._starts_value = edit, False, False
         self.close_list()
         if moved_only:
             return
-        if field.input_type is not InputType.LIST:
-            values: tuple[str, ...] = (edit.text,)
+        if field.has_options:
+            implied = field.spec.implies(edit.text)
+            self._raw = {**self._raw, **implied}
+            values = implied.get(field.name) or (self._typed_option(field, edit.text),)
+        elif field.input_type is not InputType.LIST:
+            values = (edit.text,)
         elif not self.by_rows(field):
             values = field.syntax.split(edit.text)
         else:
@@ -515,10 +574,9 @@ class Form:
     def paste(self, text: str) -> None:
         """Pastes ``text`` into the field that has the cursor. In a list field, each line becomes one item."""
         field = self.field
-        if field is None or field.input_type in (InputType.SWITCH, InputType.CHOICE) or self.read_only_reason:
+        if field is None or self.read_only_reason:
             return
-        if self.picking:
-            self.add_row()
+        self.start_value()
         rows = [row for row in text.replace("\r\n", "\n").replace("\r", "\n").split("\n") if row.strip()]
         if field.input_type is InputType.LIST and len(rows) > 1:
             old = [value for value in self._raw.get(field.name, ()) if value]
@@ -529,6 +587,8 @@ class Form:
             self.type(self.edit.insert_text(text if len(rows) > 1 else text.strip("\r\n")))
         else:
             self.type(self.edit.insert(text.strip("\r\n")[: MAX_FIELD_LENGTH + 1]))
+        if field.is_masked:
+            self.edit = LineEdit.selecting(self.edit.text)
 
     # Suggestions
 
@@ -563,7 +623,9 @@ class Form:
         # Never preselect a candidate that would have to be created first.
         first = items[0]
         fits = bool(item.value) and not exact and not first.creates and item.value.lower() in first.text.lower()
-        self.suggestions = Suggestions(items, item, 0 if fits and (field.source in _CLOSED or first.more) else -1)
+        # Tab must not change a valid value, such as the new volume "db" into "dbdata".
+        completes = fits and (field.source in _CLOSED or first.more) and not self.view.is_valid(field.name)
+        self.suggestions = Suggestions(items, item, 0 if completes else -1)
 
     def refresh_suggestions(self) -> None:
         """Updates the focused field's suggestions after the cluster changes. The selection is kept if possible."""
@@ -595,9 +657,9 @@ class Form:
         return True
 
     def accept_created(self, candidate: Candidate, name: str) -> None:
-        """Puts the name of a network that the user has just created into the focused field.
+        """Puts the name of a network, secret or config that the user has just created into the focused field.
 
-        ``candidate`` is the "new overlay network" suggestion that the user chose.
+        ``candidate`` is the suggestion to create it, which the user chose.
         """
         field = self.field
         if field is not None:
@@ -655,12 +717,14 @@ class Form:
         flag = field.flag
         return tuple(Candidate(text) for text in ("", *(flag.choices if flag is not None else ())))
 
-    def choose(self, by: int = 0, letter: str = "") -> None:
-        """Changes the focused field's value: picks an option from its list, or toggles an on/off switch.
+    def _typed_option(self, field: Field, typed: str) -> str:
+        assert field.flag is not None
+        option = typed_choice(field.flag, (choice.text for choice in self.choices(field)), typed)
+        is_default = field.input_type is InputType.SWITCH and option == (field.flag.default or "false")
+        return "" if is_default and self.saved.get(field.name) != (option,) else option
 
-        ``by`` is 1 for the next option and -1 for the previous one. If ``letter`` is given, the next option that starts
-        with it is picked instead.
-        """
+    def choose(self, by: int) -> None:
+        """Toggles the focused switch, or picks the next (``by=1``) or previous (``by=-1``) option of a choice."""
         field = self.field
         if field is None or self.read_only_reason:
             return
@@ -673,37 +737,15 @@ class Form:
         if not now and "" not in texts and field.flag is not None and field.flag.default in texts:
             now = field.flag.default
         at = texts.index(now) if now in texts else (0 if by > 0 else -1)
-        if letter:
-            order = [*texts[at + 1 :], *texts[: at + 1]]
-            match = next((text for text in order if text.lower().startswith(letter.lower())), None)
-            if match is not None:
-                self.set(field.name, (match,))
-        elif texts:
+        if texts:
             self.set(field.name, (texts[(at + by) % len(texts)],))
 
     # Field search
 
     @property
     def matches(self) -> tuple[Field, ...]:
-        """The results of the "Find a field" search: the fields whose label, flag, section or help has every word.
-
-        Fields whose label or flag starts with the search text come first, the essential ones before others.
-        """
-        text = " ".join(self.search.text.lower().split()) if self.search is not None else ""
-        fields = [
-            field
-            for field in all_fields(self.spec).values()
-            for about in [f"{field.label} --{field.name} {section_of(self.spec, field.name).title} {field.help}"]
-            if all(word in about.lower() for word in text.split())
-        ]
-
-        def rank(field: Field) -> tuple[bool, ...]:
-            flag = f"--{field.name}" if text.startswith("-") else field.name
-            names = (field.label, flag, *section_of(self.spec, field.name).title.split())
-            label, *others = (name.lower().startswith(text) for name in names)
-            return not label, not (label or any(others)), field.name not in self.spec.essentials, not others[0]
-
-        return tuple(sorted(fields, key=rank))
+        """The results of the "Find a field" search."""
+        return matching_fields(self.spec, self.search.text if self.search is not None else "")
 
     def open_search(self) -> None:
         self.search, self.search_at = LineEdit(), 0
@@ -722,17 +764,14 @@ class Form:
 
 
 def _candidates(field: Field, typed: str, view: FormView) -> tuple[Candidate, ...]:
-    if field.input_type in (InputType.SWITCH, InputType.CHOICE, InputType.WORDS):
+    if field.has_options or field.input_type is InputType.WORDS:
         return ()
     if field.spec.suggest is not None:
         return tuple(field.spec.suggest(view, typed))
     if field.flag is not None:
         others = set(view.list(field.name)) - {typed} if field.input_type is InputType.LIST else set()
-        return tuple(
-            candidate
-            for candidate in value_candidates(field.flag, typed, view.completion)
-            if candidate.text not in others
-        )
+        found = (*value_candidates(field.flag, typed, view.completion), *new_data(field.source, typed, view.completion))
+        return tuple(candidate for candidate in found if candidate.text not in others)
     needle = typed.lower()
     fitting = [candidate for candidate in candidates(field.source, view.completion) if needle in candidate.text.lower()]
     return tuple(sorted(fitting, key=lambda candidate: not candidate.text.lower().startswith(needle)))

@@ -155,6 +155,12 @@ class FieldSpec:
     """The label shown before the field. By default, it is derived from the flag's name."""
     extra_help: str = ""
     """Extra help, shown after the flag's help text."""
+    words: str = ""
+    """What else finds the field, separated by ``", "``: Compose's key, other commands' flags, and common words."""
+    syntax: str = ""
+    """Shows how to write a value, if the field accepts more than its flag's type says."""
+    implies: Callable[[str], Values] = lambda _: {}
+    """Returns the values of all fields that text typed into this choice stands for, as ``on-failure:3`` does."""
     hint: FieldHint = lambda _: None
     """Returns the hint shown to the right of the value, such as ``✓ free``."""
     below: FieldHint = lambda _: None

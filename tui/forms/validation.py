@@ -8,12 +8,15 @@ from functools import cached_property, partial
 
 from backends.change.cli.environment import requires_newer_api
 from backends.change.cli.flag_error import BadCommand, BadValue, FlagError
+from backends.change.cli.flags import Flag
+from backends.change.cli.numbers import escape_unprintable
 from backends.change.cli.pflags import value_error
-from backends.change.diagnostic import Diagnostic, DiagnosticLevel, as_diagnostic
+from backends.change.diagnostic import Diagnostic, DiagnosticLevel, as_diagnostic, choose_from, error
 from backends.change.plan import check
 from backends.change.request import Request, RequestSequence, redacted_line, render
 from backends.util.redaction import HIDDEN
-from tui.forms.fields import Field, InputType, all_fields
+from backends.util.wording import listing
+from tui.forms.fields import Field, all_fields
 from tui.forms.spec import FormView, Values
 from tui.forms.values import BuildResult, build
 
@@ -64,8 +67,8 @@ def validate(view: FormView) -> Validation:
         errors = built.errors or _compile_errors(view, built.request)
         if not errors:
             break
-        diagnostics += [spec.extra.locate(view, _at_field(as_diagnostic(error), fields)) for error in errors]
-        blamed = {field_name(error.flag, fields) for error in errors} & set(readable)
+        diagnostics += [spec.extra.locate(view, _at_field(as_diagnostic(cause), fields)) for cause in errors]
+        blamed = {field_name(cause.flag, fields) for cause in errors} & set(readable)
         if not blamed:
             break
         readable = _without(view, readable, blamed)
@@ -84,7 +87,7 @@ def validate(view: FormView) -> Validation:
         if not refused:
             diagnostics += _checked(view, checked, whole, fields)
     diagnostics += [_at_field(finding, fields) for finding in spec.checks(view)]
-    diagnostics += [_at_field(as_diagnostic(error), fields) for error in refused]
+    diagnostics += [_at_field(as_diagnostic(cause), fields) for cause in refused]
     # Deduplicate; most severe first, otherwise in the order found.
     findings = tuple(sorted(dict.fromkeys(diagnostics), key=lambda finding: -finding.severity))
     missing = tuple(name for name in fields if name in whole.missing)
@@ -114,26 +117,49 @@ def _bad_values(view: FormView, fields: Mapping[str, Field]) -> Iterator[tuple[s
             yield name, -1, Diagnostic(message, name, DiagnosticLevel.ERROR, "remove it, or use a newer engine")
             continue
         for number, text in enumerate(texts):
-            problem = value_error(flag, text) or _not_a_choice(field, text)
+            problem = _bad_value(view, field, flag, text)
             if problem is not None:
-                message = _short(problem)
-                yield name, number, Diagnostic(message, name, DiagnosticLevel.ERROR, problem.suggestion)
+                yield name, number, problem
+
+
+def _bad_value(view: FormView, field: Field, flag: Flag, text: str) -> Diagnostic | None:
+    if field.has_options:
+        return _not_a_choice(view, field, flag, text)
+    if view.original is None or text not in view.original.values.get(field.name, ()):
+        try:
+            field.spelled(text, view.environment.environ)
+        except BadValue as reason:
+            return error(_sentence(str(reason)), field.name, field.spec.syntax)
+    problem = value_error(flag, text)
+    return error(_short(problem), field.name, field.value_hint) if problem is not None else None
 
 
 def _short(problem: FlagError) -> str:
-    """Returns the error without the flag's name, for display at that flag's field."""
+    """Returns the error without the flag's name and Go's jargon, for display at that flag's field."""
     if not (reason := problem.value_problem):
         return problem.message
-    reason = reason.rpartition("parsing ")[2] if reason.startswith("strconv.") else reason
-    return f"{reason[:1].upper()}{reason[1:]}"
+    if reason.startswith("strconv."):
+        value, _, cause = reason.partition("parsing ")[2].rpartition(": ")
+        return f"{value} is {'not a valid number' if cause == 'invalid syntax' else 'out of range'}"
+    return _sentence(reason.removeprefix("time: "))
 
 
-def _not_a_choice(field: Field, text: str) -> FlagError | None:
-    flag = field.flag
-    choices = flag.choices if flag is not None and field.input_type is InputType.CHOICE else ()
-    if not choices or {text, text.lower()} & {*choices}:
+def _sentence(reason: str) -> str:
+    return escape_unprintable(f"{reason[:1].upper()}{reason[1:]}")
+
+
+def _not_a_choice(view: FormView, field: Field, flag: Flag, text: str) -> Diagnostic | None:
+    if flag.is_bool:
+        return error(f"{text} is neither on nor off", field.name) if value_error(flag, text) else None
+    choices = flag.choices
+    is_docker_flag = view.spec.command is not None and flag.name in view.spec.command.table
+    if field.spec.choices is not None and not is_docker_flag:  # the command's own checks cover its flags
+        choices = tuple(choice.text for choice in field.spec.choices(view) if choice.text)
+    elif not choices:
         return None
-    return FlagError(f"{text} is not a valid value", field.name, suggestion=", ".join(choices))
+    if {text, text.lower()} & {*choices}:
+        return None
+    return error(f"{text} is not a valid value", field.name, choose_from(listing(choices, 8)))
 
 
 def _without(view: FormView, values: Values, names: Iterable[str]) -> dict[str, tuple[str, ...]]:
@@ -160,8 +186,8 @@ def _checked(view: FormView, request: Request, whole: BuildResult, fields: Mappi
         findings = check(
             request, view.snapshot, before=before, after=after, env=view.environment, routes=view.completion.routes
         )
-    except BadValue as error:
-        return [Diagnostic(str(error))]
+    except BadValue as reason:
+        return [Diagnostic(str(reason))]
     located = (view.spec.extra.locate(view, _at_field(finding, fields)) for finding in findings)
     return [finding for finding in located if finding.flag not in whole.missing]
 

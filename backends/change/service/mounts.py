@@ -66,6 +66,9 @@ _OPTIONS_SINCE: tuple[tuple[str, tuple[str, ...], str], ...] = (
 _TYPES_SINCE = {"cluster": "1.42", "image": "1.48"}
 #: Keys of ``--mount``, for completion. ``bind-nonrecursive`` is still parsed, although CLI 29 rejects it.
 MOUNT_KEYS = (*(key for key in _VALUES if key != "bind-nonrecursive"), "bind-recursive", *_MAPS)
+#: Keys that need no value.
+MOUNT_SWITCHES = ("readonly", "volume-nocopy", "bind-nonrecursive", "bind-create-src")
+PROPAGATIONS = ("rprivate", "private", "rshared", "shared", "rslave", "slave")
 MOUNT_TYPES = ("volume", "bind", "tmpfs", "npipe", "cluster")
 """Mount types allowed for services. The CLI also accepts ``image``, which only containers support."""
 
@@ -94,7 +97,7 @@ def _read(mount: Spec, field: str) -> None:
     typed = typed.lower()
     key = _ALIASES.get(typed, typed)
     if not separator:
-        if key not in ("readonly", "volume-nocopy", "bind-nonrecursive", "bind-create-src"):
+        if key not in MOUNT_SWITCHES:
             raise BadValue(f"invalid field '{field}' must be a key=value pair")
         text = "true"
     if key.startswith("volume-"):

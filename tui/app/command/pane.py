@@ -208,7 +208,7 @@ class CommandPane(FooterPopup):
 
         The command line reopens afterwards. It then contains the new network's name, unless the form was cancelled.
         """
-        from tui.screens.form.create_and_return import create_network
+        from tui.screens.form.create_and_return import create_missing
 
         before, row = self._edit or LineEdit(), self._row
         head = suggestion.insert[: suggestion.cursor].rstrip()
@@ -218,7 +218,7 @@ class CommandPane(FooterPopup):
             self._resume(LineEdit(f"{head}{name} {tail}", len(head) + len(name) + 1), row)
 
         self.close()
-        create_network(self._ui, suggestion.creates, created, lambda: self._resume(before, row))
+        create_missing(self._ui, Kind.NETWORK, suggestion.creates, created, lambda: self._resume(before, row))
 
     def _resume(self, edit: LineEdit, row: tuple[tuple[Key, ...], Snapshot | None]) -> None:
         self.open("")

@@ -247,6 +247,7 @@ SPEC = FormSpec(
         "alias": FieldSpec(
             extra_help="A DNS name of the container on this network, besides its name and its short ID.",
             hint=alias_hint,
+            words="aliases, network-alias, dns name",
         ),
         "ip": _address_field("ip", 4),
         "ip6": _address_field("ip6", 6),
@@ -257,7 +258,9 @@ SPEC = FormSpec(
             hint=priority_hint,
         ),
         "link": FieldSpec("Links"),
-        "driver-opt": FieldSpec("Options", "KEY=VALUE for the driver, such as com.docker.network.endpoint.sysctls=…."),
+        "driver-opt": FieldSpec(
+            "Options", "KEY=VALUE for the driver, such as com.docker.network.endpoint.sysctls=….", words="driver_opts"
+        ),
     },
     sections={Section.OPTIONS: "Links, options", Section.BASIC: "Names"},
     engine=TargetEngine(node_of, seen_from_node),

@@ -29,44 +29,61 @@ EXTRA = (
 )
 FIELDS = {
     "NETWORK": FieldSpec("Name", hint=free_hint("NETWORK"), placeholder="network-not-typed-yet"),
-    "driver": FieldSpec(hint=facts.driver_hint, below=facts.driver_below, choices=facts.drivers),
+    "driver": FieldSpec(
+        hint=facts.driver_hint,
+        below=facts.driver_below,
+        choices=facts.drivers,
+        words="type, overlay, bridge, macvlan, ipvlan",
+    ),
     "subnet": FieldSpec(
         extra_help="IPv4 and IPv6; each has its own gateway and range.",
         hint=facts.subnet_hint,
         offer=facts.subnet_offer,
         suggest=facts.subnet_list,
+        words="cidr, ipam.config.subnet, address range",
     ),
     "gateway": FieldSpec(
         hint=free_hint("gateway", "first address", "in the subnet"),
         offer=facts.gateway_offer,
         suggest=facts.gateway_list,
+        words="ipam.config.gateway, router",
     ),
     "ip-range": FieldSpec(
         "IP range",
         "The part of the subnet from which containers get their addresses.",
         hint=facts.range_hint,
+        words="ipam.config.ip_range",
     ),
     "attachable": FieldSpec(
-        extra_help="Standalone containers can connect to it too, not only services.", below=facts.attachable_below
+        extra_help="Standalone containers can connect to it too, not only services.",
+        below=facts.attachable_below,
+        words="standalone, containers",
     ),
     "encrypted": FieldSpec(
         extra_help="Uses IPsec, which reduces throughput. Needs IP protocol 50 (ESP) between the nodes.",
         hint=facts.encrypted_hint,
+        words="encryption, ipsec, secure",
     ),
     "mtu": FieldSpec(
         "MTU",
         "VXLAN adds 50 bytes to each packet: 1450 suits interfaces with an MTU of 1500.",
         hint=facts.mtu_hint,
         offer=facts.mtu_offer,
+        words="packet size, jumbo",
     ),
-    "parent": FieldSpec(hint=facts.parent_hint, suggest=facts.parent_list),
+    "parent": FieldSpec(hint=facts.parent_hint, suggest=facts.parent_list, words="interface, nic, vlan"),
     "node": FieldSpec("On node", hint=facts.node_hint, choices=facts.nodes),
     "aux-address": FieldSpec(
-        "Reserved addresses", "Addresses never assigned to containers: router=192.168.1.1 for a macvlan on a LAN."
+        "Reserved addresses",
+        "Addresses never assigned to containers: router=192.168.1.1 for a macvlan on a LAN.",
+        words="aux_addresses, exclude",
     ),
-    "opt": FieldSpec("Other options", suggest=facts.option_list),
+    "opt": FieldSpec("Other options", suggest=facts.option_list, words="driver_opts, options"),
     "label": FieldSpec("Labels"),
-    "ipam-opt": FieldSpec("IPAM options"),
+    "ipv4": FieldSpec(words="enable_ipv4"),
+    "ipv6": FieldSpec(words="enable_ipv6, dual stack"),
+    "internal": FieldSpec(words="isolated, private, no internet"),
+    "ipam-opt": FieldSpec("IPAM options", words="ipam.options"),
     "config-only": FieldSpec(extra_help="Holds only node-local settings, from which swarm networks are created."),
     "config-from": FieldSpec(
         extra_help="Name of the config-only network that holds this network's settings on each node.",

@@ -299,7 +299,8 @@ def checks(view: FormView) -> Iterator[Diagnostic]:
             except BadValue:
                 continue
             if referenced and referenced not in names:
-                suggestion = choose_from(listing(names, 5)) or f"there are none; create one with docker {name} create"
+                create = f"{view.ctx.keys.get('form.offer', '^o')} offers to create it"
+                suggestion = "; ".join(filter(None, (create, choose_from(listing(names, 5)))))
                 yield Diagnostic(f"{name} {referenced} not found", name, DiagnosticLevel.ERROR, suggestion)
 
 

@@ -225,11 +225,16 @@ SPEC = FormSpec(
             "zone=a, disk=ssd: services select them by constraints like node.labels.zone==a.",
             hint=_label_hint,
             suggest=_label_list,
+            words="tag, zone",
         ),
         "availability": FieldSpec(
-            extra_help="active accepts tasks, pause accepts no new ones, drain moves its tasks to other nodes."
+            extra_help="active accepts tasks, pause accepts no new ones, drain moves its tasks to other nodes.",
+            words="drain, pause, maintenance",
         ),
-        "role": FieldSpec(extra_help="Managers need a quorum, so an odd number of them is best."),
+        "role": FieldSpec(
+            extra_help="Managers need a quorum, so an odd number of them is best.",
+            words="promote, demote, manager, worker",
+        ),
     },
     hidden=frozenset({"label-add", "label-rm"}),
     first="label",

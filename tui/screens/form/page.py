@@ -48,7 +48,7 @@ from tui.forms.registry import BY_SUBCOMMAND, form, form_location, split_argumen
 from tui.forms.spec import FormSpec, FormView
 from tui.forms.values import pasted_line
 from tui.screens.change.protocol import ChangeUi
-from tui.screens.form.create_and_return import ReturnUi, create_network
+from tui.screens.form.create_and_return import ReturnUi, create_missing
 from tui.screens.own_keys import OwnKeysPage, OwnKeysUi
 from tui.terminal.editor import EditorError, Suspendable, edit_text
 from tui.text import hints
@@ -363,16 +363,12 @@ class FormPage(OwnKeysPage):
         if self._loading:
             self._typed_ahead.append(events.Key(key, character))
             return True
-        used, shown = type_key(self.form, key, character), self.ui.keymap.key
-        if not used and self.form.picking and key != "escape":
-            change = f", {shown('values.change')} changes this one" if self.form.edit.text else ""
-            self.ui.hint(f"press {shown('values.add')} to add a value{change}")
-        return used or key != "escape"
+        return type_key(self.form, key, character) or key != "escape"
 
     def after_key(self) -> None:
         """Redraws the form after a keypress, and schedules saving the input as a draft.
 
-        If the user has just chosen to create a network that does not exist yet, opens the form for creating it.
+        If the user has just chosen to create an object that does not exist yet, opens the form for creating it.
         """
         current = self.form
         if current is not None and current.to_create is not None:
@@ -390,7 +386,8 @@ class FormPage(OwnKeysPage):
                 current.accept_created(suggestion, name)
                 self._show()
 
-        create_network(self.ui, suggestion.creates, created)
+        assert current.field is not None
+        create_missing(self.ui, Kind(current.field.source), suggestion.creates, created)
 
     def footer(self, width: int) -> Line | None:
         current = self.form
@@ -417,7 +414,7 @@ class FormPage(OwnKeysPage):
             self.ui.hint("this form has no multi-line text field")
             return
         text = current.view.text(field.name).encode("utf-8", "surrogateescape")
-        name, secret = current.view.text(current.spec.essentials[0]), field.flag is not None and field.flag.secret
+        name, secret = current.view.text(current.spec.essentials[0]), field.is_masked
         try:
             edited = await edit_text(self.ui, text, name, secret=secret)
         except EditorError as error:
