@@ -36,6 +36,7 @@ from backends.model import EMPTY, Key, Kind, Snapshot
 from backends.model.api import Interest
 from backends.nodes.transport.base import transport_for
 from backends.util.errors import ReadOnly
+from tests.applying import apply
 from tests.fake import FakeServer, ThreadedFakeServer
 from tests.in_process import run_in_process
 
@@ -93,8 +94,8 @@ class ChangerHarness:
             self.cluster.watch(interest_for(goals))
 
         async with asyncio.timeout(90):
-            return await self.changer.apply(
-                await self.prepare(line), progress.append, on_accepted=on_accepted
+            return await apply(
+                self.changer, await self.prepare(line), progress.append, on_accepted=on_accepted
             ), progress
 
     def spec(self, name: str) -> dict[str, Any]:

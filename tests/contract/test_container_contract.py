@@ -15,6 +15,7 @@ from backends.cluster.combined import EngineCluster
 from backends.engine.client import SdkEngine
 from backends.engine.contexts import EndpointSpec
 from backends.nodes.transport.base import transport_for
+from tests.applying import apply
 from tests.fake import FakeServer
 
 
@@ -28,7 +29,7 @@ async def _apply(changer: Changer, line: str) -> tuple[ChangeResult, Prepared]:
     node_changer = await changer.for_request(_request(line))
     prepared = await node_changer.prepare(_request(line), expected=())
     assert isinstance(prepared, Prepared), prepared
-    return await node_changer.apply(prepared, lambda _: None), prepared
+    return await apply(node_changer, prepared), prepared
 
 
 async def test_container_lifecycle_commands() -> None:

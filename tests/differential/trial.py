@@ -20,6 +20,7 @@ from backends.change.run.outcome import OutcomeState
 from backends.change.run.procedure import ProcedureVerb
 from backends.change.run.watch import interest_for
 from backends.change.verbs import verb_of
+from tests.applying import apply
 from tests.differential import inventory
 from tests.differential.commands import add_database_image
 from tests.differential.compare import mismatches, not_sent, rejection_loops, unannounced_guards, warned_of_rejections
@@ -81,7 +82,7 @@ class Trial:
             if outcome.state is OutcomeState.DONE:  # as Changer.follow does
                 await guard_hooks.after_change(prepared.compiled, prepared.snapshot, self.cluster)
         else:
-            outcome = (await changer.apply(prepared, lambda _: None, on_accepted=self._watch)).outcome
+            outcome = (await apply(changer, prepared, on_accepted=self._watch)).outcome
         self.cluster.watch(CONTAINERS)
         done = outcome.state is OutcomeState.DONE
         if "The remaining services were not changed" in outcome.message:

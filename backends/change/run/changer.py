@@ -12,15 +12,14 @@ from backends.change.run.atomic import prepare_atomic
 from backends.change.run.batch import prepare_all
 from backends.change.run.bound import Prepared
 from backends.change.run.command import SendOptions
-from backends.change.run.dispatch import run_of, single_change
-from backends.change.run.executor import AcceptedCallback, Observer, ProgressCallback, execute
+from backends.change.run.dispatch import single_change
+from backends.change.run.executor import AcceptedCallback, Observer, ProgressCallback
 from backends.change.run.interrupted import Recovery
 from backends.change.run.outcome import Outcome
 from backends.change.run.parts import submit
 from backends.change.run.planned import PlannedChange
 from backends.change.run.planner import Planner
 from backends.change.run.recovery import prepare_recovery
-from backends.change.run.report import ChangeResult
 from backends.model import Key
 
 
@@ -42,19 +41,6 @@ class Changer(Planner):
             return refused.errors
         prepared = await planner.prepare(request, expected=expected)
         return single_change(planner, prepared) if isinstance(prepared, Prepared) else prepared
-
-    async def apply(
-        self,
-        prepared: Prepared,
-        on_progress: ProgressCallback,
-        *,
-        override: bool = False,
-        wait_forever: bool = False,
-        on_accepted: AcceptedCallback | None = None,
-    ) -> ChangeResult:
-        """Runs one prepared command, and waits until it has taken full effect or failed."""
-        options = SendOptions(override=override, wait_forever=wait_forever)
-        return await execute(run_of(self, prepared, Observer.of(on_progress, on_accepted), options))
 
     async def submit(
         self,

@@ -38,6 +38,7 @@ from backends.model.api import Interest
 from backends.model.relay import HELPER
 from backends.nodes.volumes.data import NodeData
 from backends.state.feed.queries import PollRate
+from tests.applying import apply
 from tests.fake import FakeServer
 from tests.fake.scenario import open_scene
 
@@ -293,7 +294,7 @@ class SmallSwarm:
     async def run(self, command):
         """Runs a line or a plan. Returns ``None`` if it was killed."""
         prepared = await self.plan(command) if isinstance(command, str) else command
-        return await self._ended(self.changer.apply(prepared, self._progress, on_accepted=self._watch))
+        return await self._ended(apply(self.changer, prepared, self._progress, on_accepted=self._watch))
 
     async def do(self, command):
         result = await self.run(command)

@@ -13,6 +13,7 @@ from backends.demo.make.storage import add_volume
 from backends.demo.swarm.orchestrator import Orchestrator
 from backends.model.spec import replicas
 from backends.util.errors import Unreachable
+from tests.applying import apply
 from tests.unit.backends.change import test_maintenance
 from tests.unit.backends.change.test_maintenance import DRAIN, HOME, MAINTAIN, OTHER, rows
 from tests.unit.backends.change.transfer.test_move import after
@@ -151,7 +152,7 @@ async def test_storage_that_is_added_after_the_plan_stops_the_drain(swarm):
     await swarm.docker(f"node update --availability pause {OTHER}")
     assert (await swarm.run(f"docker service update --mount-add src=files,{NFS} web")).ok
     await swarm.docker(f"node update --availability active {OTHER}")
-    result = await swarm.changer.apply(prepared, swarm._progress, on_accepted=swarm._watch)
+    result = await apply(swarm.changer, prepared, swarm._progress, on_accepted=swarm._watch)
     assert "web would be down, which the plan did not show" in result.text
 
 
@@ -196,14 +197,14 @@ async def test_a_drain_keeps_to_the_sockets_that_its_plan_saw(swarm, monkeypatch
     prepared = await swarm.plan(line)
     cut_off_sockets(monkeypatch)
     # WHEN it runs THEN only the server gets an extra replica
-    assert (await swarm.changer.apply(prepared, swarm._progress, on_accepted=swarm._watch)).ok
+    assert (await apply(swarm.changer, prepared, swarm._progress, on_accepted=swarm._watch)).ok
     assert any(text.endswith("adding replicas to redis and web") for text in swarm.messages)
 
 
 async def test_a_server_that_comes_after_the_plan_gets_an_extra_replica(swarm):
     prepared = await swarm.plan(DRAIN)
     await create_server(swarm, "redis")
-    assert (await swarm.changer.apply(prepared, swarm._progress, on_accepted=swarm._watch)).ok
+    assert (await apply(swarm.changer, prepared, swarm._progress, on_accepted=swarm._watch)).ok
     assert "adding replicas to redis and web" in swarm.messages
 
 
@@ -211,7 +212,7 @@ async def test_a_guess_that_no_plan_has_shown_starts_nothing(swarm, monkeypatch)
     prepared = await swarm.plan(DRAIN)
     cut_off_sockets(monkeypatch)
     await swarm.create("cron", CHECKED)
-    result = await swarm.changer.apply(prepared, swarm._progress, on_accepted=swarm._watch)
+    result = await apply(swarm.changer, prepared, swarm._progress, on_accepted=swarm._watch)
     assert "cron would be down, which the plan did not show" in result.text
 
 

@@ -25,6 +25,7 @@ from backends.nodes.volumes import guard_service
 from backends.state.data.stores import store
 from backends.state.findings import findings
 from backends.util.errors import Unreachable
+from tests.applying import apply
 from tests.fast_forward import CLOCK
 from tests.needs import needs_compose
 from tests.unit.backends.change import small_swarm
@@ -72,7 +73,7 @@ def free(swarm):
 async def remove_volume(swarm, node, name):
     request = replace(parse_line(f"docker volume rm {name}"), node=node)
     changer = await swarm.changer.for_request(request)
-    result = await changer.apply(await changer.prepare(request, expected=()), lambda _: None, override=True)
+    result = await apply(changer, await changer.prepare(request, expected=()), override=True)
     assert result.ok, result.text
 
 

@@ -45,6 +45,7 @@ from backends.model.base import MAINTENANCE_LABEL
 from backends.nodes.probe.probes import PrivilegeMethod
 from backends.state.balance import crowded_services
 from backends.state.waiting import wait_until
+from tests.applying import apply
 from tests.contract.test_changer_contract import FastClock
 from tests.needs import needs_compose
 from tests.unit.backends.change.transfer.test_move import Killed, after, sampled
@@ -85,7 +86,7 @@ class Swarm:
     async def run(self, line):
         prepared = await self.plan(line)
         assert isinstance(prepared, Prepared), prepared
-        return await self.changer.apply(prepared, self._progress, on_accepted=self._watch)
+        return await apply(self.changer, prepared, self._progress, on_accepted=self._watch)
 
     async def recover(self, *, undo):
         (change,), _ = await find_unfinished(self.changer)
@@ -159,7 +160,7 @@ async def test_a_drain_names_a_node_that_went_down_meanwhile(swarm):
     prepared = await swarm.plan(DRAIN)
     other = next(n for n in swarm.cluster.snapshot.nodes.values() if n.name == "worker-3")
     swarm.world(lambda world: world.nodes[other.id]["Status"].update(State="down"))
-    result = await swarm.changer.apply(prepared, swarm._progress, on_accepted=swarm._watch)
+    result = await apply(swarm.changer, prepared, swarm._progress, on_accepted=swarm._watch)
     assert f"{HOME} is drained. Went down meanwhile: worker-3." in result.text
 
 
@@ -248,7 +249,7 @@ async def test_an_outage_that_was_not_planned_stops_the_drain(swarm):
     # GIVEN a plan, after which the other node stops taking tasks
     prepared = await swarm.plan(DRAIN)
     await swarm.docker(f"node update --availability pause {OTHER}")
-    result = await swarm.changer.apply(prepared, lambda _: None)
+    result = await apply(swarm.changer, prepared)
     assert "web would be down, which the plan did not show" in result.text
     await swarm.docker(f"node update --availability active {OTHER}")
     await swarm.assert_as_before()
@@ -367,7 +368,7 @@ async def test_a_printed_plan_names_its_targets_and_the_consent_that_it_needs(sw
 
 async def test_only_one_of_two_plans_runs(swarm):
     plans = [await swarm.plan(line) for line in (MAINTAIN, f"dnet-tui maintain --local-data wait {OTHER}")]
-    runs = (swarm.changer.apply(plan, lambda _: None, on_accepted=swarm._watch) for plan in plans)
+    runs = (apply(swarm.changer, plan, on_accepted=swarm._watch) for plan in plans)
     assert sorted(result.status for result in await asyncio.gather(*runs)) == ["done", "refused"]
 
 

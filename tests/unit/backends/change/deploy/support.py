@@ -13,6 +13,7 @@ from backends.change.line import parse_line
 from backends.change.run.bound import Prepared
 from backends.change.run.watch import interest_for
 from backends.change.stack.revisions import read_stack, references
+from tests.applying import apply
 from tests.contract.test_changer_contract import ChangerHarness
 
 DEPLOY = "dnet-tui deploy --resolve-image never --skip-checks"
@@ -59,7 +60,7 @@ class Shop:
 
         async with asyncio.timeout(90):
             changer = replace(self.harness.changer, **more)
-            return await changer.apply(prepared, self.progress.append, on_accepted=on_accepted)
+            return await apply(changer, prepared, self.progress.append, on_accepted=on_accepted)
 
     async def do(self, line=DEPLOY):
         result = await self.apply(await self.plan(line))

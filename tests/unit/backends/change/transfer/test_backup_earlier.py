@@ -21,6 +21,7 @@ from backends.demo.make.storage import add_volume
 from backends.model import Node, Snapshot, Volume
 from backends.model.wire import rfc3339
 from backends.state.data.marks import mark_label
+from tests.applying import apply
 from tests.unit.backends.change.transfer import test_move
 from tests.unit.backends.change.transfer.test_backup import refusal, run, update
 from tests.unit.backends.change.transfer.test_move import SOURCE, TARGET
@@ -60,7 +61,7 @@ async def test_lost_data_replaces_a_backup_only_on_request(swarm, file, left, wh
 async def test_data_that_is_lost_after_the_plan_replaces_nothing(swarm, file, left, why):
     good, prepared = file.read_bytes(), await swarm.prepare(f"dnet-tui backup db {file}")
     swarm.host(SOURCE).data["tables"] = left
-    result = await swarm.changer.apply(prepared, lambda _: None)
+    result = await apply(swarm.changer, prepared)
     assert (result.status, why in result.text) == ("failing", True), result.text
     assert file.read_bytes() == good
     assert not [*file.parent.glob(".*.partial")]
@@ -72,7 +73,7 @@ async def back_up_changing(swarm, file, at_plan, at_copy):
     swarm.host(SOURCE).data["tables"] = at_plan
     prepared = await swarm.prepare(f"dnet-tui backup --live db {file}")
     swarm.host(SOURCE).data["tables"] = at_copy
-    return await swarm.changer.apply(prepared, lambda _: None)
+    return await apply(swarm.changer, prepared)
 
 
 async def test_what_was_archived_counts_and_not_what_was_measured(swarm, tmp_path):
@@ -96,7 +97,7 @@ async def test_a_better_backup_that_arrives_after_the_plan_is_kept(swarm, file):
     await run(swarm, f"backup --live db {other}")
     prepared = await swarm.prepare(f"dnet-tui backup --live db {other}")
     other.write_bytes(file.read_bytes())
-    assert not (await swarm.changer.apply(prepared, lambda _: None)).ok
+    assert not (await apply(swarm.changer, prepared)).ok
     assert other.read_bytes() == file.read_bytes()
 
 

@@ -31,6 +31,7 @@ from backends.model.api import Interest
 from backends.nodes.transport.base import transport_for
 from backends.nodes.volumes.data import NodeData
 from backends.util.errors import BackendError, ReadOnly
+from tests.applying import apply
 from tests.contract.test_changer_contract import ChangerHarness, FastClock
 from tests.fake import FakeServer
 
@@ -75,7 +76,7 @@ class Swarm(ChangerHarness):
         await self.until(lambda: self.nodes(name))
 
     async def move(self, line=MOVE):
-        return await self.changer.apply(await self.prepare(line), lambda _: None)
+        return await apply(self.changer, await self.prepare(line))
 
     async def recover(self, *, undo):
         (change,), _ = await find_unfinished(self.changer)
@@ -226,7 +227,7 @@ async def test_a_fault_during_the_copy_returns_to_the_source(swarm, fault, monke
 
     async def interfere():
         assert "another operation" in (await swarm.try_prepare(MOVE))[0].message
-        assert (await swarm.changer.apply(rival, lambda _: None)).status == "refused"
+        assert (await apply(swarm.changer, rival)).status == "refused"
         if fault == "link":
             raise BackendError("The connection was lost.")
         if fault == "started":

@@ -16,6 +16,7 @@ from backends.nodes.volumes import guard
 from backends.nodes.volumes.data import NodeData
 from backends.state.findings import held_services
 from backends.util.errors import BackendError, Conflict
+from tests.applying import apply
 from tests.unit.backends.change.transfer import test_move
 from tests.unit.backends.change.transfer.test_backup import refusal, run
 from tests.unit.backends.change.transfer.test_move import DATA, SOURCE, STEPS, TARGET, after, killed_after
@@ -116,7 +117,7 @@ async def test_a_stopped_stack_keeps_its_volumes_until_it_is_started_or_removed(
     assert swarm.host(SOURCE).data["mail"] == DATA
     request = replace(parse_line(end), node=SOURCE if "volume" in end else "")
     changer = await swarm.changer.for_request(request)
-    result = await changer.apply(await changer.prepare(request, expected=()), lambda _: None, override=True)
+    result = await apply(changer, await changer.prepare(request, expected=()), override=True)
     assert result.ok, result.text
     assert guarded(swarm) == []
 
@@ -158,7 +159,7 @@ async def test_the_removal_of_a_volume_leaves_the_guard_of_a_procedure(swarm, tm
     request = replace(parse_line("docker volume rm mail"), node=SOURCE)
     changer = await swarm.changer.for_request(request)
 
-    result = await changer.apply(await changer.prepare(request, expected=()), lambda _: None, override=True)
+    result = await apply(changer, await changer.prepare(request, expected=()), override=True)
 
     assert not result.ok
     assert guarded(swarm) == ["mail", "spool"]
@@ -169,7 +170,7 @@ async def test_a_stop_that_is_refused_leaves_no_guard(swarm):
     stop = await swarm.prepare("dnet-tui stop post")
     await swarm.scale("post_queue", 2)
 
-    assert not (await swarm.changer.apply(stop, lambda _: None)).ok
+    assert not (await apply(swarm.changer, stop)).ok
 
     assert guarded(swarm) == []
 
@@ -221,7 +222,7 @@ async def test_its_own_prune_removes_a_volume_that_only_the_guard_of_a_drain_kee
     request = replace(parse_line("docker volume prune -a"), node=SOURCE)
     changer = await swarm.changer.for_request(request)
 
-    result = await changer.apply(await changer.prepare(request, expected=()), lambda _: None)
+    result = await apply(changer, await changer.prepare(request, expected=()))
 
     assert result.ok, result.text
     assert "unused" not in swarm.host(SOURCE).volumes
