@@ -9,11 +9,16 @@ import re
 
 from backends.change.cli.flag_error import Example
 from backends.change.diagnostic import Diagnostic, error
+from backends.change.network.driver_options import PARENT
+from backends.change.network.requests import NetworkCreate
+from backends.change.request import Request
+from backends.model.network import LAN_DRIVERS
 from backends.util.errors import BackendError, Unreachable
 
 _LOGIN = "log in with :login or docker login"
 _NAME_OR_LOGIN = f"check the image name; for a private image, {_LOGIN}"
 _TAG = "use a tag that exists in the registry"
+_ATTACHABLE = "to change that, press E on the network, or run dnet-tui network update --attachable NAME"
 #: (engine error pattern, flag or argument, our message or empty for the engine's, suggested fix).
 #: The patterns match engines 20.10 to 29.7.
 _TABLE: tuple[tuple[str, str, str, str], ...] = (
@@ -40,7 +45,26 @@ _TABLE: tuple[tuple[str, str, str, str], ...] = (
     (r"network \S+ not found", "network", "", "use the name of a swarm network"),
     (r"cannot be used with services", "network", "", "use an overlay network"),
     (r"configuration network \S+ does not exist", "config-from", "", "create it on this node too, with --config-only"),
-    (r"not manually attachable", "NETWORK", "", "use a network created with --attachable"),
+    (
+        r"attaching to network failed.*context deadline exceeded",
+        "ip",
+        "The swarm gave the container no address on its overlay: most likely the address is in use, or the network "
+        "is full.",
+        "use another address, or a network with free ones",
+    ),
+    (
+        r"failed to create \S+ vlan link: operation not supported",
+        "opt",
+        "The node's kernel cannot create the VLAN interface that the parent names.",
+        "load the module with modprobe 8021q, or use an existing interface as the parent",
+    ),
+    (
+        r"failed to create the (?:mac|ip)vlan port: operation not supported",
+        "network",
+        "The node's kernel does not support this network's driver.",
+        "load its module with modprobe macvlan or modprobe ipvlan",
+    ),
+    (r"not manually attachable", "NETWORK", "", _ATTACHABLE),
     (r"secret not found|secret '(?P<name>[^']+)' is in use", "secret", "", ""),
     (r"config not found|config '(?P<name>[^']+)' is in use", "config", "", ""),
     (r"duplicate mount point|invalid MountType|mount (?:source|target)", "mount", "", ""),
@@ -184,6 +208,15 @@ def explain_error(engine_error: BackendError, known_flags: frozenset[str] = froz
             text = str(engine_error)
         return error(text, _flag(flag, known_flags), suggestion or engine_error.hint)
     return error(str(engine_error), "", engine_error.hint)
+
+
+def explain_refusal(engine_error: BackendError, request: Request) -> Diagnostic:
+    """Like ``explain_error``, but also explains errors that make sense only with the command."""
+    is_unsupported = engine_error.original.strip().lower() == "operation not supported"
+    if is_unsupported and isinstance(request, NetworkCreate) and request.options.text("driver") in LAN_DRIVERS:
+        message = "A network without a parent interface needs a dummy one, which the node's kernel cannot create."
+        return error(message, "opt", "name a parent, as in --opt parent=eth0, or run modprobe dummy there", PARENT)
+    return explain_error(engine_error, frozenset(request.flags))
 
 
 def _flag(flag: str, known: frozenset[str]) -> str:

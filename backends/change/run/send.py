@@ -6,18 +6,19 @@ Every change that dnet-tui makes goes through this module.
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field, replace
 
 from backends.change.request import Request
-from backends.change.run.engine_errors import explain_error
+from backends.change.run.engine_errors import explain_error, explain_refusal
 from backends.change.run.outcome import Outcome, OutcomeState, id_of
 from backends.change.run.recording import WriteRecorder
 from backends.change.run.settle import Reconnect, inconclusive_reason, poll_for_effect, recover_response, service_exists
 from backends.change.service.changes import merge
 from backends.change.service.logins import registry_in, with_matching_login
 from backends.change.service.requests import is_rollback
-from backends.change.steps import ApiCall, Compiled, Lookup, SpecChange, WriteResult
+from backends.change.steps import ApiCall, Compiled, Lookup, SpecChange, WriteResult, pulled_reference
 from backends.change.verbs import verb_of
 from backends.model.api import Json
 from backends.model.spec import as_object, nested
@@ -31,6 +32,7 @@ _WRITE_TIMEOUT = 40.0
 _TRIES = 4
 #: A join that fails with this error may still complete in the background.
 _JOIN_TIMED_OUT = "Timeout was reached before node joined"
+_ID = re.compile(r"[0-9a-f]{64}|[0-9a-z]{25}")
 #: Someone else is already removing the object.
 _REMOVAL_IN_PROGRESS = "is already in progress"
 
@@ -128,6 +130,9 @@ class _Sender:
             leftovers = await describe_leftovers(outcome.responses, self._engine)
             message = f"{outcome.finding.message} {leftovers}".strip()
             return replace(outcome, message=message, hint=outcome.finding.suggestion)
+        if outcome.state is OutcomeState.UNKNOWN and outcome.done and describe_leftovers is not None:
+            leftovers = await describe_leftovers(outcome.responses, self._engine)
+            return replace(outcome, message=f"{outcome.message} {leftovers}".strip())
         if outcome.state is not OutcomeState.DONE or fetch_output is None:
             return outcome
         try:
@@ -275,8 +280,7 @@ class _Sender:
 
         Pass ``independent=False`` if the error caused the command's remaining API requests to be skipped.
         """
-        flags = frozenset(verb_of(self._request).table)
-        finding = explain_error(error, flags)
+        finding = explain_refusal(error, self._request)
         message = finding.message
         hint = finding.suggestion
         if self._done:
@@ -289,9 +293,21 @@ class _Sender:
 
         If ``names`` is true, the prefix also lists those requests. The prefix is empty if no request succeeded.
         """
-        done = [str(nested(call.body, "Name") or call.path) for call in self._done]
+        done = [self._described(call) for call in self._done]
         rest = f" ({listing(done, 8)}), then stopped" if names else "; failed"
         return f"{len(done)} of {len(self._compiled.writes)} done{rest}: " if done else ""
+
+    def _described(self, call: ApiCall) -> str:
+        """Names the object that a request created or updated, or else says what it did: ``create container web``."""
+        if name := nested(call.body, "Name"):
+            return str(name)
+        path = call.parsed
+        if call.is_pull:
+            return f"pull {pulled_reference(path.params)}"
+        name = path.params.get("name", path.name)
+        if _ID.fullmatch(name):
+            name = name[:12]
+        return f"{path.action} {path.collection.removesuffix('s')} {name}".strip()
 
     def _mark_done(self, step: ApiCall, response: Json, message: str) -> None:
         self._done.append(step)

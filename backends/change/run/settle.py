@@ -33,6 +33,8 @@ _GIVEN_UP = re.compile(
     r"context deadline exceeded|context canceled|transport is closing|connection error"
     r"|code = (?:Canceled|DeadlineExceeded|Aborted|Unavailable)\b"
 )
+#: The engine gave up waiting for an address on an overlay, and has not started or connected the container.
+_NOT_ATTACHED = "attaching to network failed"
 #: The engine handles these actions locally, and has rolled everything back if it returns an error.
 _LOCAL_ACTIONS = ("init", "join", "leave", "unlock")
 #: HTTP statuses of a proxy that forwarded the request and got no response.
@@ -49,6 +51,8 @@ def inconclusive_reason(step: ApiCall, error: BackendError) -> str:
     if isinstance(error, ApiError) and error.status in _PROXIES:
         return "The proxy in front of the engine got no response from it."
     if step.parsed.collection == "swarm" and step.parsed.action in _LOCAL_ACTIONS:
+        return ""
+    if _NOT_ATTACHED in error.original:
         return ""
     if _LEADERLESS.search(error.original):
         return "The managers lost their leader before committing the change."
